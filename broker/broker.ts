@@ -256,6 +256,7 @@ class RunningBroker implements Broker {
       inputs,
       isAnnouncer: announcerTest({ ...config, directory }, discoveryFilters(config.inputs)),
       federation: this.#federation,
+      copies: this.#replication?.copies,
       filters: port,
       isSubscribed: (topic) =>
         messageRouter.clean.match(topic).length + store.state.index.match(topic).length > 0 || shares.isShared(topic),

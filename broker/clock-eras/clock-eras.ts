@@ -46,6 +46,10 @@ export class ClockEras {
     this.#timer = repeat(clock, NTP_CHECK_MS, () => this.#closeIfConfirmed());
   }
 
+  get all(): readonly ClockEra[] {
+    return this.#eras;
+  }
+
   get tag(): number {
     return this.#current.tag;
   }

@@ -5,3 +5,4 @@ export { IntakeMonitor } from './intake-monitor.ts';
 export { FeedOrigin } from './origin.ts';
 export { FeedRecorder } from './recorder.ts';
 export { FeedRelay } from './relay.ts';
+export { erasTopic, StandIn } from './stand-in.ts';

@@ -31,6 +31,22 @@ export interface InputRulesOptions {
 const ENDED_SPANS_MAX = ADDED_RULES_MAX;
 const RETRY_MS = 1_000;
 
+const spansTopic = ({ site, id }: { site: string; id: string }): string => `lattice/v1/${site}/input-spans/${id}`;
+
+export const spansVersion = (spans: RuleSpan[]): string =>
+  spans.length === 0 ? '' : fnv1a(JSON.stringify(spans)).toString(36);
+
+/** A broker's saved rule ranges. Undefined if any lies beyond the journal's end: after a restore or data loss, they refer to another. */
+export function savedSpans(
+  { retained }: BrokerStore['state'],
+  broker: { site: string; id: string },
+  nextPosition: number,
+): RuleSpan[] | undefined {
+  const [saved] = retained.matching(spansTopic(broker));
+  const spans = (saved && tryParseJson(saved.payload, ruleSpansSchema)) ?? [];
+  return spans.some(({ from, until }) => (until ?? from) > sequenceOf({ position: nextPosition })) ? undefined : spans;
+}
+
 /**
  * This broker's input rules, and the topics that no rule matches. Added rules and their spans (the journal range in which each
  * applies) are retained messages on reserved topics, so they are persisted, replicated and backed up like accounts.
@@ -44,7 +60,6 @@ export class InputRules {
   readonly listeners: (() => void)[] = [];
   readonly #options: InputRulesOptions;
   readonly #prefix: string;
-  readonly #spansTopic: string;
   #router!: InputRouter;
   #isUnread!: (topic: string) => boolean;
   #saved: Promise<unknown> = Promise.resolve();
@@ -55,14 +70,10 @@ export class InputRules {
     const { config, store, clock } = options;
     this.#options = options;
     this.#prefix = `lattice/v1/${config.site}/inputs/`;
-    this.#spansTopic = `lattice/v1/${config.site}/input-spans/${config.id}`;
     this.unread = new UnreadTopics(clock, this.isUnread);
-    const [saved] = store.state.retained.matching(this.#spansTopic);
-    const spans = (saved && tryParseJson(saved.payload, ruleSpansSchema)) ?? [];
-    // Discard saved rule ranges that lie beyond the journal's end: after a restore or data loss, they refer to another journal.
-    const isStale = spans.some(({ from, until }) => (until ?? from) > this.#nextSequence());
-    this.#use(isStale ? [] : spans);
-    this.#update(isStale);
+    const spans = savedSpans(store.state, config, store.log.nextPosition);
+    this.#use(spans ?? []);
+    this.#update(spans === undefined);
     store.state.retained.onChange((_, added) => {
       // Update in a microtask, because the store is in the middle of applying a record.
       if (added?.topic.startsWith(this.#prefix)) queueMicrotask(() => this.#update());
@@ -123,7 +134,7 @@ export class InputRules {
   #use(spans: RuleSpan[]): void {
     const config = withRules(this.#options.config.inputs, new RuleHistory(spans).latest);
     this.spans = spans;
-    this.version = spans.length === 0 ? '' : fnv1a(JSON.stringify(spans)).toString(36);
+    this.version = spansVersion(spans);
     this.#router = createInputRouter(config);
     this.#isUnread = unreadTest(config);
     this.unread.resetOmitted();
@@ -132,7 +143,7 @@ export class InputRules {
 
   #save(): void {
     this.#retry?.cancel();
-    this.#saved = this.#retain(this.#spansTopic, JSON.stringify(this.spans));
+    this.#saved = this.#retain(spansTopic(this.#options.config), JSON.stringify(this.spans));
     this.#saved.catch(() => {
       if (!this.#isStopped) this.#retry = this.#options.clock.setTimer(RETRY_MS, () => this.#save());
     });

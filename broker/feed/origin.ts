@@ -9,6 +9,7 @@ import type { FeedBacklog } from './backlog.ts';
 import type { InputRules } from './input-rules.ts';
 import { FeedReader } from './reader.ts';
 import type { Offsets, ReadOptions } from './scan.ts';
+import type { StandIn } from './stand-in.ts';
 
 export type OriginRequest = Exclude<FeedRequest, { type: 'origins' }>;
 type FetchRequest = Extract<FeedRequest, { type: 'fetch' }>;
@@ -27,6 +28,8 @@ export interface FeedOriginOptions {
   clock: Clock;
   random: Random;
   eras?: Pick<ClockEras, 'addTo'> | undefined;
+  /** Undefined unless journals are replicated. */
+  standIn?: Pick<StandIn, 'answer' | 'list'> | undefined;
   /** Cursor commits that arrive within this time share one journal record. */
   commitDelayMs: number;
   /** Called when one of this site's gateways marks shards as urgent during a fetch of this length. */
@@ -70,6 +73,10 @@ export class FeedOrigin {
     if (this.#requests >= REQUESTS_MAX) return { type: 'error', reason: 'failed', detail: 'Too many open requests.' };
     this.#requests += 1;
     try {
+      if ('copy' in request && request.copy !== undefined) {
+        const answer = await this.#options.standIn?.answer(request, request.copy, consumer);
+        return answer ?? { type: 'error', reason: 'epoch', detail: 'This broker has no such copy.' };
+      }
       if (request.type === 'state' && request.inputs !== undefined) {
         const isOwn = consumer.isGateway && consumer.site === this.#options.site;
         return isOwn ? await this.#options.inputs.answer(request.inputs) : { type: 'otherSite' };
@@ -135,7 +142,8 @@ export class FeedOrigin {
     const shards = feed
       .cursorsOf(site)
       .map((cursor, shard) => ({ ...cursor, received: feed.received[shard]!, oldest: oldest[shard]! }));
-    return { type: 'state', epoch, site: this.#options.site, shards };
+    const copies = site === this.#options.site ? this.#options.standIn?.list() : undefined;
+    return { type: 'state', epoch, site: this.#options.site, shards, ...(copies && { copies }) };
   }
 
   #beginEpoch(): Promise<unknown> {

@@ -1,15 +1,18 @@
 import { uptime } from 'node:os';
+import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { LocalFeed } from '../../core/net/mqtt/index.ts';
 import { isStreamFilter } from '../../core/protocol/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
+import { delay } from '../../core/time/index.ts';
 import { ClockEras, eraFile, lastNtpSyncMs } from '../clock-eras/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { LinkFederation } from '../federation/index.ts';
 import type { FederationPort } from '../federation/port.ts';
 import {
+  erasTopic,
   FairIntake,
   FeedBacklog,
   FeedOrigin,
@@ -17,9 +20,11 @@ import {
   FeedRelay,
   type InputRules,
   IntakeMonitor,
+  StandIn,
 } from '../feed/index.ts';
 import type { Connection } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
+import type { HeldCopies } from '../replication/index.ts';
 import type { BrokerDataDeps } from './broker-data.ts';
 
 export interface FeedDeps extends BrokerDataDeps {
@@ -27,6 +32,8 @@ export interface FeedDeps extends BrokerDataDeps {
   inputs: InputRules;
   isAnnouncer: (account: string) => boolean;
   federation: LinkFederation;
+  /** Undefined unless journals are replicated. */
+  copies: HeldCopies | undefined;
   onRefused: (error: unknown, messages: number) => void;
   /** Whether a session or a share group has a subscription that matches the topic, outside the gateways' `$shard` space. */
   isSubscribed: (topic: string) => boolean;
@@ -47,8 +54,10 @@ export interface Feed {
   stop(): Promise<void>;
 }
 
-export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
-  const { store, inputs, federation, clock, onRefused, inspect } = deps;
+const ERAS_RETRY_MS = 1_000;
+
+export function createFeed({ id, site, dataDir, ingest, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
+  const { store, inputs, federation, copies, clock, onRefused, inspect } = deps;
   const random = deps.random.fork('feed');
   const delaysMs = WRITE_DELAYS_MS[wear];
   const isClockSynced = (): boolean => Number.isFinite(deps.clockUncertaintyMs?.() ?? 0);
@@ -79,6 +88,7 @@ export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig,
     delayMs: delaysMs.qos0,
     onRefused,
   });
+  const standIn = copies && new StandIn({ site, path: join(dataDir, 'stand-in.json'), copies, log: deps.log });
   const origin = new FeedOrigin({
     site,
     store,
@@ -87,6 +97,7 @@ export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig,
     clock,
     random,
     eras,
+    standIn,
     commitDelayMs: delaysMs.commit,
     onUrgent: (shards, waitMs) => recorder.hurry(shards, waitMs),
     inspect,
@@ -114,7 +125,23 @@ export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig,
     for (const local of locals) queueMicrotask(() => local.onChange());
   };
   federation.onReachableChanged(notifyLocals);
-  if (eras) eras.onChange = notifyLocals;
+  const stopped = new AbortController();
+  // The eras have a file of their own, which a copy of the journal lacks.
+  const journalEras = (): void => {
+    if (eras === undefined || copies === undefined || stopped.signal.aborted) return;
+    const [topic, payload] = [erasTopic(site, id), Buffer.from(JSON.stringify(eras.all))];
+    const record = { topic, payload, qos: 1, retain: true, stampMs: store.hlc.now(), origin: id } as const;
+    store
+      .commit({ kind: 'publish', ...record })
+      .catch(() => delay(clock, ERAS_RETRY_MS, stopped.signal).then(journalEras));
+  };
+  journalEras();
+  if (eras) {
+    eras.onChange = () => {
+      notifyLocals();
+      journalEras();
+    };
+  }
   const localFeed = (connection: Connection): LocalFeed => {
     const local: LocalFeed = {
       brokerId: federation.brokerId,
@@ -137,12 +164,14 @@ export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig,
     return local;
   };
   const stop = async (): Promise<void> => {
+    stopped.abort();
     inputs.stop();
     intake.stop();
     relay.stop();
     recorder.stop();
     origin.stop();
     await eras?.stop();
+    await standIn?.stop();
   };
   return { recorder, relay, intake, monitor, isClockSynced, localFeed, stop };
 }

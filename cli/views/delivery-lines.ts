@@ -20,9 +20,14 @@ export function deliveryLine(delivery: MeshDelivery | undefined): string {
 export function lossLines({ origins, gaps }: MeshDelivery): string[] {
   const unknown = origins
     .filter(({ state }) => state !== 'up')
-    .map(({ broker, state }) => `${broker} ${state === 'lost' ? 'lost a journal' : 'is unreachable'}`);
+    .flatMap(({ broker, state, recovered, counts }) => {
+      const what = `${broker} ${state === 'lost' ? 'lost a journal' : 'is unreachable'}`;
+      if (recovered === undefined) return `Unknown  ${what}; the totals have its last known counts`;
+      if (!recovered) return `Unknown  ${what}; it may have acknowledged readings that no reachable copy has`;
+      return state === 'lost' && counts.queued === 0 ? [] : `Copy     ${what}; a copy has all its readings`;
+    });
   return [
-    ...[...new Set(unknown)].map((what) => `Unknown  ${what}; the totals have its last known counts`),
+    ...new Set(unknown),
     ...gaps.filter(({ acknowledged }) => !acknowledged).map((gap) => `Gap      ${oneLine(gapText(gap), 400)}`),
   ];
 }

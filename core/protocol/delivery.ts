@@ -37,6 +37,11 @@ const originSchema = z.object({
   broker: z.string(),
   incarnation: z.string(),
   state: z.enum(['up', 'unreachable', 'lost']),
+  /**
+   * Set while a journal that is not up is read from its copies. True if they are known to hold every acknowledged message, so that
+   * the counts are exact.
+   */
+  recovered: z.boolean().optional(),
   counts: deliveryCountsSchema,
   /** The counts by shard. Gateways' reports are merged per shard, because a shard's owner has newer counts than those committed. */
   shards: z.array(shardSchema).optional(),
@@ -87,7 +92,7 @@ export type DeliveryStatus = z.infer<typeof deliveryStatusSchema>;
 
 export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'distinct'> {
   counts: DeliveryCounts;
-  /** Whether a journal is lost or unreachable, so that more may have been received than `counts` says. */
+  /** Whether a journal is lost or unreachable and not `recovered`, so that more may have been received than `counts` says. */
   unknown: boolean;
   /**
    * Device retries that `counts` includes under `stored` instead of `duplicates`. An upper bound if gateways have lost their
@@ -122,7 +127,7 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
     counts.rejected -= replayed;
     counts.stored += replayed;
   }
-  const unknown = origins.some(({ state }) => state !== 'up');
+  const unknown = origins.some(({ state, recovered }) => state !== 'up' && !recovered);
   return { counts, unknown, storedRetries: storedRetries(journals, views), origins, devices, gaps };
 }
 
@@ -161,9 +166,10 @@ function mergeOrigins(one: OriginDelivery, other: OriginDelivery): OriginDeliver
     received + stored + duplicates + rejected + (state === 'lost' ? -dropped / 2 : dropped / 2);
   const furthest = <T extends { counts: DeliveryCounts }>(a: T, b: T): T =>
     progress(b.counts) > progress(a.counts) ? b : a;
-  if (one.shards === undefined || other.shards === undefined) return { ...furthest(one, other), state };
+  const recovered = state === 'up' ? undefined : one.recovered || (other.recovered ?? one.recovered);
+  if (one.shards === undefined || other.shards === undefined) return { ...furthest(one, other), state, recovered };
   const shards = merged([...one.shards, ...other.shards], ({ shard }) => String(shard), furthest);
-  return { ...one, state, shards, counts: sumDelivery(shards) };
+  return { ...one, state, recovered, shards, counts: sumDelivery(shards) };
 }
 
 function mergeGaps(one: DeliveryGap, other: DeliveryGap): DeliveryGap {

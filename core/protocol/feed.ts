@@ -25,7 +25,7 @@ const shard = count.max(SHARD_COUNT - 1);
 const name = z.string().min(1).max(64);
 const COUNTS_MAX = 64;
 
-const feedCursorSchema = z.object({
+export const feedCursorSchema = z.object({
   shard,
   /** The consumer has finished processing every message below this offset. */
   offset: count,
@@ -43,13 +43,16 @@ const inputsQuerySchema = z.object({
 });
 export type InputsQuery = z.infer<typeof inputsQuerySchema>;
 
+/** Asks `origin` for its copy of a lost broker's journal, instead of its own journal; see broker/feed/stand-in.ts. */
+const copy = z.object({ broker: name, epoch: name }).optional();
+
 export const feedRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('origins'), id: count }),
   /**
    * With `inputs`, the result has type `inputs` unless the broker is too old. It is not a separate request type, because an old
    * broker would disconnect on that.
    */
-  z.object({ type: z.literal('state'), id: count, origin: name, inputs: inputsQuerySchema.optional() }),
+  z.object({ type: z.literal('state'), id: count, origin: name, inputs: inputsQuerySchema.optional(), copy }),
   z.object({
     type: z.literal('fetch'),
     id: count,
@@ -62,6 +65,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     rulesVersion: z.string().max(64).optional(),
     /** Shards whose QoS 0 messages should be journalled promptly, even with low wear. */
     urgent: z.array(shard).max(SHARD_COUNT).optional(),
+    copy,
   }),
   /** A cursor replaces the stored one only if its offset is greater, so repeated and competing commits count once. */
   z.object({
@@ -72,6 +76,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     cursors: z.array(feedCursorSchema).max(SHARD_COUNT),
     /** If set, the broker may delay saving the cursors to share another write's fsync, because the consumer is not waiting. */
     mayDefer: z.boolean().optional(),
+    copy,
   }),
   /** Asks a broker for a device's rejections and traces; it is a feed request to reuse the feed's route to the brokers. */
   z.object({
@@ -112,6 +117,10 @@ export type FeedResult = { isStreamed?: true } & (
       /** All shards, in order, with the cursors of the requesting site. */
       shards: FeedShardState[];
       eras?: ClockEra[];
+      /** Present if this broker's journal is replicated: the lost journals whose copies here have uncommitted messages. */
+      copies?: { broker: string; epoch: string; isEnded: boolean }[];
+      /** For a copy: the brokers of which at least one has every acknowledged message. Absent if that is not certain. */
+      holders?: readonly string[] | undefined;
     }
   | {
       type: 'batch';

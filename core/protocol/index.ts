@@ -91,6 +91,7 @@ export {
   type FeedResponse,
   type FeedResult,
   type FeedShardState,
+  feedCursorSchema,
   feedRequestSchema,
   type InputsQuery,
 } from './feed.ts';

@@ -27,6 +27,10 @@ export function findingsOf(mesh: Parts & Pick<MeshStatus, 'delivery'>): string[]
     if (origins.some(({ broker, state }) => broker === id && state === 'up')) continue;
     findings.push(`No gateway can read the journal of ${id}; check its links.`);
   }
+  for (const { broker, state, recovered } of origins) {
+    if (state === 'lost' && recovered === false)
+      findings.push(`The copies of the journal that ${broker} lost may be incomplete; start any broker that is down.`);
+  }
   if (gaps.some(({ acknowledged }) => !acknowledged)) {
     findings.push('A loss is not acknowledged: see `lattice gap list`, then run `lattice gap ack --all`.');
   }

@@ -11,7 +11,9 @@ export function deliveryOf(statuses: readonly Pick<GatewayStatus, 'delivery' | '
   return {
     counts,
     unknown,
-    unreachable: origins.filter(({ state }) => state === 'unreachable').map(({ broker }) => broker),
+    unreachable: origins
+      .filter(({ state, recovered = state !== 'unreachable' }) => !recovered)
+      .map(({ broker }) => broker),
     openGaps: gaps.filter(({ acknowledged }) => !acknowledged).map(gapText),
     hasDeadLetters: counts.rejected > 0 && statuses.some(({ deadLetters = 0 }) => deadLetters > 0),
     devices: devices.filter(({ outcome }) => outcome !== 'duplicates').slice(0, DEVICES_MAX),

@@ -12,7 +12,7 @@ import {
   sumAccounts,
   sumDelivery,
 } from '../../../core/protocol/index.ts';
-import { type Journal, Journals, journalId, journalsSchema } from './journals.ts';
+import { isReadable, type Journal, Journals, journalId, journalsSchema } from './journals.ts';
 
 export const deliverySnapshotSchema = z.object({
   journals: journalsSchema,
@@ -23,7 +23,7 @@ export const deliverySnapshotSchema = z.object({
 });
 type DeliverySnapshot = z.infer<typeof deliverySnapshotSchema>;
 
-export const lostJournalSchema = z.object({ journal: journalsSchema.element, gap: deliveryGapSchema });
+export const lostJournalSchema = z.object({ journal: journalsSchema.element, gap: deliveryGapSchema.optional() });
 type LostJournal = z.infer<typeof lostJournalSchema>;
 
 /** At these limits the least recent entry is evicted, preferring an acknowledged gap. Counts are not affected. */
@@ -118,26 +118,44 @@ export class Delivery {
     else if (known?.devices.length === 0) known.devices = devices.slice(0, GAP_DEVICES_MAX);
   }
 
-  /** Marks a broker's journal as lost, and records a delivery gap of unknown size. */
+  /** Marks a broker's journal as lost, and records a delivery gap of unknown size unless its copies are yet to be read. */
   noteJournalLost(journal: Journal, atMs: number): void {
     journal.state = 'lost';
-    const id = `${journalId(journal)}/lost`;
-    const loss = { id, node: journal.broker, cause: 'FEED_JOURNAL_LOST', count: null, devices: [] };
+    if (!journal.hasCopies) this.#addLostJournal(journal, atMs);
+  }
+
+  /** Records whether the copies of a lost journal hold all of it. A holder that returns late can thus withdraw the gap. */
+  noteRecovery(journal: Journal, isRecovered: boolean, atMs: number): void {
+    journal.isRecovered = isRecovered;
+    if (isRecovered) this.version += Number(this.#gaps.delete(lossId(journal)));
+    else if (!this.#gaps.has(lossId(journal))) this.#addLostJournal(journal, atMs);
+  }
+
+  #addLostJournal(journal: Journal, atMs: number): void {
+    const loss = { id: lossId(journal), node: journal.broker, cause: 'FEED_JOURNAL_LOST', count: null, devices: [] };
     this.addLoss(loss, atMs, journal.caughtUpMs);
   }
 
   lostJournals(): LostJournal[] {
     return this.journals.snapshot().flatMap((journal) => {
-      const gap = this.#gaps.get(`${journalId(journal)}/lost`);
-      return journal.isLost && gap !== undefined ? [{ journal, gap }] : [];
+      const gap = this.#gaps.get(lossId(journal));
+      return journal.isLost && (gap !== undefined || journal.isRecovered || journal.hasCopies)
+        ? [{ journal, gap }]
+        : [];
     });
   }
 
   mergeLostJournal({ journal, gap }: LostJournal): void {
-    this.journals.mergeLost(journal);
+    const own = this.journals.mergeLost(journal);
+    this.version++;
+    // Another gateway's verdict is adopted only once it has finished with the copies.
+    if (own?.state === 'lost' && journal.isRecovered && !journal.hasCopies) {
+      own.hasCopies = false;
+      this.noteRecovery(own, true, 0);
+    }
+    if (gap === undefined || own?.isRecovered) return;
     if (!this.#gaps.has(gap.id)) this.addLoss(gap, gap.toMs, gap.fromMs);
     if (gap.acknowledged) this.acknowledge([gap.id]);
-    this.version++;
   }
 
   /** Marks gaps as acknowledged by an operator. Returns the ids of those that were unacknowledged. */
@@ -178,16 +196,20 @@ function keyOf({ site, device, outcome, code }: Pick<DeviceOutcome, 'site' | 'de
   return `${site}/${device}/${outcome}/${code}`;
 }
 
-function originOf({ broker, epoch, state, partitions }: Journal, owns: (shard: number) => boolean): OriginDelivery {
+const lossId = (journal: Pick<Journal, 'broker' | 'epoch'>): string => `${journalId(journal)}/lost`;
+
+function originOf(journal: Journal, owns: (shard: number) => boolean): OriginDelivery {
+  const { broker, epoch, state, partitions, hasCopies, isRecovered = false } = journal;
+  const recovery = state !== 'up' && (hasCopies || isRecovered) && { recovered: isRecovered };
   const shards = partitions.flatMap((partition) => {
     const { shard, settledOffset, received } = partition;
     const { counts, unread, numbered } = partition.totals(owns(shard));
-    if (state === 'lost') {
+    if (!isReadable(journal)) {
       counts.queued -= unread;
       counts.dropped += unread;
     }
     const offsets = { settled: settledOffset, end: received };
     return received + counts.received === 0 ? [] : [{ shard, counts, offsets, numbered }];
   });
-  return { broker, incarnation: epoch, state, counts: sumDelivery(shards), shards };
+  return { broker, incarnation: epoch, state, ...recovery, counts: sumDelivery(shards), shards };
 }

@@ -7,6 +7,8 @@ export const journalsSchema = z.array(
     broker: z.string(),
     epoch: z.string(),
     isLost: z.boolean(),
+    hasCopies: z.boolean().optional(),
+    isRecovered: z.boolean().optional(),
     caughtUpMs: z.number().optional(),
     partitions: z.array(partitionSchema),
   }),
@@ -18,6 +20,10 @@ export interface Journal {
   readonly broker: string;
   readonly epoch: string;
   state: OriginDelivery['state'];
+  /** Whether other brokers may hold copies that have to be read if the journal is not up. */
+  hasCopies?: boolean | undefined;
+  /** Whether the copies are known to hold every message that the broker acknowledged. */
+  isRecovered?: boolean | undefined;
   /** When this gateway last read the journal to its end, or else first saw it. If the journal is lost, the delivery gap starts here. */
   caughtUpMs: number | undefined;
   /** When a long poll of an in-process journal ended or will time out. A new message ends the poll at once. */
@@ -30,6 +36,10 @@ const CAUGHT_UP_MS = 12_000;
 
 export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: number): boolean {
   return nowMs - Math.max(caughtUpMs, polledMs) < CAUGHT_UP_MS;
+}
+
+export function isReadable({ state, hasCopies = false }: Journal): boolean {
+  return state !== 'lost' || hasCopies;
 }
 
 /** Limit on remembered lost journals. Beyond it, the oldest is forgotten along with its counts. */
@@ -60,21 +70,28 @@ export class Journals {
     return journal;
   }
 
+  /** Finds a journal, or adds it as lost. Undefined at the limit. */
+  find(broker: string, epoch: string): Journal | undefined {
+    const known = this.all.find((each) => each.broker === broker && each.epoch === epoch);
+    if (known !== undefined || this.all.filter(({ state }) => state === 'lost').length >= LOST_MAX) return known;
+    this.all.push(journalOf({ broker, epoch, isLost: true, partitions: [] }));
+    return this.all.at(-1);
+  }
+
   /**
    * Merges another gateway's final counts (stored, rejected, dropped) for a lost journal, if newer. Ignores a journal that is
    * live here.
    */
-  mergeLost(saved: JournalsSnapshot[number]): void {
-    let journal = this.all.find(({ broker, epoch }) => broker === saved.broker && epoch === saved.epoch);
-    if (journal === undefined && this.all.filter(({ state }) => state === 'lost').length < LOST_MAX) {
-      journal = journalOf({ ...saved, isLost: true, partitions: [] });
-      this.all.push(journal);
-    }
-    if (journal?.state !== 'lost') return;
+  mergeLost(saved: JournalsSnapshot[number]): Journal | undefined {
+    const journal = this.find(saved.broker, saved.epoch);
+    if (journal?.state !== 'lost') return journal;
+    journal.caughtUpMs ??= saved.caughtUpMs;
+    if (saved.hasCopies && !journal.isRecovered) journal.hasCopies = true;
     for (const theirs of saved.partitions) {
       const partition = journal.partitions[theirs.shard] as Partition;
       if (theirs.offset >= partition.snapshot().offset) partition.noteState({ ...theirs, oldest: 0 });
     }
+    return journal;
   }
 
   partitions(shard?: number): Partition[] {
@@ -83,7 +100,7 @@ export class Journals {
 
   /** For each live journal, the offset below which the dedup index may already have the shard's readings. */
   replayEnds(shard: number): Record<string, number> {
-    const live = this.all.filter(({ state }) => state !== 'lost');
+    const live = this.all.filter(isReadable);
     return Object.fromEntries(live.map((each) => [journalId(each), (each.partitions[shard] as Partition).replayEnd]));
   }
 
@@ -95,10 +112,12 @@ export class Journals {
   }
 
   snapshot(until?: number): JournalsSnapshot {
-    return this.all.map(({ broker, epoch, state, caughtUpMs, partitions }) => ({
+    return this.all.map(({ broker, epoch, state, caughtUpMs, hasCopies, isRecovered, partitions }) => ({
       broker,
       epoch,
       caughtUpMs,
+      hasCopies,
+      isRecovered,
       isLost: state === 'lost',
       partitions: partitions.filter((each) => each.received + each.replayEnd > 0).map((each) => each.snapshot(until)),
     }));
@@ -109,11 +128,10 @@ export function journalId({ broker, epoch }: Pick<Journal, 'broker' | 'epoch'>):
   return `${broker}/${epoch}`;
 }
 
-function journalOf({ broker, epoch, isLost, caughtUpMs, partitions }: JournalsSnapshot[number]): Journal {
+function journalOf({ isLost, caughtUpMs, partitions, ...rest }: JournalsSnapshot[number]): Journal {
   const saved = new Map(partitions.map((partition) => [partition.shard, partition]));
   return {
-    broker,
-    epoch,
+    ...rest,
     caughtUpMs,
     state: isLost ? 'lost' : 'unreachable',
     partitions: Array.from({ length: SHARD_COUNT }, (_, shard) => new Partition(shard, saved.get(shard))),

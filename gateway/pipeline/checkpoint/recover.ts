@@ -4,7 +4,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import { TouchedMinutes } from '../../jobs/rollups/index.ts';
-import { DedupIndex, Delivery, Tally } from '../accounting/index.ts';
+import { DedupIndex, Delivery, isReadable, Tally } from '../accounting/index.ts';
 import { type BufferRecord, decodeRecord, isCounted } from '../buffer/index.ts';
 import { keyOf, noteRecord } from '../ingest/index.ts';
 import { Coverage, cutProgress, progressBelow, type ReplicationProgress } from '../replication/index.ts';
@@ -44,8 +44,8 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
   // Rewinds the cursors past the end of a truncated buffer, so that the lost records are fetched from the brokers again.
   for (const partition of delivery.journals.partitions()) partition.rewind(({ to }) => to > buffer.durablePosition);
   const { hasUncheckedTail, ...folded } = await fold(startOf(progress), buffer, log);
-  for (const { state, partitions } of delivery.journals.all) {
-    if (hasUncheckedTail && state !== 'lost') for (const partition of partitions) partition.noteUncheckedTail();
+  for (const { partitions } of delivery.journals.all.filter(isReadable)) {
+    if (hasUncheckedTail) for (const partition of partitions) partition.noteUncheckedTail();
   }
   return { ...folded, delivery, isCheckpointAhead: (progress?.takenPosition ?? 0) > buffer.durablePosition };
 }

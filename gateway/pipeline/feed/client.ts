@@ -55,7 +55,10 @@ export class FeedClient {
     timer.cancel();
     signal?.removeEventListener('abort', cancel);
     this.#waiting.delete(id);
-    if (request.type !== 'origins') this.onResponse?.(request.origin, result);
+    const copy = 'copy' in request ? request.copy : undefined;
+    // A copy's state is not reported, since its broker may be running again with a newer one.
+    if (request.type !== 'origins' && !(copy && request.type === 'state'))
+      this.onResponse?.(copy?.broker ?? request.origin, result);
     return result;
   }
 

@@ -1,11 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import { delay, waitAtMost } from '../../../core/time/index.ts';
-import type { Stretch } from '../accounting/index.ts';
+import { journalId, type Stretch } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import type { FeedClient } from './client.ts';
-import { OriginReader, type OriginReaderOptions } from './origin-reader.ts';
+import { CopyReader } from './copy-reader.ts';
+import { type FeedState, OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
-export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInherited' | 'onBatch'> {
+export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInherited' | 'onBatch' | 'onCopies'> {
   client: FeedClient;
   /** True if there is no other gateway, so none commits cursors or needs this one's sequence numbers. */
   isOnlyGateway: boolean;
@@ -32,8 +33,9 @@ export class FeedConsumer {
   /** How many messages were waiting in shards taken over since startup, and the delay from the last takeover to its first fetch. */
   readonly takeovers = { readings: 0, lastMs: 0 };
   readonly #options: FeedConsumerOptions;
+  /** By broker, or by journal id for the readers of copies. */
   readonly #readers = new Map<string, OriginReader>();
-  readonly #running: Promise<void>[] = [];
+  readonly #running = new Set<Promise<void>>();
   readonly #stopped = new AbortController();
   #gainedMs = 0;
   #wake: () => void = () => {};
@@ -50,7 +52,7 @@ export class FeedConsumer {
     }
     for (const { broker, state } of delivery.journals.all) if (state !== 'lost') this.#read(broker);
     client.onChange = () => void this.refresh();
-    this.#running.push(this.#runRounds());
+    this.#running.add(this.#runRounds());
   }
 
   /** Call before the connection closes. */
@@ -73,6 +75,7 @@ export class FeedConsumer {
   /** Refreshes the delivery counts from the brokers, waiting at most REFRESH_WAIT_MS for their responses. */
   async refresh(): Promise<void> {
     const { signal } = this.#stopped;
+    this.#readCopies();
     const refreshed = this.#discover().then(() =>
       Promise.all([...this.#readers.values()].map((each) => each.refresh(signal))),
     );
@@ -118,13 +121,47 @@ export class FeedConsumer {
 
   #read(origin: string): void {
     if (this.#readers.has(origin) || this.#options.removed?.includes(origin)) return;
+    this.#run(origin, new OriginReader(origin, this.#readerOptions()));
+  }
+
+  #readCopies(): void {
+    for (const journal of this.#options.delivery.journals.all) {
+      if (!journal.hasCopies || journal.state === 'up' || this.#readers.has(journalId(journal))) continue;
+      this.#run(journalId(journal), new CopyReader(journal, this.#readerOptions()));
+    }
+  }
+
+  /** A holder lists its copies until they are committed, which also reaches a gateway that never saw their journals. */
+  #noteCopies(copies: NonNullable<FeedState['copies']>): void {
+    const { journals } = this.#options.delivery;
+    for (const { broker, epoch, isEnded } of copies) {
+      const journal = isEnded
+        ? journals.find(broker, epoch)
+        : (journals.current(broker) ?? journals.open(broker, epoch));
+      if (journal?.epoch !== epoch) continue;
+      if (journal.state !== 'up') journal.hasCopies = true;
+      // The broker carries on in the same epoch, so the holder of its earlier copy needs only the cursors.
+      else if (isEnded) void new CopyReader(journal, this.#readerOptions()).refresh(this.#stopped.signal);
+    }
+    this.#readCopies();
+  }
+
+  #run(key: string, reader: OriginReader): void {
+    this.#readers.set(key, reader);
+    const running = reader.run(this.#stopped.signal).then(() => {
+      this.#readers.delete(key);
+      this.#running.delete(running);
+    });
+    this.#running.add(running);
+  }
+
+  #readerOptions(): FeedConsumerOptions & OriginReaderOptions {
     const onInherited = (messages: number): void => {
       this.takeovers.readings += messages;
       this.takeovers.lastMs = Math.round(this.#options.clock.monotonicMs() - this.#gainedMs);
     };
-    const reader = new OriginReader(origin, { ...this.#options, onInherited, onBatch: () => this.#wake() });
-    this.#readers.set(origin, reader);
-    this.#running.push(reader.run(this.#stopped.signal));
+    const onCopies: OriginReaderOptions['onCopies'] = (copies) => this.#noteCopies(copies);
+    return { ...this.#options, onInherited, onCopies, onBatch: () => this.#wake() };
   }
 
   /** Commits cursors in a loop, and polls for changes that are not pushed: new brokers, lost commits, other gateways' cursors. */
@@ -135,6 +172,7 @@ export class FeedConsumer {
     let [discoveredMs, refreshedMs] = [firstMs, firstMs];
     while (!signal.aborted) {
       const startMs = clock.monotonicMs();
+      this.#readCopies();
       this.#commit();
       const pauseMs = (clock.monotonicMs() - startMs) / COMMIT.costShare;
       const discoveryMs = startMs - firstMs < DISCOVERY.eagerMs ? DISCOVERY.eagerIntervalMs : DISCOVERY.intervalMs;

@@ -1,7 +1,13 @@
 import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
 import { RuleHistory, ruleSpansSchema } from '../../../core/inputs/index.ts';
-import { deviceKey, FEED_WAIT_MS_MAX, type FeedResult, parseMeshTopic } from '../../../core/protocol/index.ts';
+import {
+  deviceKey,
+  FEED_WAIT_MS_MAX,
+  type FeedRequest,
+  type FeedResult,
+  parseMeshTopic,
+} from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
 import type { Readable, RecordBuffer } from '../buffer/index.ts';
@@ -10,6 +16,8 @@ import { type FeedClient, TIMED_OUT } from './client.ts';
 import { FetchPacer } from './pacer.ts';
 
 type Batch = Extract<FeedResult, { type: 'batch' }>;
+export type FeedState = Extract<FeedResult, { type: 'state' }>;
+export type Fetch = Omit<Extract<FeedRequest, { type: 'fetch' }>, 'id'>;
 
 export interface OriginReaderOptions {
   site: string;
@@ -31,6 +39,8 @@ export interface OriginReaderOptions {
   /** Called with the number of messages that were waiting in shards taken over from another gateway. */
   onInherited: (messages: number) => void;
   onBatch: () => void;
+  /** Called with the copies of lost journals that the broker holds. */
+  onCopies: (copies: NonNullable<FeedState['copies']>) => void;
 }
 
 /** The long poll's duration. It is short, since a request or its response may be lost. */
@@ -70,7 +80,7 @@ export class OriginReader {
   /** Ends after `stopped` has aborted and `interrupt` was called. Never rejects. */
   async run(stopped: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
-    while (!stopped.aborted) {
+    while (!stopped.aborted && this.isNeeded()) {
       this.#interrupted = new AbortController();
       const { signal } = this.#interrupted;
       try {
@@ -83,6 +93,14 @@ export class OriginReader {
       await delay(clock, this.#retryMs, signal);
       this.#retryMs = Math.min(RETRY_MS.max, 2 * this.#retryMs);
     }
+  }
+
+  protected isNeeded(): boolean {
+    return true;
+  }
+
+  protected fetch(request: Fetch, timeoutMs: number, signal: AbortSignal): Promise<FeedResult> {
+    return this.#options.client.request(request, timeoutMs, signal);
   }
 
   /** Loads the broker's cursors and counts. Resolves with undefined if it is unreachable. */
@@ -107,6 +125,9 @@ export class OriginReader {
       return undefined;
     }
     journal.state = 'up';
+    journal.hasCopies = state.copies && true;
+    journal.isRecovered = undefined;
+    this.#options.onCopies(state.copies ?? []);
     for (const shardState of state.shards) {
       const partition = journal.partitions[shardState.shard] as Partition;
       partition.noteState(shardState);
@@ -122,7 +143,7 @@ export class OriginReader {
     if (lost !== undefined) {
       const cause = 'FEED_JOURNAL_LOST';
       delivery.noteJournalLost(lost, Math.round(clock.wallMs()));
-      log.error({ code: cause, origin: this.#origin }, ERROR_CODES[cause].what);
+      if (!lost.hasCopies) log.error({ code: cause, origin: this.#origin }, ERROR_CODES[cause].what);
       this.interrupt();
     }
     void save();
@@ -154,12 +175,14 @@ export class OriginReader {
       const requestedMs = Math.round(clock.wallMs());
       const isAtEnd: boolean = isLocal && !hasMore;
       if (isAtEnd) journal.polledMs = requestedMs + waitMs;
-      const batch = await client.request(request, waitMs + this.#timeoutMs, signal);
+      const batch = await this.fetch(request, waitMs + this.#timeoutMs, signal);
       if (isAtEnd) journal.polledMs = clock.wallMs();
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
       if (batch.type !== 'batch' || signal.aborted) return;
       // Rechecks the cursors before declaring a loss, since the broker also trims what another gateway has committed.
       if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
+      // While a broker comes or goes, the readers of its journal and of its copy may have fetched the same messages.
+      if (journal.hasCopies && owned.some(({ offset }, at) => offset !== from[at]?.[1])) return;
       this.#options.onBatch();
       await this.#ingest(journal, batch, stopped);
       this.#retryMs = RETRY_MS.min;

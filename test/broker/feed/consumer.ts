@@ -38,10 +38,14 @@ export class Consumer {
     return new Consumer(await connect(port, { ...credentials('gateway', 'g1'), clientId: 'g1', clean: false }));
   }
 
-  async ask<T extends FeedResponse['type']>(expected: T, request: WithoutId<FeedRequest>): Promise<ResponseOf<T>> {
+  send(request: WithoutId<FeedRequest>): Promise<FeedResponse> {
     const id = this.#pending.size;
     this.client.mqtt.publish(FEED_REQUEST_TOPIC, JSON.stringify({ ...request, id }));
-    const response = await new Promise<FeedResponse>((resolve) => this.#pending.set(id, resolve));
+    return new Promise((resolve) => this.#pending.set(id, resolve));
+  }
+
+  async ask<T extends FeedResponse['type']>(expected: T, request: WithoutId<FeedRequest>): Promise<ResponseOf<T>> {
+    const response = await this.send(request);
     if (response.type !== expected) throw new Error(`expected ${expected}: ${JSON.stringify(response)}`);
     return response as ResponseOf<T>;
   }

@@ -107,6 +107,8 @@ export function testSite() {
 
 export interface GatewayOptions {
   config?: object;
+  /** Sends feed requests to a real broker instead. */
+  request?: (request: FeedRequest) => Promise<FeedResult>;
   clock?: Clock;
   meshClock?: Clock;
   /** The buffer's disk. */
@@ -137,7 +139,8 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
   const buffer = await openLog({ directory: join(dataDir, 'buffer'), ...logOptionsOf(config.buffer) }, { clock, fs });
   const feedClient: FeedClient = new FeedClient(clock, async (payload) => {
     const request = decodeFeedRequest(payload);
-    const result: FeedResult = { ...origin.answer(request), ...(origin.isStreamed && { isStreamed: true }) };
+    const answer = options.request ? await options.request(request) : origin.answer(request);
+    const result: FeedResult = { ...answer, ...(origin.isStreamed && { isStreamed: true }) };
     feedClient.deliver(
       encodeFeedResponse({ ...(origin.eras ? await origin.eras.addTo(result) : result), id: request.id }),
     );

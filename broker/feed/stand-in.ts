@@ -1,0 +1,187 @@
+import type { Logger } from 'pino';
+import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
+import { clockEraSchema, type FeedResult, feedCursorSchema } from '../../core/protocol/index.ts';
+import type { BrokerState } from '../persistence/state/index.ts';
+import type { Copy, HeldCopies } from '../replication/index.ts';
+import { savedSpans, spansVersion } from './input-rules.ts';
+import type { Consumer, OriginRequest } from './origin.ts';
+import { FeedReader } from './reader.ts';
+
+export interface StandInOptions {
+  site: string;
+  /** The file for the cursors. */
+  path: string;
+  copies: HeldCopies;
+  log: Logger;
+}
+
+const progressSchema = z.object({
+  broker: z.string(),
+  epoch: z.string(),
+  holders: z.array(z.string()).readonly().optional(),
+  shards: z.array(feedCursorSchema.extend({ received: z.int() })),
+  isFinal: z.boolean(),
+});
+/** The site's cursors in one copy. Once final, it outlasts the copy, for gateways that were offline. */
+type Progress = z.infer<typeof progressSchema>;
+
+interface Served {
+  copy: Copy;
+  state: BrokerState;
+  reader: FeedReader;
+}
+
+const USER = 'feed';
+/** Limit on remembered copies. The oldest is forgotten first. */
+const PROGRESS_MAX = 64;
+
+export const erasTopic = (site: string, broker: string): string => `lattice/v1/${site}/clock-eras/${broker}`;
+const isDrained = ({ shards }: Progress): boolean => shards.every(({ offset, received }) => offset >= received);
+const lengthOf = ({ shards }: Progress): number => shards.reduce((sum, { received }) => sum + received, 0);
+
+/**
+ * Serves the feeds of lost brokers from this broker's copies of their journals. It never writes to a copy, since the broker may be
+ * running behind a partition; the cursors have a file of their own.
+ */
+export class StandIn {
+  readonly #options: StandInOptions;
+  readonly #served = new Map<Progress, Served>();
+  /** The end and state that each copy had when it was last opened. */
+  readonly #opened = new WeakMap<Copy, string>();
+  #progress: Progress[] | undefined;
+  #work: Promise<unknown> = Promise.resolve();
+
+  constructor(options: StandInOptions) {
+    this.#options = options;
+    options.copies.use(USER, () => void this.#refresh());
+  }
+
+  async stop(): Promise<void> {
+    await this.#work;
+  }
+
+  list(): { broker: string; epoch: string; isEnded: boolean }[] {
+    return [...this.#served]
+      .filter(([progress]) => !isDrained(progress))
+      .map(([{ broker, epoch }, { copy }]) => ({ broker, epoch, isEnded: copy.state === 'ended' }));
+  }
+
+  /** Undefined without such a copy, and for other sites: the filters that the lost broker applied to them are not known here. */
+  async answer(
+    request: OriginRequest,
+    of: { broker: string; epoch: string },
+    consumer: Consumer,
+  ): Promise<FeedResult | undefined> {
+    const { site } = this.#options;
+    await this.#refresh();
+    // A folder that is restored from a backup keeps its epoch for a while, so there can be several copies.
+    const matches = (this.#progress ?? [])
+      .filter(
+        (each) => each.broker === of.broker && each.epoch === of.epoch && (each.isFinal || this.#served.has(each)),
+      )
+      .sort((a, b) => lengthOf(a) - lengthOf(b));
+    const progress = matches.at(-1);
+    if (progress === undefined || consumer.site !== site) return undefined;
+    const served = this.#served.get(progress);
+    if (request.type === 'state') {
+      const { epoch, shards } = progress;
+      const { holders } = served?.copy ?? progress;
+      return { type: 'state', epoch, site, holders, shards: shards.map((each) => ({ ...each, oldest: 0 })) };
+    }
+    if (request.type === 'commit') {
+      for (const { shards } of matches) advance(shards, request.cursors);
+      await this.#serially(() => this.#save());
+      return { type: 'committed' };
+    }
+    if (request.type !== 'fetch' || served === undefined) return undefined;
+    const { state } = served;
+    const batch = await served.reader.read(request.from, { ...consumer, isInProcess: false });
+    const spans = savedSpans(state, { site, id: of.broker }, state.position + 1) ?? [];
+    const version = spansVersion(spans);
+    const [saved] = state.retained.matching(erasTopic(site, of.broker));
+    const eras = (saved && tryParseJson(saved.payload, z.array(clockEraSchema))) ?? [];
+    return {
+      ...batch,
+      eras: eras.map((era) => ({ ...era, isOpen: era.isOpen && served.copy.state !== 'ended' })),
+      ...(request.rulesVersion !== version && { rules: { version, spans } }),
+    };
+  }
+
+  #serially(task: () => Promise<void>): Promise<void> {
+    const result = this.#work.then(task);
+    this.#work = result.catch(() => {});
+    return result;
+  }
+
+  /** Never rejects. A failed save is repeated by the next call. */
+  #refresh(): Promise<void> {
+    return this.#serially(() => this.#update()).catch(() => {});
+  }
+
+  async #update(): Promise<void> {
+    const { path, copies, log } = this.#options;
+    // Without the file, the gateways commit their cursors again.
+    const parse = (bytes: Buffer): Progress[] | undefined => tryParseJson(bytes, z.array(progressSchema));
+    this.#progress ??= (await loadMirrored(path, parse).catch(() => [])) ?? [];
+    const held = copies.list();
+    const versionOf = ({ end, state }: Copy): string => `${end} ${state}`;
+    const changed = held.filter((copy) => this.#opened.get(copy) !== versionOf(copy));
+    for (const [progress, { copy }] of this.#served)
+      if (changed.includes(copy) || !held.includes(copy)) this.#served.delete(progress);
+    for (const copy of changed) {
+      this.#opened.set(copy, versionOf(copy));
+      if (copy.state === 'live') continue;
+      await this.#open(copy, this.#progress).catch((error: unknown) => {
+        log.error({ origin: copy.origin, reason: messageOf(error) }, "cannot read the copy of a lost broker's journal");
+        if (codeOf(error) === 'DATA_DAMAGED') copy.done(USER, false);
+      });
+    }
+    if (this.#finished().length > 0) await this.#save();
+  }
+
+  async #open(copy: Copy, all: Progress[]): Promise<void> {
+    const { origin: broker, incarnation, holders } = copy;
+    const store = await copy.open();
+    const { feed } = store.state;
+    // A journal has no epoch until a gateway asks. One is made up only when its broker can no longer choose another.
+    const epoch = feed.epoch ?? (copy.state === 'ended' && feed.received.some(Boolean) ? incarnation : undefined);
+    if (epoch === undefined) return copy.done(USER, false);
+    const shards = feed.cursorsOf(this.#options.site).map(({ shard, offset, counts }) => {
+      return { shard, offset, counts: epoch === feed.epoch ? counts : {}, received: feed.received[shard] as number };
+    });
+    const earlier = all.findIndex((each) => each.broker === broker && each.epoch === epoch && !this.#served.has(each));
+    if (earlier >= 0) advance(shards, all.splice(earlier, 1)[0]!.shards);
+    const progress = { broker, epoch, holders, shards, isFinal: false };
+    if (all.push(progress) > PROGRESS_MAX)
+      all.splice(
+        all.findIndex((each) => !this.#served.has(each)),
+        1,
+      );
+    this.#served.set(progress, { copy, state: store.state, reader: new FeedReader(store) });
+  }
+
+  #finished(): [Progress, Served][] {
+    return [...this.#served].filter(([progress, { copy }]) => copy.state === 'ended' && isDrained(progress));
+  }
+
+  /** Saves the cursors, and then releases the copies that are ended and drained. */
+  async #save(): Promise<void> {
+    const finished = this.#finished();
+    for (const [progress] of finished) progress.isFinal = true;
+    await writeMirrored(this.#options.path, JSON.stringify(this.#progress));
+    for (const [progress, { copy }] of finished) {
+      this.#served.delete(progress);
+      copy.done(USER, false);
+    }
+  }
+}
+
+/** The greater offset wins, as at the origin. */
+function advance(shards: Progress['shards'], cursors: readonly z.infer<typeof feedCursorSchema>[]): void {
+  for (const { shard, offset, counts } of cursors) {
+    if (offset > shards[shard]!.offset) Object.assign(shards[shard]!, { offset, counts });
+  }
+}
