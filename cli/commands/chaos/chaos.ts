@@ -31,11 +31,8 @@ export async function chaos({
   if (!ok) print(`\n${statusText(status)}`);
   const rows = checks.map((check) => [check.name, count(check.value), check.goal, check.ok ? '' : 'FAILED']);
   print(`\n${table(['check', 'found', 'expected', ''], rows)}\n`);
-  print(
-    ok
-      ? 'Passed: every acknowledged reading that a surviving disk held is stored once.'
-      : 'FAILED: see the marked checks.',
-  );
+  const scope = options.ack === 'replicated' ? 'no damaged file took' : 'a surviving disk held';
+  print(ok ? `Passed: every acknowledged reading that ${scope} is stored once.` : 'FAILED: see the marked checks.');
   if (json) process.stdout.write(`${JSON.stringify({ ok, seed, faults, checks })}\n`);
   return ok ? EXIT.ok : EXIT.failed;
 }

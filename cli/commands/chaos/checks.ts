@@ -1,8 +1,9 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { meshDelivery } from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { nodeDamage } from '../gap/damage.ts';
-import type { MeshStatus } from '../status/status.ts';
+import { type MeshStatus, meshStatus } from '../status/status.ts';
 import type { CountingDevices, Publication } from './counting-devices.ts';
 import { eventually } from './eventually.ts';
 import { assertShardsBalanced, type LocalMesh, RECOVERY_TIMEOUT_MS, runCommand, statusOf } from './operations.ts';
@@ -57,6 +58,31 @@ export async function statusChecks(
     exactly('status: exit code after gap ack', Number((await completeStatus(mesh)).code), 0, ''),
   ];
   return { status, checks };
+}
+
+/** Checks that `lattice status` has exact counts for each wiped broker, from the copies of its journal. */
+export function recoveryChecks({ delivery }: MeshStatus, wipes: number): Check[] {
+  const recovered = delivery?.origins.filter((origin) => origin.recovered).length ?? 0;
+  return [
+    {
+      name: 'status: journals recovered from a copy',
+      value: recovered,
+      unit: '',
+      goal: `>= ${wipes}`,
+      ok: recovered >= wipes,
+    },
+  ];
+}
+
+/** Throws unless each broker has reported current copies on all others after `sinceMs`, and no lost journal is still being read. */
+export async function assertCopiesCurrent({ endpoints }: LocalMesh, sinceMs: number): Promise<void> {
+  const { brokers, gateways, gatewaysDown } = await meshStatus(endpoints, systemClock);
+  const all = endpoints.brokers.length;
+  if (brokers.filter(({ atMs, replication }) => atMs > sinceMs && replication?.holders.length === all - 1).length < all)
+    throw new Error("a broker's copies are not current");
+  const origins = gateways.flatMap(({ delivery }) => delivery?.origins ?? []).filter(({ state }) => state !== 'up');
+  if (gatewaysDown.length > 0 || origins.some(({ recovered, counts }) => recovered === false || counts.queued > 0))
+    throw new Error('a lost journal has not been read from its copies');
 }
 
 /** Retries `status` until every process responds, since one can time out on a busy machine. Returns the last result otherwise. */

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { jsonOption, run, whole } from '../../../core/command/options.ts';
 
 /** `entry` is the script that the mesh's processes run. */
@@ -7,6 +7,11 @@ export function addChaosCommand(program: Command, entry: string): void {
     .command('chaos')
     .description('run a failure drill on a throwaway mesh')
     .option('--faults <n>', 'number of faults, 1 to 200', whole(1, 200), 10)
+    .addOption(
+      new Option('--ack <mode>', 'replicated: three brokers, and a wiped one must lose nothing')
+        .choices(['local', 'replicated'])
+        .default('local'),
+    )
     .option('--seed <text>', 'selects the targets and pauses (default: the time)')
     .option('--freeze-every <n>', 'every Nth fault suspends a process for 1 to 8 s; 0 for none', whole(0, 200), 3)
     .option('--wipe-every <n>', "every Nth fault deletes a broker's or gateway's data; 0 for none", whole(0, 200), 5)
@@ -25,12 +30,13 @@ deletes the mesh. No other mesh is touched, nor this machine's clock. If two kin
 freeze, damage, clock. The other faults are kills.
 
 Exit code 1 if an acknowledged reading is missing, duplicated or mistimed, or if \`lattice status\` disagrees with the
-store. Readings that only a wiped broker or a damaged journal record held are counted separately. With --json, progress
-goes to standard error.
+store. Readings that only a wiped broker or a damaged journal record held are counted separately; with --ack replicated,
+a wipe excuses nothing. With --json, progress goes to standard error.
 
 Examples:
   $ lattice chaos
   $ lattice chaos --faults 30 --seed 7 --logs chaos-logs
+  $ lattice chaos --ack replicated --wipe-every 3
   $ lattice chaos --wipe-every 0 --damage-every 1 --json`,
     )
     .action(run(async (options) => (await import('./chaos.ts')).chaos({ ...options, entry })));

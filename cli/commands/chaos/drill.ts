@@ -5,12 +5,12 @@ import { damageProblems } from '../../../core/files/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import type { MeshStatus } from '../status/status.ts';
-import { assertDrained, type Check, fleetChecks, statusChecks } from './checks.ts';
+import { assertCopiesCurrent, assertDrained, type Check, fleetChecks, recoveryChecks, statusChecks } from './checks.ts';
 import { CountingDevices, type Publication } from './counting-devices.ts';
 import { eventually } from './eventually.ts';
 import { watchFailovers } from './failovers.ts';
 import { assertShardsBalanced, RECOVERY_TIMEOUT_MS, readmitGateway } from './operations.ts';
-import { BROKERS, type Fault, PROCESSES } from './plan.ts';
+import { brokersOf, type Fault, processesOf } from './plan.ts';
 import { ThrowawayMesh, type ThrowawayOptions } from './throwaway-mesh.ts';
 
 export const EXIT_INTERRUPTED = 130;
@@ -51,17 +51,20 @@ class Drill {
   readonly #report: (text: string) => void;
   /** Readings that are allowed to be missing, because their only copy may have been on a wiped disk or in a damaged journal. */
   readonly #exempt = new Set<Publication>();
+  readonly #brokers: string[];
   #fleets: CountingDevices[] = [];
   #lostJournals = 0;
+  #copiedJournals = 0;
 
   constructor(mesh: ThrowawayMesh, report: (text: string) => void) {
     this.#mesh = mesh;
     this.#report = report;
+    this.#brokers = brokersOf(mesh.ack);
   }
 
   async run(faults: readonly Fault[]): Promise<DrillResult> {
     const mesh = this.#mesh;
-    this.#report(`starting 2 brokers, 3 gateways and a store in ${mesh.dataDir}`);
+    this.#report(`starting ${this.#brokers.length} brokers, 3 gateways and a store in ${mesh.dataDir}`);
     await mesh.start();
     const { endpoints } = mesh;
     this.#fleets = [
@@ -84,13 +87,15 @@ class Drill {
       this.#report(`fault ${index + 1} of ${faults.length}: ${fault.kind} ${fault.target}${step}${length}`);
       await this.#inject(fault);
     }
-    await Promise.all(PROCESSES.map((name) => mesh.untilServing(name)));
+    await Promise.all(processesOf(mesh.ack).map((name) => mesh.untilServing(name)));
     await Promise.all(stops.map((stop) => stop()));
     this.#report('looking up every reading in the store');
     await this.#untilStored();
     await this.#settle(() => assertDrained(mesh));
+    await this.#untilCopied();
     watch.cancel();
     const { status, checks } = await statusChecks(mesh, this.#lostJournals);
+    if (mesh.ack === 'replicated') checks.push(...recoveryChecks(status, this.#copiedJournals));
     const ofFleets = await Promise.all(this.#fleets.map((fleet) => fleetChecks(fleet, this.#exempt)));
     return { status, checks: [...ofFleets.flat(), ...checks] };
   }
@@ -101,7 +106,7 @@ class Drill {
     if (fault.kind === 'freeze') await this.#mesh.freeze(target, fault.durationMs);
     else if (fault.kind === 'damage') await this.#damage(target, fault.seed);
     else if (fault.kind === 'kill') await this.#mesh.kill(target);
-    else await (BROKERS.includes(target) ? this.#wipeBroker(target) : this.#wipeGateway(target));
+    else await (this.#brokers.includes(target) ? this.#wipeBroker(target) : this.#wipeGateway(target));
     // Not awaited: the next fault may strike during this recovery.
     this.#mesh.untilServing(target).then(
       () => this.#report(`  ${target} is back`),
@@ -110,6 +115,11 @@ class Drill {
   }
 
   async #wipeBroker(name: string): Promise<void> {
+    if (this.#mesh.ack === 'replicated') {
+      await this.#untilCopied();
+      this.#copiedJournals++;
+      return this.#mesh.kill(name, { loseFolder: true });
+    }
     // First waits until earlier readings are stored, so that this wipe cannot excuse a loss from an earlier fault.
     const checkedMs = Date.now();
     await this.#untilStored();
@@ -121,8 +131,8 @@ class Drill {
   /** Corrupts one of a process's files. A broker's recent readings may then be missing, but only if it reports the damage. */
   async #damage(name: string, seed: string): Promise<void> {
     const checkedMs = Date.now();
-    const isBroker = BROKERS.includes(name);
-    if (isBroker) await this.#untilStored();
+    const isBroker = this.#brokers.includes(name);
+    if (isBroker) await this.#untilStored().then(() => this.#untilCopied());
     this.#report(`  ${await this.#mesh.damage(name, seededRandom(seed))}`);
     if (!isBroker) return;
     await this.#mesh.untilServing(name);
@@ -131,7 +141,8 @@ class Drill {
 
   #exemptSince(checkedMs: number, name: string): void {
     for (const sent of this.#fleets.flatMap((fleet) => fleet.sent)) {
-      if (BROKERS[sent.broker] === name && (sent.acknowledgedMs ?? checkedMs) >= checkedMs) this.#exempt.add(sent);
+      if (this.#brokers[sent.broker] === name && (sent.acknowledgedMs ?? checkedMs) >= checkedMs)
+        this.#exempt.add(sent);
     }
   }
 
@@ -153,6 +164,12 @@ class Drill {
         throw new Error(`${due.length} ${fleet.prefix} readings are missing, first ${JSON.stringify(due[0])}`);
     };
     await Promise.all(this.#fleets.map((fleet) => this.#settle(() => check(fleet))));
+  }
+
+  /** Replication survives the loss of one disk at a time, so the previous loss has to be made good first. */
+  async #untilCopied(): Promise<void> {
+    const nowMs = Date.now();
+    if (this.#mesh.ack === 'replicated') await this.#settle(() => assertCopiesCurrent(this.#mesh, nowMs));
   }
 
   /** A timeout is only reported here; the final checks fail on its consequences. */

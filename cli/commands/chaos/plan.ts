@@ -1,8 +1,15 @@
 import { seededRandom } from '../../../core/random/index.ts';
 
-export const BROKERS = ['broker-1', 'broker-2'];
+export type Ack = 'local' | 'replicated';
+
+/** Replication takes three, because one of two may carry on alone, so that its loss is never known to be harmless. */
+export const brokersOf = (ack?: Ack): string[] => [
+  'broker-1',
+  'broker-2',
+  ...(ack === 'replicated' ? ['broker-3'] : []),
+];
 export const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3'];
-export const PROCESSES = [...BROKERS, ...GATEWAYS, 'store'];
+export const processesOf = (ack?: Ack): string[] => [...brokersOf(ack), ...GATEWAYS, 'store'];
 
 const PAUSE_MS_MAX = 2_500;
 /** Freeze durations range from a stall that goes unnoticed to one that causes a failover. */
@@ -24,6 +31,7 @@ export type Fault = { target: string; pauseMs: number } & (
 export interface PlanOptions {
   seed: string;
   faults: number;
+  ack?: Ack;
   /** Every Nth fault deletes a data folder, of a broker and a gateway in turn; 0 for none. */
   wipeEvery: number;
   /** Every Nth fault, unless it is a wipe, suspends a process; 0 for none. */
@@ -35,14 +43,16 @@ export interface PlanOptions {
 }
 
 /** The same options give the same plan. */
-export function planFaults({ seed, faults, wipeEvery, freezeEvery, damageEvery, clockEvery }: PlanOptions): Fault[] {
+export function planFaults(options: PlanOptions): Fault[] {
+  const { seed, faults, ack, wipeEvery, freezeEvery, damageEvery, clockEvery } = options;
   const random = seededRandom(seed);
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   return Array.from({ length: faults }, (_, index): Fault => {
     const isDue = (every: number): boolean => every > 0 && (index + 1) % every === 0;
     const pauseMs = random.below(PAUSE_MS_MAX);
-    if (isDue(wipeEvery)) return { kind: 'wipe', pauseMs, target: pick(isDue(2 * wipeEvery) ? GATEWAYS : BROKERS) };
-    const target = pick(PROCESSES);
+    if (isDue(wipeEvery))
+      return { kind: 'wipe', pauseMs, target: pick(isDue(2 * wipeEvery) ? GATEWAYS : brokersOf(ack)) };
+    const target = pick(processesOf(ack));
     if (isDue(freezeEvery)) {
       return {
         kind: 'freeze',

@@ -1,23 +1,29 @@
 import { randomInt } from 'node:crypto';
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { checkPorts, type Endpoints, planMesh } from '../../../core/local-mesh/index.ts';
+import { checkPorts, type Endpoints, type MeshChoice, planMesh } from '../../../core/local-mesh/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { MeshRun } from '../up/mesh-run.ts';
 import { damageFile, filesByKind } from './damage.ts';
 import { eventually } from './eventually.ts';
 import { killProcess, type LocalMesh, RECOVERY_TIMEOUT_MS } from './operations.ts';
-import { BROKERS, GATEWAYS } from './plan.ts';
+import { type Ack, brokersOf, GATEWAYS } from './plan.ts';
 import { SteppedClocks } from './stepped-clocks.ts';
 
-const SHAPE = { brokers: BROKERS.length, gateways: GATEWAYS.length, devices: 0, demo: false };
+const shapeOf = (ack?: Ack): MeshChoice => ({
+  brokers: brokersOf(ack).length,
+  gateways: GATEWAYS.length,
+  devices: 0,
+  demo: false,
+});
 /** The port range is below the ephemeral range, so that no outgoing connection takes the port of a killed process. */
 const PORTS = { min: 22_000, max: 32_000 };
 
 export interface ThrowawayOptions {
   entry: string;
+  ack?: Ack | undefined;
   /** The parent directory of the mesh's temporary data folder. */
   tempDir: string;
   portBase?: number | undefined;
@@ -30,28 +36,34 @@ export interface ThrowawayOptions {
 export class ThrowawayMesh implements LocalMesh {
   readonly dataDir: string;
   readonly entry: string;
+  readonly ack: Ack;
   readonly #logs: string | undefined;
   readonly #run: MeshRun;
   readonly #clocks: SteppedClocks;
 
   static async create(options: ThrowawayOptions): Promise<ThrowawayMesh> {
-    return new ThrowawayMesh({ ...options, portBase: options.portBase ?? (await eventually(randomFreePorts, 5_000)) });
+    return new ThrowawayMesh({
+      ...options,
+      portBase: options.portBase ?? (await eventually(() => randomFreePorts(options.ack), 5_000)),
+    });
   }
 
-  private constructor({ entry, tempDir, portBase, logs, onEvent }: ThrowawayOptions) {
+  private constructor({ entry, ack = 'local', tempDir, portBase, logs, onEvent }: ThrowawayOptions) {
     try {
       this.dataDir = mkdtempSync(resolve(tempDir, 'lattice-chaos-'));
     } catch (cause) {
       throw new LatticeError('USAGE', `Cannot create a folder in ${tempDir}: ${messageOf(cause)}.`, { cause });
     }
     this.entry = entry;
+    this.ack = ack;
+    if (ack !== 'local') writeFileSync(join(this.dataDir, 'settings.yaml'), `broker: { ack: ${ack} }\n`);
     this.#logs = logs;
     const onRestarting = (name: string, reason: string): void => {
       if (!reason.includes('SIGKILL')) onEvent(`${name} ${reason}; restarting`);
     };
     this.#clocks = new SteppedClocks(this.dataDir);
     this.#run = new MeshRun({
-      ...SHAPE,
+      ...shapeOf(ack),
       entry,
       env: this.#clocks.env,
       portBase,
@@ -125,8 +137,8 @@ export class ThrowawayMesh implements LocalMesh {
   }
 }
 
-async function randomFreePorts(): Promise<number> {
+async function randomFreePorts(ack?: Ack): Promise<number> {
   const portBase = randomInt(PORTS.min, PORTS.max);
-  await checkPorts(planMesh({ ...SHAPE, portBase }));
+  await checkPorts(planMesh({ ...shapeOf(ack), portBase }));
   return portBase;
 }

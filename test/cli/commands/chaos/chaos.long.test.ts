@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import type { Check } from '../../../../cli/commands/chaos/checks.ts';
 import { tempFolder } from '../../../store/servers.ts';
 import { freePortBase } from '../../../support/free-port.ts';
 import { lattice } from '../../../support/mesh.ts';
@@ -23,4 +24,20 @@ test('a drill injects every kind of fault, counts the readings, and leaves only 
   expect(stderr).toMatch(/gateway-\d is the leader in term \d/);
   expect(readdirSync(path)).toEqual(['logs']);
   expect(readdirSync(join(path, 'logs'))).toContain('store.log');
+});
+
+test('with --ack replicated, a wiped broker loses nothing and leaves no gap', { timeout: 300_000 }, async () => {
+  const { path, remove } = tempFolder();
+  onTestFinished(remove);
+  const { code, stdout, stderr } = await lattice(
+    ...'chaos --json --ack replicated --seed 2 --faults 1 --wipe-every 1'.split(' '),
+    ...['--temp-dir', path, '--port-base', String(await freePortBase())],
+  );
+  expect(code, stderr).toBe(0);
+  const found = Object.fromEntries(JSON.parse(stdout).checks.map(({ name, value }: Check) => [name, value]));
+  expect(found).toMatchObject({
+    "plain: lost with a broker's folder": 0,
+    'status: gaps': 0,
+    'status: journals recovered from a copy': 1,
+  });
 });

@@ -13,6 +13,11 @@ test('wipes brokers and gateways in turn, and never the only store', () => {
   expect(wipes.map(({ target }) => target.split('-')[0])).toEqual(['broker', 'gateway', 'broker', 'gateway']);
 });
 
+test('a replicated drill also targets its third broker', () => {
+  const targets = planFaults({ ...OPTIONS, faults: 60, ack: 'replicated' }).map(({ target }) => target);
+  expect(targets).toContain('broker-3');
+});
+
 test('ten faults include every kind', () => {
   const kinds = planFaults({ ...OPTIONS, faults: 10 }).map(({ kind }) => kind);
   expect(kinds.join(' ')).toBe('kill kill freeze clock wipe freeze damage clock freeze wipe');
