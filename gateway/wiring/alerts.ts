@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
-import { SHARD_COUNT } from '../../core/protocol/index.ts';
+import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../core/protocol/index.ts';
 import { AlertService, type AlertServiceOptions } from '../alerts/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { isCaughtUp } from '../pipeline/accounting/index.ts';
@@ -83,6 +83,9 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
         storesDown: readings.replicator
           .status()
           .flatMap(({ name, isUp }) => (isUp ? [] : (EMBEDDED.exec(name)?.[1] ?? name))),
+        singleCopy: [...readings.singleCopyMs]
+          .filter(([, atMs]) => Math.abs(clock.wallMs() - atMs) < 3 * HEALTH_INTERVAL_MS)
+          .map(([broker]) => `${broker} acknowledges with one copy`),
         diskPercent: percent,
         isDiskFull: isDiskFull(),
         ...(await downtime.report()),

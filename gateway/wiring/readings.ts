@@ -109,6 +109,8 @@ export class Readings {
   readonly stream: ReadingStream;
   readonly latency = new RecentLatency();
   readonly alerts: Alerts;
+  /** When each broker in this gateway's shards last reported that it acknowledges with one copy, until it reports otherwise. */
+  readonly singleCopyMs = new Map<string, number>();
   /** Evaluates alert rules; undefined without consensus. */
   watcher: AlertService['engine']['watcher'] | undefined;
   excursions: AlertService['engine']['excursions'] | undefined;
@@ -254,6 +256,10 @@ export class Readings {
     return new Intake(
       {
         observer: this.watch,
+        onBrokerHealth: (site, { node, atMs, replication }) => {
+          if (site === config.site && replication?.state === 'single') this.singleCopyMs.set(node, atMs);
+          else if (site === config.site) this.singleCopyMs.delete(node);
+        },
         table: this.table,
         names: devices.names,
         clock: meshClock,

@@ -32,6 +32,7 @@ import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
 import { intakeLines } from '../../views/intake-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
+import { copyFindings, replicationLines } from '../../views/replication-lines.ts';
 import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
 import { repairLines, storesTable } from '../../views/stores-table.ts';
@@ -45,6 +46,8 @@ export interface MeshStatus {
   site: string;
   brokers: ({ id: string; up: true } & BrokerHealth)[];
   brokersDown: { id: string; reason: string }[];
+  /** Absent if no broker responds, and for a single node that does not replicate. */
+  ack?: 'local' | 'replicated';
   gateways: GatewayStatus[];
   gatewaysDown: { id: string; reason: string }[];
   /** Delivery accounting from the brokers to the store; undefined if no gateway responds. */
@@ -170,7 +173,9 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
     storeProblems,
     closed: isClosed(account) && isWhole && brokersUp.length === endpoints.brokers.length,
   };
-  return { ...mesh, closed: mesh.closed && findingsOf(mesh).length === 0 };
+  if (brokersUp.some(({ replication }) => replication !== undefined)) mesh.ack = 'replicated';
+  else if (brokersUp.length > 0 && endpoints.brokers.length > 1 && endpoints.nodes !== undefined) mesh.ack = 'local';
+  return { ...mesh, closed: mesh.closed && [...findingsOf(mesh), ...copyFindings(brokersUp)].length === 0 };
 }
 
 const movesShards = (gateways: readonly GatewayStatus[]): boolean =>
@@ -282,6 +287,7 @@ export function statusText(mesh: MeshStatus): string {
   const agreement = consensusText(mesh.gateways.flatMap((gateway) => gateway.agreement ?? []));
   return [
     table(['BROKER', 'STATE', 'CLIENTS', 'PUBLISHED', 'QUEUED', 'LINKS'], brokers),
+    ...replicationLines(mesh.ack, mesh.brokers),
     ...retainedLines(mesh.brokers),
     ...intakeLines(mesh.brokers),
     '',
@@ -332,7 +338,7 @@ function storeLines(mesh: MeshStatus): string[] {
 }
 
 function verdictLines(mesh: MeshStatus): string[] {
-  const findings = findingsOf(mesh);
+  const findings = [...findingsOf(mesh), ...copyFindings(mesh.brokers)];
   if (findings.length > 0) return ['Needs attention:', ...findings.map((finding) => `  ${finding}`)];
   if (!mesh.closed) return ['Not balanced: readings are in flight or missing, or a component is unreachable.'];
   if (mesh.delivery?.gaps.length || mesh.storeLacks) return ['Balanced, apart from acknowledged losses.'];

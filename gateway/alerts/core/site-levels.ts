@@ -20,6 +20,8 @@ export const reportSchema = z.object({
   isStoreUp: z.boolean(),
   /** The names of the unreachable stores; absent in reports from 0.2.0. */
   storesDown: z.array(z.string()).optional(),
+  /** A sentence for each broker that should replicate but acknowledges with one copy. */
+  singleCopy: z.array(z.string()).optional(),
   diskPercent: z.number().optional(),
   /** The latest time at which a node lost readings. */
   losses: z.array(z.object({ node: z.string(), cause: z.string(), atMs: z.number() })),
@@ -76,7 +78,11 @@ export function siteLevels(
   if (!site.isWarm) return [];
   const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
   const isNodeDown = rule.condition.kind === 'node down';
-  if (isNodeDown) nodes?.set('site', site.alone ? { level: 'breach', detail: site.alone.cause } : { level: 'clear' });
+  if (isNodeDown) {
+    const causes = [site.alone?.cause ?? [], ...site.reports.map(({ singleCopy = [] }) => singleCopy)].flat();
+    const detail = [...new Set(causes)].join('. ');
+    nodes?.set('site', detail === '' ? { level: 'clear' } : { level: 'breach', detail });
+  }
   const observations: Observation[] = [];
   /** Ends both alerts of a missing probe, since its last value would keep the other one firing. */
   const isGivenUp = (device: string, metric: string | undefined): boolean => {

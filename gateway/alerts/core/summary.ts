@@ -119,6 +119,8 @@ function singleText(
     case 'silent':
       return pick(`${name} has been silent for ${duration(atMs - sinceMs)}`, `${name} is reporting again`);
     case 'node down':
+      if (name === 'site' && /^\S+ acknowledges with one copy/.test(detail ?? ''))
+        return pick(`${detail}`, 'Messages are no longer acknowledged with one copy');
       if (name === 'site')
         return pick(
           `${detail}`,

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { NO_RULES, type RuledMessage, RuleHistory } from '../../../core/inputs/index.ts';
 import {
+  type BrokerHealth,
   type ClockEra,
   checkStamp,
   type DecodeOptions,
@@ -91,6 +92,7 @@ export interface IntakeObserver {
 
 export interface DecoderOptions {
   observer?: IntakeObserver;
+  onBrokerHealth?: (site: string, health: BrokerHealth) => void;
   table: SeriesTable;
   dedupIndex: DedupIndex;
   /** The present names of renamed devices; `nameOf` is undefined for any other. `revision` changes with them. */
@@ -326,6 +328,8 @@ export class Decoder {
         return;
       default: {
         const record = reportOf(topic, arrival);
+        if (record?.type === 'health' && record.health.kind === 'broker')
+          this.#options.onBrokerHealth?.(site, record.health);
         if (record !== undefined) this.#decoded.records.push(name === undefined ? record : unnumbered(record));
       }
     }

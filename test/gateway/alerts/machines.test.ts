@@ -55,3 +55,21 @@ it.each([['store-1'], ['influx http://db']])('still reports %s, which is not on 
   await site.pass(60 * S);
   expect(site.sent.map(({ when }) => when).sort()).toEqual(['node down', 'store unreachable']);
 });
+
+it('reports a broker that acknowledges with one copy, with the failed machine if there is one', async () => {
+  const singleCopy = ['broker-1 acknowledges with one copy'];
+  await site.add({ when: 'node down' });
+  await site.pass(20 * S);
+  for (const down of ['', 'broker-2']) {
+    site.report = { brokers: brokers(down), singleCopy };
+    await site.pass(60 * S);
+    site.report = { brokers: brokers() };
+    await site.pass(60 * S);
+  }
+  expect(site.summaries).toEqual([
+    'firing: broker-1 acknowledges with one copy',
+    'resolved: Messages are no longer acknowledged with one copy',
+    'firing: node-2 is down (broker-2 is unreachable). broker-1 acknowledges with one copy',
+    'resolved: node-2 is up again',
+  ]);
+});
