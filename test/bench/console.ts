@@ -15,16 +15,20 @@ import { figureOf, tellFigures } from './tell.ts';
 const GOAL_MS = 1_000;
 const READING_INTERVAL_MS = 10_000;
 const TICK_MS = 100;
+const DAY_MS = 86_400_000;
+const HOME_TILES = 60;
+const WRITE_LINES = 20_000;
 const SETUP_TIMEOUT_MS = 180_000;
 
 const HELP = `npm run bench:console [-- OPTIONS]
 
-Starts a mesh with one broker and one gateway, in which every device reports each 10 s, and opens the Devices page in Chromium with
-an empty cache. Measures the time until its rows are painted with values, then the time of a search and of a sort (median of 7).
+Starts a mesh with one broker and one gateway, in which every device reports each 10 s, and opens pages in Chromium with an empty
+cache. Measures the time until Home is painted with values, and with today's lows and highs; until the device list is painted,
+searched and sorted; and until a chart shows a year of readings, one a minute, without rollups (medians of 7).
 Exit code 1 when a goal is missed, 2 when it cannot run.
 
   --devices N   default: 10000
-  --quick       500 devices and 3 runs
+  --quick       500 devices, a tenth of the history and 3 runs
   --json        ends in one line of figures
   --help        this text
 
@@ -38,6 +42,7 @@ await runIn(tmpdir(), 'bench-console', async (folder) => {
   await using cleanup = new AsyncDisposableStack();
   const mesh = cleanup.adopt(await TestMesh.prepare(folder), (started) => started.destroy());
   await mesh.up('--no-demo', '--brokers', '1', '--gateways', '1');
+  await writeHistory(mesh);
   cleanup.defer(await startFleet(mesh));
   const { context } = cleanup.adopt(await launchBrowser(), (browser) => browser.close());
   const page = await context.newPage();
@@ -46,51 +51,88 @@ await runIn(tmpdir(), 'bench-console', async (folder) => {
 
   const runs: Awaited<ReturnType<typeof measure>>[] = [];
   for (let run = 0; run < (options.quick ? 3 : 7); run++) {
-    await page.goto('about:blank');
-    await devtools.send('Network.clearBrowserCache');
-    runs.push(await measure(page, new URL('/devices', mesh.endpoints.console).href));
+    runs.push(await measure(page, mesh.endpoints.console, () => devtools.send('Network.clearBrowserCache')));
   }
   const figure = (name: string, key: keyof (typeof runs)[number]) => {
     const ms = Math.round(median(runs.map((run) => run[key])));
     return figureOf(name, ms, 'ms', `at most ${GOAL_MS}`, ms <= GOAL_MS);
   };
-  const figures = [figure('device list usable', 'loadMs'), figure('search', 'searchMs'), figure('sort', 'sortMs')];
+  const figures = [
+    figure('home page usable', 'homeMs'),
+    figure("home page with today's extremes", 'extremesMs'),
+    figure('device list usable', 'loadMs'),
+    figure('search', 'searchMs'),
+    figure('sort', 'sortMs'),
+    figure("a year's chart", 'yearMs'),
+  ];
   tellFigures('console', [figureOf('devices', fleet.length, ''), ...figures], options.json);
 });
 
-async function measure(page: Page, url: string): Promise<{ loadMs: number; searchMs: number; sortMs: number }> {
-  const firstRow = page.locator('tbody tr').first();
-  const timed = async (action: () => Promise<unknown>, isDone: (firstRowText: string) => boolean): Promise<number> => {
-    const startMs = performance.now();
-    await action();
+async function measure(page: Page, origin: string, clearCache: () => Promise<unknown>) {
+  let startMs = 0;
+  /** The time from the last action until the first match of `selector` is painted with the expected text. */
+  const painted = async (selector: string, isDone: (text: string) => boolean): Promise<number> => {
     await eventually(
       async () => {
-        const text = await page.evaluate(async () => {
+        const text = await page.evaluate(async (wanted) => {
           await new Promise(requestAnimationFrame);
-          return document.querySelector('tbody tr')?.textContent ?? '';
-        });
-        if (!isDone(text)) throw new Error(`The first row is "${text}".`);
+          return document.querySelector(wanted)?.textContent ?? '';
+        }, selector);
+        if (!isDone(text)) throw new Error(`${selector} shows "${text}".`);
       },
       30_000,
       5,
     );
     return performance.now() - startMs;
   };
-  const loadMs = await timed(
-    () => page.goto(url, { waitUntil: 'commit' }),
-    (text) => text.includes('°C'),
-  );
-  const before = (await firstRow.getAttribute('data-key'))!;
-  const sortMs = await timed(
-    () => page.getByRole('button', { name: 'Device', exact: true }).click(),
-    (text) => text.includes('°C') && !text.includes(before),
-  );
+  const act = (action: () => Promise<unknown>): Promise<unknown> => {
+    startMs = performance.now();
+    return action();
+  };
+  const open = async (path: string): Promise<void> => {
+    await page.goto('about:blank');
+    await clearCache();
+    await act(() => page.goto(new URL(path, origin).href, { waitUntil: 'commit' }));
+  };
+
+  await open('/');
+  const homeMs = await painted('article', (text) => text.includes('°C'));
+  const extremesMs = await painted('article', (text) => text.includes('Today'));
+
+  await open('/devices');
+  const loadMs = await painted('tbody tr', (text) => text.includes('°C'));
+  const before = (await page.locator('tbody tr').first().getAttribute('data-key'))!;
+  await act(() => page.getByRole('button', { name: 'Device', exact: true }).click());
+  const sortMs = await painted('tbody tr', (text) => text.includes('°C') && !text.includes(before));
   const { id } = fleet[fleet.length >> 1]!;
-  const searchMs = await timed(
-    () => page.getByRole('searchbox').fill(id),
-    (text) => text.includes(id),
-  );
-  return { loadMs, searchMs, sortMs };
+  await act(() => page.getByRole('searchbox').fill(id));
+  const searchMs = await painted('tbody tr', (text) => text.includes(id));
+
+  await open(`/explore?device=${fleet[0]!.id}&metric=temperature&range=365d`);
+  const yearMs = await painted('[data-metric=temperature]:has(canvas) .legend', (text) => text.includes('°C'));
+  return { homeMs, extremesMs, loadMs, searchMs, sortMs, yearMs };
+}
+
+/** Stores a year of the first device, and a day of each device on the first page of Home. */
+async function writeHistory({ endpoints: { store, site, username, password } }: TestMesh): Promise<void> {
+  const nowMs = Date.now();
+  const write = async (lines: string[]): Promise<void> => {
+    const headers = { authorization: basicAuthHeader(username, password) };
+    const body = lines.join('\n');
+    const response = await fetch(`${store.url}/write?db=lattice&precision=ms`, { method: 'POST', headers, body });
+    if (!response.ok) throw new Error(`The store refused the history: ${await response.text()}`);
+  };
+  const line = ({ id, metricsAt }: TestDevice, atMs: number, value = Number(metricsAt(atMs)['temperature'])): string =>
+    `reading,device=${id},site=${site} temperature=${value.toFixed(2)} ${atMs}`;
+  const fill = async (device: TestDevice, spanMs: number, stepMs: number): Promise<void> => {
+    const lines: string[] = [];
+    for (let atMs = nowMs - spanMs; atMs < nowMs; atMs += stepMs * (options.quick ? 10 : 1))
+      if (lines.push(line(device, atMs)) === WRITE_LINES) await write(lines.splice(0));
+    if (lines.length > 0) await write(lines);
+  };
+  await fill(fleet[0]!, 365 * DAY_MS, 60_000);
+  const firstPage = fleet.toSorted((a, b) => a.area.localeCompare(b.area)).slice(0, HOME_TILES);
+  for (const device of firstPage) await fill(device, DAY_MS, READING_INTERVAL_MS);
 }
 
 /** Resolves, with a function that stops the fleet, once the console lists every device. */
