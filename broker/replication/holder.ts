@@ -105,7 +105,10 @@ export class Holder implements HeldCopies {
   }
 
   #files(): CopyFiles[] {
-    return [...this.#ended, ...[...this.#receivers.values()].flatMap(({ files }) => files ?? [])];
+    return [
+      ...this.#ended,
+      ...[...this.#receivers.values()].flatMap(({ files, previous }) => [previous ?? [], files ?? []].flat()),
+    ];
   }
 
   #listed(): Entry[] {

@@ -30,6 +30,8 @@ const LENGTH_BYTES = 4;
 export class Receiver {
   readonly #options: ReceiverOptions;
   files: CopyFiles | undefined;
+  /** A stale copy, which is kept until its replacement is complete. */
+  previous: CopyFiles | undefined;
   #checksum: number | undefined;
   #end = 0;
   #stream: Stream | undefined;
@@ -111,7 +113,7 @@ export class Receiver {
   /** Ends the copy, because its origin was removed. */
   retire(): void {
     this.#endStream(this.#stream);
-    if (this.files !== undefined) this.#then(() => this.#release(true));
+    this.#then(() => this.#setAside().finally(() => this.#release(true)));
   }
 
   #then(step: () => Promise<void>, stream?: Stream): void {
@@ -172,13 +174,17 @@ export class Receiver {
     await saved;
     files.hasCheckpoint = true;
     this.#fault = undefined;
+    await this.#release(false);
   }
 
   async #open(stream: Stream, body: Buffer): Promise<void> {
     const open = decode(openSchema, body);
     if (open === undefined || open.judged !== (this.files && this.#end)) return this.#endStream(stream);
     const { incarnation, action, from } = open;
-    if (action !== 'continue') await this.#release(action === 'end');
+    if (action !== 'continue') await this.#setAside();
+    const isEnded = action === 'end' || (action === 'replace' && this.previous?.label.incarnation !== incarnation);
+    if (isEnded || from === undefined) await this.#release(isEnded);
+    if (this.previous !== undefined) this.previous.label.holders = undefined;
     if (from === undefined) return this.#endStream(stream);
     if (this.files === undefined) {
       this.files = await this.#options.create(incarnation, from);
@@ -190,12 +196,19 @@ export class Receiver {
     }
   }
 
-  async #release(isNeeded: boolean): Promise<void> {
+  async #setAside(): Promise<void> {
     const { files } = this;
     this.files = undefined;
-    if (files === undefined || !isNeeded || !files.hasCheckpoint) return files?.delete();
-    files.label.isEnded = true;
-    this.#options.onEnded(files);
-    await files.saveLabel();
+    if (!files?.hasCheckpoint) return files?.delete();
+    this.previous = files;
+  }
+
+  async #release(isEnded: boolean): Promise<void> {
+    const { previous } = this;
+    this.previous = undefined;
+    if (previous === undefined || !isEnded) return previous?.delete();
+    previous.label.isEnded = true;
+    this.#options.onEnded(previous);
+    await previous.saveLabel();
   }
 }

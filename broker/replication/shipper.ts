@@ -98,9 +98,11 @@ export class Shipper {
 
   onAck(ack: Ack): void {
     const stream = this.#stream;
+    // `isWanted` was decided from the previous response, so a copy that is new in this one may yet be needed.
+    const isSurplus = this.ack?.copy !== undefined && ack.copy !== undefined;
     this.ack = ack;
     if (stream === undefined) {
-      if (this.#pauseTicks <= 0 && (this.isWanted || ack.copy !== undefined)) this.#begin(ack);
+      if (this.#pauseTicks <= 0 && (this.isWanted || isSurplus)) this.#begin(ack);
     } else if (ack.stream?.id === stream.id && !ack.stream.isOver) this.#advance(stream, ack.stream, ack.copy);
     else if (ack.stream?.id === stream.id || stream.received > 0) {
       this.reset();

@@ -3,7 +3,7 @@ import { SimReplication } from './sim-replication.ts';
 
 /** Set this to replay a failed seed. */
 const GIVEN_SEED = process.env['LATTICE_SIM_SEED'];
-const SEEDS = GIVEN_SEED === undefined ? Number(process.env['LATTICE_SIM_SEEDS'] ?? 4) : 1;
+const SEEDS = GIVEN_SEED === undefined ? Number(process.env['LATTICE_SIM_SEEDS'] ?? 10) : 1;
 
 async function until(site: SimReplication, condition: () => boolean, withinMs: number): Promise<void> {
   for (let waitedMs = 0; !condition(); waitedMs += 100) {
