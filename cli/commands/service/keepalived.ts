@@ -79,13 +79,13 @@ global_defs {
   dynamic_interfaces
 }
 
-# Two failures in a row release the address. A node may pause for three seconds and keep it.
+# Checks overlap, and each waits two seconds. So a busy node may pause for almost four and keep the address.
 vrrp_script lattice_health {
   script "${script} health"
   user nobody
   interval 1
   timeout 3
-  fall 2
+  fall 3
   rise 2
   init_fail
 }
