@@ -44,7 +44,7 @@ import { BrokerBridgePort } from './wiring/bridge-port.ts';
 import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
 import { BrokerFederationPort } from './wiring/federation-port.ts';
 import { createFeed, type Feed } from './wiring/feed.ts';
-import { fireOrphanedWills } from './wiring/orphaned-wills.ts';
+import { fireOrphanedWills, fireWill } from './wiring/orphaned-wills.ts';
 import type { BrokerReplication } from './wiring/replication.ts';
 
 export interface BrokerDeps extends BrokerDataDeps {
@@ -82,6 +82,8 @@ export interface Broker {
 }
 
 const SWEEP_INTERVAL_MS = 60_000;
+/** With replication, a session counts as lost if no broker has adopted it in this time. */
+const ADOPTION_MS_MAX = 20_000;
 /** Caps a packet at this fraction (1/n) of the journal's size, because an oversized record would evict the whole journal. */
 const PACKETS_IN_JOURNAL_MIN = 4;
 
@@ -121,6 +123,8 @@ class RunningBroker implements Broker {
   readonly #directory: AccountDirectory;
   readonly #metrics: MetricsServer | undefined;
   readonly #timers: Timer[] = [];
+  readonly #port: BrokerFederationPort;
+  readonly #stopped = new AbortController();
   #listeners: Listeners | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -158,6 +162,7 @@ class RunningBroker implements Broker {
     this.#pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
     const port = this.#createFederationPort(incarnation, shares);
     if (replicate !== undefined) port.gate = { onAdvanced: () => {} };
+    this.#port = port;
     const federate = deps.federate ?? createFederation;
     this.#federation = federate({
       port,
@@ -203,7 +208,8 @@ class RunningBroker implements Broker {
     });
     this.#offline = offline;
     this.#roaming = new Roaming({ ...moving, offline, cluster: this.#federation });
-    this.#lostSessions = new LostSessions({ config, store, port, cluster: this.#federation, clock, log, graceMs: 0 });
+    const graceMs = this.#replication === undefined ? 0 : ADOPTION_MS_MAX;
+    this.#lostSessions = new LostSessions({ config, store, port, cluster: this.#federation, clock, log, graceMs });
     this.#server = this.#createServer(authenticator, hotPath);
     const bridgePort = new BrokerBridgePort({
       brokerId: config.id,
@@ -463,7 +469,24 @@ class RunningBroker implements Broker {
     await this.#server.start();
     this.#offline.start();
     const policy = { ...this.#config, directory: this.#directory };
-    await fireOrphanedWills({ store: this.#store, ingress: this.#ingress, offline: this.#offline, policy });
+    const wills = { store: this.#store, ingress: this.#ingress, offline: this.#offline, policy };
+    const failover = this.#replication?.keepSessions({
+      ...this.#deps,
+      ...wills,
+      config: this.#config,
+      port: this.#port,
+      federation: this.#federation,
+      copies: this.#replication.copies,
+      peers: this.#replication.peers,
+      roaming: this.#roaming,
+      server: this.#server,
+      directory: this.#directory,
+      lostSessions: this.#lostSessions,
+      fireWill: (will, stampMs) => fireWill(wills, will, stampMs),
+      traffic: this.#traffic,
+      stopped: this.#stopped.signal,
+    });
+    await fireOrphanedWills(wills, failover && ((clientId) => failover.rejoin.hold(clientId)));
     try {
       await this.#bridges.start();
       this.#replication?.start();
@@ -512,6 +535,7 @@ class RunningBroker implements Broker {
     this.#roaming.stop();
     this.#offline.stop();
     this.#lostSessions.stop();
+    this.#stopped.abort();
     await this.#metrics?.stop();
     if (this.#replication !== undefined) {
       // Clients leave while the links are still up, so that none is acknowledged with one copy.

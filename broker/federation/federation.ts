@@ -55,6 +55,8 @@ export interface LinkFederation extends Federation {
   reconnect?(peer: string, reason: string): void;
   /** Starts a new incarnation, because the peer has records that this journal lacks. */
   onRollback?(peer: string): void;
+  /** The incarnation that a broker last advertised. */
+  incarnationOf?(node: string): string | undefined;
   /** The bound address; undefined if not listening. */
   listening(): { host: string; port: number } | undefined;
 }
@@ -170,6 +172,10 @@ class LinkedFederation implements LinkFederation {
 
   listening(): { host: string; port: number } | undefined {
     return this.#listener === undefined ? undefined : { host: this.#listener.host, port: this.#listener.port };
+  }
+
+  incarnationOf(node: string): string | undefined {
+    return this.#node.incarnationOf(node);
   }
 
   hopTo(node: string): Hop | undefined {

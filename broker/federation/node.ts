@@ -208,6 +208,10 @@ export class FederationNode {
     return this.#database.routes().path(node);
   }
 
+  incarnationOf(node: string): string | undefined {
+    return this.#database.of(node)?.incarnation;
+  }
+
   hopTo(node: string): Hop | undefined {
     const neighbour = this.#neighbours.get(this.#database.routes().nextHop(node) ?? '');
     return (

@@ -15,6 +15,10 @@ export class SocketTraffic {
     };
   }
 
+  get open(): number {
+    return this.#open.size;
+  }
+
   watch(socket: Socket): void {
     this.#open.add(socket);
     socket.on('close', this.#onClose);

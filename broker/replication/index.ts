@@ -1,3 +1,4 @@
 export { openCopyFolder } from './copy-folder.ts';
+export type { PeerWatch } from './peer-watch.ts';
 export { Replication } from './replication.ts';
 export type { Copy, HeldCopies } from './types.ts';

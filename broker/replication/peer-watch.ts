@@ -60,6 +60,11 @@ export class PeerWatch {
     return this.#peers.get(id)?.beat !== undefined;
   }
 
+  /** Whether the peer has missed a beat or its link is down, which may or may not last. */
+  isQuiet(id: string): boolean {
+    return (this.#peers.get(id)?.silent ?? SILENT_TICKS) > 2 || !this.#network.reachable().includes(id);
+  }
+
   /** Whether the peer is running, but without replication. */
   isMute(id: string): boolean {
     return (this.#peers.get(id)?.ignored ?? 0) >= MUTE_TICKS;

@@ -75,6 +75,10 @@ export class Replication {
     this.setPeers(options.peers, []);
   }
 
+  get peers(): PeerWatch {
+    return this.#peers;
+  }
+
   get silentPeers(): string[] {
     return this.#peers.ids.filter((id) => !this.#peers.isHeard(id) && !this.#peers.isMute(id));
   }

@@ -1,1 +1,2 @@
 export { LostSessions } from './lost-sessions.ts';
+export type { FailoverParts } from './parts.ts';

@@ -26,6 +26,8 @@ export interface ClaimMachineOptions {
   timeoutMs: number;
   /** The local persistent session, if any. Its username is undefined while it has no owner. */
   sessionOf: (clientId: string) => { username: string | undefined } | undefined;
+  /** Called for another broker's claim if it is the newest, before it is answered. */
+  onClaimed?: ((clientId: string, broker: string, isClean: boolean) => void) | undefined;
 }
 
 interface Entry {
@@ -116,6 +118,10 @@ export class ClaimMachine {
     return this.#entries.get(clientId)?.claim.stampMs;
   }
 
+  unansweredOf(clientId: string): readonly string[] {
+    return this.#entries.get(clientId)?.unanswered ?? [];
+  }
+
   #connect(event: ClaimEvent & { type: 'connect' }, nowMs: number): void {
     const { clientId, connection, username, isClean } = event;
     const stampMs = this.#options.hlc.now();
@@ -165,6 +171,7 @@ export class ClaimMachine {
     };
     if (!isPlausible) return answer('ahead', false);
     if (isLatest) this.#seen.note(clientId, this.#toLocalTime(stampMs, from), from);
+    if (isLatest) this.#options.onClaimed?.(clientId, from, claim.isClean);
     const entry = this.#entries.get(clientId);
     if (entry !== undefined) {
       const isSame = entry.claim.username === username;

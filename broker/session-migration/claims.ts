@@ -14,6 +14,7 @@ export interface ClaimsOptions {
   timeoutMs: number;
   /** The local persistent session, if any. */
   sessionOf: (clientId: string) => { username: string | undefined } | undefined;
+  onClaimed?: (clientId: string, broker: string, isClean: boolean) => void;
   close: (clientId: string, connection: number, error: LatticeError) => void;
   /** Discards the session of a client that started a clean one elsewhere. */
   end: (clientId: string) => void;
@@ -50,8 +51,8 @@ export class Claims {
 
   constructor(options: ClaimsOptions) {
     this.#options = options;
-    const { cluster, hlc, timeoutMs, sessionOf } = options;
-    this.#machine = new ClaimMachine({ brokerId: cluster.brokerId, hlc, timeoutMs, sessionOf });
+    const { cluster, hlc, timeoutMs, sessionOf, onClaimed } = options;
+    this.#machine = new ClaimMachine({ brokerId: cluster.brokerId, hlc, timeoutMs, sessionOf, onClaimed });
     this.#stops.push(
       // Deferred, because the clock step may be detected inside step().
       hlc.onPutBack(({ aboveMs }) => queueMicrotask(() => this.#step({ type: 'putBack', aboveMs }))),
@@ -93,6 +94,16 @@ export class Claims {
   /** Undefined if this broker has no claim. */
   stampOf(clientId: string): number | undefined {
     return this.#machine.stampOf(clientId);
+  }
+
+  /** The reachable brokers that have not responded to this broker's claim. */
+  unansweredOf(clientId: string): readonly string[] {
+    return this.#machine.unansweredOf(clientId);
+  }
+
+  /** Repeats every claim to a broker that has gained sessions. */
+  repeat(to: string): void {
+    if (this.#options.cluster.reachable().includes(to)) this.#step({ type: 'reachable', joined: [to], left: [] });
   }
 
   stop(): void {

@@ -14,23 +14,32 @@ export interface OrphanedWillsOptions {
 /** How many wills are published per journal sync after a crash. Clients cannot connect until all are published. */
 const WILLS_AT_ONCE = 100;
 
+/** Publishes a will whose connection is gone, if its account still may. */
+export async function fireWill(
+  { store, ingress, policy }: OrphanedWillsOptions,
+  will: Will,
+  stampMs: number,
+): Promise<void> {
+  const { clientId, connection, topic } = will;
+  if (storedPermissions(policy, clientId)?.mayPublish(topic) !== false) await ingress.publishWill(will, stampMs);
+  else await store.commit({ kind: 'willGone', clientId, connection });
+}
+
 /**
  * Publishes or schedules the wills of connections that ended with the last process. They get a timestamp from before the
- * restart, so that a retained message which the client has since published on another broker wins.
+ * restart, so that a retained message which the client has since published on another broker wins. With `hold`, a peer may have
+ * published them already, so they are passed to it instead.
  */
-export async function fireOrphanedWills({ store, ingress, offline, policy }: OrphanedWillsOptions): Promise<void> {
+export async function fireOrphanedWills(
+  options: OrphanedWillsOptions,
+  hold?: (clientId: string) => void,
+): Promise<void> {
+  const { store, ingress, offline } = options;
   const stampMs = store.state.retained.latestStampMs + 1 / HLC_COUNTS;
-  const fire = async (will: Will): Promise<void> => {
-    const { clientId, connection, topic } = will;
-    try {
-      if (storedPermissions(policy, clientId)?.mayPublish(topic) !== false) await ingress.publishWill(will, stampMs);
-      else await store.commit({ kind: 'willGone', clientId, connection });
-    } catch (error) {
-      // Keep the will in the journal for the next start, and go on: a full disk must not keep the broker from serving
-      // subscribers.
-      ingress.noteRefusal(error);
-    }
-  };
+  // On failure, keep the will in the journal for the next start, and go on: a full disk must not keep the broker from serving
+  // subscribers.
+  const fire = async (will: Will): Promise<void> =>
+    hold ? hold(will.clientId) : fireWill(options, will, stampMs).catch((error: unknown) => ingress.noteRefusal(error));
   const due = [...store.state.wills.values()].filter((will) => !offline.delayWill(will, () => void fire(will)));
   for (let at = 0; at < due.length; at += WILLS_AT_ONCE) await Promise.all(due.slice(at, at + WILLS_AT_ONCE).map(fire));
 }

@@ -7,6 +7,8 @@ import type { FederationPort, LinkFederation, LinkPeer } from '../federation/ind
 import { type BrokerStore, encodeChunks } from '../persistence/journal/index.ts';
 import type { StateLimits } from '../persistence/state/index.ts';
 import { type HeldCopies, openCopyFolder, Replication } from '../replication/index.ts';
+import type { FailoverParts } from '../session-failover/index.ts';
+import { SessionFailover } from '../session-failover/session-failover.ts';
 import type { BrokerDataDeps } from './broker-data.ts';
 
 interface ReplicationDeps extends BrokerDataDeps {
@@ -22,8 +24,10 @@ interface BrokerParts {
   publishHealth: () => void;
 }
 
-export interface BrokerReplication extends Pick<Replication, 'start' | 'stop'> {
+export interface BrokerReplication extends Pick<Replication, 'peers' | 'start' | 'stop'> {
   copies: HeldCopies;
+  /** Call before the start. */
+  keepSessions(parts: FailoverParts): SessionFailover;
   state(): NonNullable<BrokerHealth['replication']>;
   setPeers(peers: readonly LinkPeer[], removed: readonly string[]): void;
 }
@@ -91,6 +95,8 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
     };
     return {
       copies: replication.holder,
+      peers: replication.peers,
+      keepSessions: (parts) => new SessionFailover(parts),
       state: () => replication.state(),
       setPeers: (peers, removed) => replication.setPeers(holdersAmong(peers), removed),
       start: () => replication.start(),

@@ -1,3 +1,4 @@
+export { messagesAt } from './addressing.ts';
 export { FollowedTopics } from './followed-topics.ts';
 export { groupBy, partOf } from './frame.ts';
 export { Inflow } from './inflow.ts';

@@ -95,7 +95,9 @@ export class Outflow {
   onAck(node: string, acceptedUntil: number, isRewind: boolean): void {
     const destination = this.#destinations.get(node);
     if (destination === undefined || destination.path === '') return;
-    if (acceptedUntil > Math.max(this.#foundUntil, this.#forgottenUntil, destination.furthest)) {
+    // With replication, the peer may have taken more records from a copy, whose holder detects a rollback.
+    const furthest = this.#options.port.gate === undefined ? destination.furthest : this.#journal.nextPosition;
+    if (acceptedUntil > Math.max(this.#foundUntil, this.#forgottenUntil, furthest)) {
       // The peer is ahead of this journal, which must have been rolled back. Ignore its position, which would skip new records,
       // and skip only the records that existed at startup, which it already has.
       destination.dropBelow(this.#foundUntil);

@@ -58,7 +58,7 @@ export function replaceRouting(hooks: AedesHooks): void {
   };
   aedes.publishWill = (client, will) => {
     const connection = connections.get(client);
-    const publish = (): void => ingress.takeWill(connection, will);
+    const publish = (): void => offline.holdWill(client.id, () => ingress.takeWill(connection, will));
     const delayS = connection.expiryS ? will.delayS : 0;
     if (!offline.delayWill({ clientId: client.id, connection: connection.number, delayS }, publish)) publish();
   };

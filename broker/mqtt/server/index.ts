@@ -8,5 +8,5 @@ export { MqttServer } from './mqtt-server.ts';
 export { OfflineSessions } from './offline-sessions.ts';
 export type { FastPathHandler } from './packet-pump.ts';
 export { disconnectFor } from './replies.ts';
-export { Roaming } from './roaming.ts';
+export { type Failover, Roaming } from './roaming.ts';
 export { ShareDispatch } from './share-dispatch.ts';

@@ -54,16 +54,23 @@ export class MovedSessions implements MoveStore {
 
   sessionOf = (clientId: string): ExportedSession | undefined => {
     const session = this.#sessionOf(clientId);
-    if (session === undefined) return undefined;
+    return session && this.export(session);
+  };
+
+  /** `origin`: the prefix of the broker whose journal the session is from. */
+  export(session: Session, origin: string = this.#origin): ExportedSession {
     const image: SessionImage = {
       username: session.username,
       subscriptions: [...session.subscriptions.values()],
       incoming: [...session.incoming.keys()],
       inflight: [...session.queue.inflight].flatMap(({ messageId }) => messageId ?? []),
-      known: this.#hadHere(session),
+      known: this.#hadHere(session).map((identity) => this.#global(identity, origin)),
     };
-    return { image, deliveries: () => [...session.queue.deliveries()].map((delivery) => this.#moved(delivery)) };
-  };
+    return {
+      image,
+      deliveries: () => [...session.queue.deliveries()].map((delivery) => this.#moved(delivery, origin)),
+    };
+  }
 
   forget = async (clientId: string, identities: ReadonlySet<string>): Promise<void> => {
     const deliveries = [...(this.#sessionOf(clientId)?.queue.deliveries() ?? [])];
@@ -104,10 +111,10 @@ export class MovedSessions implements MoveStore {
     return this.#store.state.sessions.get(clientId);
   }
 
-  #moved(delivery: Delivery): MovedDelivery {
+  #moved(delivery: Delivery, origin: string): MovedDelivery {
     const { message, topic, qos, messageId, phase, share } = delivery;
     return {
-      identity: this.#global(identityOf(delivery)),
+      identity: this.#global(identityOf(delivery), origin),
       topic,
       ...(topic === message.topic ? {} : { messageTopic: message.topic }),
       payload: Buffer.from(message.payload as string),
@@ -129,11 +136,11 @@ export class MovedSessions implements MoveStore {
     if (move === undefined) return [];
     const held = new Set([...queue.deliveries()].map(identityOf));
     const had = [...move.known].filter((identity) => !held.has(identity));
-    return had.slice(-KNOWN_EXPORTED_MAX).map((identity) => this.#global(identity));
+    return had.slice(-KNOWN_EXPORTED_MAX);
   }
 
-  #global(identity: string): string {
-    return identity.startsWith('=') ? this.#origin + identity.slice(1) : identity;
+  #global(identity: string, origin: string = this.#origin): string {
+    return identity.startsWith('=') ? origin + identity.slice(1) : identity;
   }
 
   #local(identity: string): string {

@@ -162,6 +162,14 @@ export class MqttServer {
     this.#presence.evictAll(reason, this.#options.serverReference());
   }
 
+  /** Closes a client's connection, if it has one, without publishing its will. */
+  evict(clientId: string, reason: string): void {
+    const client = this.#aedes.clients[clientId];
+    if (client === undefined) return;
+    this.#presence.discardWill(client);
+    disconnect(this.#connections.get(client), REASON.sessionTakenOver, reason);
+  }
+
   /** Counts both clean and persistent sessions. */
   get subscriptions(): number {
     return this.#options.store.state.index.size + this.#options.messageRouter.clean.size;

@@ -31,6 +31,8 @@ export class OfflineSessions {
   readonly #expiries = new Map<string, Timer>();
   readonly #wills = new Map<string, DelayedWill>();
   #isStopped = false;
+  /** Called when a will is due. */
+  holdWill: (clientId: string, publish: () => void) => void = (_, publish) => publish();
 
   constructor(options: OfflineSessionsOptions) {
     this.#options = options;
@@ -38,13 +40,16 @@ export class OfflineSessions {
 
   /** Restarts the timers of stored sessions. Downtime counts if the clock was and is synchronized. */
   start(): void {
+    for (const clientId of this.#options.store.state.sessions.keys()) this.restore(clientId);
+  }
+
+  restore(clientId: string): void {
     const { store, clock, isClockSynced } = this.#options;
-    for (const session of store.state.sessions.values()) {
-      const sinceMs = isClockSynced() ? session.expiry?.sinceMs : undefined;
-      session.offlineSinceMs =
-        clock.monotonicMs() - (sinceMs === undefined ? 0 : Math.max(0, clock.wallMs() - sinceMs));
-      this.#scheduleExpiry(session, 0);
-    }
+    const session = store.state.sessions.get(clientId);
+    if (session === undefined) return;
+    const sinceMs = isClockSynced() ? session.expiry?.sinceMs : undefined;
+    session.offlineSinceMs = clock.monotonicMs() - (sinceMs === undefined ? 0 : Math.max(0, clock.wallMs() - sinceMs));
+    this.#scheduleExpiry(session, 0);
   }
 
   /** Delayed wills stay in the journal for the next start. */

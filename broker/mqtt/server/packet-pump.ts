@@ -1,6 +1,6 @@
 import { type Packet, type Parser, parser } from 'mqtt-packet';
 import { varintValue } from '../../properties/index.ts';
-import { DISCONNECT, PUBLISH, SUBSCRIBE, UNSUBSCRIBE } from '../validation/index.ts';
+import { DISCONNECT, PUBLISH, PUBREL, SUBSCRIBE, UNSUBSCRIBE } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 import { disconnectFor } from './replies.ts';
 
@@ -14,6 +14,7 @@ export interface FastPathHandler {
 
 /** Reading pauses at this many bytes of unfinished packets. */
 const UNFINISHED_BYTES_MAX = 64 * 1_024;
+const QOS_2_FLAG = 0b100;
 
 /**
  * Feeds a client's packets to Aedes in order. By itself Aedes starts all packets of a chunk at once, so that a PUBLISH overtakes
@@ -30,6 +31,7 @@ export class PacketPump {
   /** Whether CONNECT had Mosquitto's bridge bit, for which the parser sets No Local and Retain As Published. */
   #isBridge = false;
   #isWaiting = false;
+  #isHeld = false;
 
   constructor(connection: Connection, intercept: Intercept, fastPath: FastPathHandler | undefined) {
     this.#connection = connection;
@@ -88,6 +90,7 @@ export class PacketPump {
 
   #mayRead(): boolean {
     const { client, stream } = this.#connection;
+    if (this.#isHeld) return false;
     return !stream.destroyed && !client.connecting && !this.#isWaiting && this.#unfinishedBytes < UNFINISHED_BYTES_MAX;
   }
 
@@ -97,12 +100,26 @@ export class PacketPump {
     while (at < chunk.length && this.#mayRead()) {
       const type = (chunk[at] as number) >> 4;
       this.#isWaiting = this.#intercepted > 0 && type !== SUBSCRIBE && type !== UNSUBSCRIBE && type !== DISCONNECT;
-      if (this.#isWaiting) break;
+      if (this.#isWaiting || this.#awaitsSession(chunk[at] as number)) break;
       const end = packetEnd(chunk, at);
       this.#start(type, chunk.subarray(at, end));
       at = end;
     }
     return at;
+  }
+
+  /** QoS 2 and UNSUBSCRIBE depend on a session that is still on its way to this broker. */
+  #awaitsSession(header: number): boolean {
+    const { transfer } = this.#connection;
+    if (transfer === undefined) return false;
+    const type = header >> 4;
+    if (type === PUBLISH ? (header & QOS_2_FLAG) === 0 : type !== PUBREL && type !== UNSUBSCRIBE) return false;
+    this.#isHeld = true;
+    void transfer.then(() => {
+      this.#isHeld = false;
+      this.#pump();
+    });
+    return true;
   }
 
   #start(type: number, packet: Buffer): void {

@@ -119,6 +119,7 @@ export class Presence {
         log.warn({ code: error.code, clientId: client.id, address: connection.address }, error.message),
     });
     connection.sender = sender;
+    this.#options.roaming.failover?.connected(client.id);
     sender.session.permissions = connection.permissions;
     if (kept !== undefined) this.#options.offline.resumed(kept);
     if (kept !== undefined && connection.holders.length > 0) {
@@ -166,6 +167,7 @@ export function startSender(connection: Connection): void {
     return;
   }
   void transfer.then(() => {
+    connection.transfer = undefined;
     if (connection.sender === sender) sender?.start();
   });
 }

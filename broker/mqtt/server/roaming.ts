@@ -1,8 +1,9 @@
 import type { Logger } from 'pino';
 import { codeOf, type LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { Cluster } from '../../federation/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
+import type { Session } from '../../persistence/state/index.ts';
 import { type ClaimRequest, Claims, Mover } from '../../session-migration/index.ts';
 import type { MessageRouter } from './message-router.ts';
 import { MovedSessions } from './moved-sessions.ts';
@@ -20,6 +21,24 @@ export interface RoamingOptions {
   transferTimeoutMs: number;
 }
 
+/** Lets sessions come from the copy of a lost broker's journal (broker/session-failover/). */
+export interface Failover {
+  claimed(clientId: string, broker: string, isClean: boolean): void;
+  /** Resolves true if the session is about to be adopted. `silent`: the brokers that did not respond to the claim. */
+  admit(request: ClaimRequest, isHeld: boolean, silent: string[]): Promise<boolean>;
+  connected(clientId: string): void;
+  isAdopting(clientId: string): boolean;
+  /** Whether that broker's session has been replaced by an adopted one. */
+  isObsolete(clientId: string, broker: string): boolean;
+}
+
+interface Arrival extends PromiseWithResolvers<void> {
+  connection: number;
+  holders: Set<string>;
+}
+
+/** In place of a holder: the broker that will adopt the session. */
+const STAND_IN = '/';
 /** How long a transfer waits for the other brokers to apply the session's subscriptions. */
 const SETTLE_TIMEOUT_MS = 2_000;
 
@@ -27,12 +46,19 @@ const SETTLE_TIMEOUT_MS = 2_000;
 export class Roaming {
   readonly #claims: Claims;
   readonly #mover: Mover;
+  readonly #options: RoamingOptions;
+  /** Clients whose session may yet turn up at another broker. */
+  readonly #arrivals = new Map<string, Arrival>();
+  readonly sessions: MovedSessions;
+  failover: Failover | undefined;
   /** Called to close a connection whose client id was claimed at another broker. */
   onTakenOver: (clientId: string, connection: number, error: LatticeError) => void = () => {};
 
   constructor(options: RoamingOptions) {
     const { cluster, incarnation, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs } = options;
-    const isConnected = messageRouter.isConnected.bind(messageRouter);
+    this.#options = options;
+    const isConnected = (session: Session): boolean =>
+      messageRouter.isConnected(session) || this.failover?.isAdopting(session.clientId) === true;
     const sessions = new MovedSessions({
       brokerId: cluster.brokerId,
       incarnation,
@@ -40,6 +66,7 @@ export class Roaming {
       isConnected,
       offline: options.offline,
     });
+    this.sessions = sessions;
     this.#mover = new Mover({
       cluster,
       clock,
@@ -61,8 +88,9 @@ export class Roaming {
       sessionOf: (clientId) => {
         const session = store.state.sessions.get(clientId);
         // Report no session if its expiry interval is 0, because it ends with its connection.
-        return session?.expiry?.intervalS === 0 ? undefined : session;
+        return session?.expiry?.intervalS === 0 || store.isEnding(clientId) ? undefined : session;
       },
+      onClaimed: (clientId, broker, isClean) => this.failover?.claimed(clientId, broker, isClean),
       close: (clientId, connection, error) => {
         this.#mover.abort(clientId);
         this.onTakenOver(clientId, connection, error);
@@ -91,24 +119,64 @@ export class Roaming {
   claim(request: ClaimRequest): Promise<string[]> {
     // Abort any session migration for an older connection, which would continue under an obsolete claim.
     this.#mover.abort(request.clientId);
-    return this.#claims.claim(request);
+    const claimed = this.#claims.claim(request);
+    const { failover } = this;
+    return failover === undefined ? claimed : claimed.then((holders) => this.#admit(failover, request, holders));
+  }
+
+  async #admit(failover: Failover, request: ClaimRequest, holders: string[]): Promise<string[]> {
+    const { clientId, connection } = request;
+    const current = holders.filter((from) => !failover.isObsolete(clientId, from));
+    const arrival = { ...Promise.withResolvers<void>(), connection, holders: new Set(current) };
+    this.#arrivals.set(clientId, arrival);
+    const isExpected = await failover.admit(request, current.length > 0, [...this.#claims.unansweredOf(clientId)]);
+    if (isExpected) return [STAND_IN];
+    if (this.#arrivals.get(clientId) === arrival) this.#arrivals.delete(clientId);
+    return [...arrival.holders];
+  }
+
+  /** Completes a session that was adopted here, so that delivery can start. */
+  async endAdoption(clientId: string, from: string): Promise<void> {
+    await this.sessions.finish(clientId, from);
+    this.#arrivals.get(clientId)?.resolve();
+  }
+
+  claimAgain(broker: string): void {
+    this.#claims.repeat(broker);
+  }
+
+  isClaimed(clientId: string): boolean {
+    return this.#claims.stampOf(clientId) !== undefined;
   }
 
   /** Migrates the client's session here from the brokers in `holders`. Resolves once delivery may start. */
   async take(clientId: string, holders: readonly string[]): Promise<void> {
+    const arrival = this.#arrivals.get(clientId);
+    if (arrival !== undefined && holders.includes(STAND_IN)) {
+      await waitAtMost(this.#options.clock, this.#options.transferTimeoutMs, arrival.promise);
+      if (this.#arrivals.get(clientId) !== arrival) return;
+      this.#arrivals.delete(clientId);
+      return this.take(clientId, [...arrival.holders]);
+    }
     const stampMs = this.#claims.stampOf(clientId);
     if (stampMs !== undefined) await this.#mover.take(clientId, stampMs, holders);
   }
 
   /** Fetches any remaining session state from `from` in the background. */
   fetch(clientId: string, from: string): void {
+    // A name with a slash is that of a copy, not of a broker.
+    if (from.includes(STAND_IN) || this.failover?.isObsolete(clientId, from)) return;
+    const arrival = this.#arrivals.get(clientId);
+    arrival?.holders.add(from);
+    arrival?.resolve();
     const stampMs = this.#claims.stampOf(clientId);
-    if (stampMs !== undefined) this.#mover.fetch(clientId, stampMs, from);
+    if (stampMs !== undefined && arrival === undefined) this.#mover.fetch(clientId, stampMs, from);
   }
 
   /** Call when a connection ends. Idempotent, and safe without a claim. */
   gone(clientId: string, connection: number): void {
     this.#claims.gone(clientId, connection);
+    if (this.#arrivals.get(clientId)?.connection === connection) this.#arrivals.delete(clientId);
   }
 
   stop(): void {

@@ -2,7 +2,7 @@ export { type StrictStream, strictDuplex, type ViolationContext } from './duplex
 export { loginNamesIn } from './login-names.ts';
 export { FlushScheduler, Outbox } from './outbox.ts';
 export type { PacketInterceptor } from './packet-interceptor.ts';
-export { DISCONNECT, PUBLISH, SUBSCRIBE, UNSUBSCRIBE } from './packets.ts';
+export { DISCONNECT, PUBLISH, PUBREL, SUBSCRIBE, UNSUBSCRIBE } from './packets.ts';
 export { checkProperties } from './properties.ts';
 export { encodeReply, REASON, type Reply } from './reasons.ts';
 export { PacketScanner } from './scanner.ts';

@@ -9,6 +9,7 @@ export {
 export { type FeedMark, zeroPerShard } from './feed-state.ts';
 export { fingerprintOf, isRetransmission } from './fingerprint.ts';
 export { IngestedCursor } from './ingested.ts';
+export { formerPeer } from './intake.ts';
 export {
   createDelivery,
   type Delivery,

@@ -14,6 +14,9 @@ export interface AcceptedPosition {
   position: number;
 }
 
+/** The name under which the stream of a peer's previous incarnation can be completed from a copy. */
+export const formerPeer = (peer: string): string => (peer.endsWith('~') ? peer : `${peer}~`);
+
 export interface IntakeOptions {
   sessions: ReadonlyMap<string, Session>;
   retained: RetainedStore;
@@ -112,6 +115,9 @@ export class Intake {
     const known = this.#options.accepted.get(peer);
     const at = known?.incarnation === incarnation ? known.position : -1;
     if (previous > at) return false;
+    const { accepted } = this.#options;
+    if (known && known.incarnation !== incarnation && accepted.get(formerPeer(peer))?.incarnation !== known.incarnation)
+      accepted.set(formerPeer(peer), known);
     this.#options.accepted.set(peer, { incarnation, position: Math.max(at, position) });
     return true;
   }

@@ -1,10 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
 import { acknowledgeDamage, damageProblems } from '../../../core/files/index.ts';
-import { eventually } from '../../support/eventually.ts';
+import { eventually as within } from '../../support/eventually.ts';
 import { connect, credentials, type TestBroker } from '../support/harness.ts';
 import { Site } from './site.ts';
+
+const eventually = (check: () => void): Promise<void> => within(check, 30_000);
 
 /** Waits until a broker's journal has the text. */
 function journalled({ dataDir }: TestBroker, text: string): Promise<void> {
@@ -34,4 +37,85 @@ describe('with local acknowledgements, a lost session', () => {
     acknowledgeDamage(dataDir);
     expect(damageProblems(dataDir)).toEqual([]);
   });
+});
+
+const kept = (clientId: string): IClientOptions => ({ clientId, clean: false });
+const willOf = (name: string): IClientOptions => ({
+  clientId: name,
+  will: { topic: `lwt/${name}`, payload: Buffer.from('offline'), qos: 1, retain: true },
+});
+
+async function publish(at: TestBroker, topic: string, ...payloads: string[]): Promise<void> {
+  const { mqtt } = await connect(at.port);
+  for (const payload of payloads) await mqtt.publishAsync(topic, payload, { qos: 2 });
+  await mqtt.endAsync();
+}
+
+async function subscribeAndLeave(at: TestBroker, clientId: string): Promise<void> {
+  const { mqtt } = await connect(at.port, kept(clientId));
+  await mqtt.subscribeAsync('t/#', { qos: 2 });
+  await mqtt.endAsync();
+}
+
+const logged = (site: Site, text: string): Promise<void> =>
+  eventually(() =>
+    expect([...site.brokers.values()].flatMap(({ log }) => log.map(({ msg }) => msg)).join()).toContain(text),
+  );
+
+describe('with replicated acknowledgements', () => {
+  it.each([[['a', 'b', 'c']], [['a', 'b']]])(
+    'sessions and wills survive a crash and a return: %j',
+    async (ids) => {
+      const site = await Site.start(ids, { ack: 'replicated' });
+      const [b, last] = [site.at('b'), site.at(ids.at(-1) as string)];
+      const watcher = await connect(last.port);
+      await watcher.mqtt.subscribeAsync('lwt/#', { qos: 1 });
+      for (const name of ['early', 'other', 'late', 'cleaned']) await subscribeAndLeave(site.at('a'), name);
+      for (const name of ['gone', 'moved']) await connect(site.at('a').port, willOf(name));
+      await publish(site.at('a'), 't/a', 'a1', 'a2');
+      await site.kill();
+      // Before the links time out.
+      const [early, other] = await Promise.all([
+        connect(b.port, kept('early')),
+        connect(last.port, kept('other')),
+        connect(last.port, willOf('moved')),
+        connect(last.port, { clientId: 'cleaned' }).then(({ mqtt }) => mqtt.endAsync()),
+        publish(last, 't/last', 'backlog'),
+      ]);
+      for (const client of [early, other]) {
+        expect(client.sessionPresent).toBe(true);
+        await eventually(() => expect(client.payloads().toSorted()).toEqual(['a1', 'a2', 'backlog']));
+      }
+      await eventually(() => expect(watcher.payloads('lwt/gone')).toEqual(['offline']));
+      await other.mqtt.endAsync();
+      await site.revive();
+      await logged(site, 'another broker has adopted it');
+      const [late, again] = [await connect(b.port, kept('late')), await connect(site.at('a').port, kept('other'))];
+      expect((await connect(site.at('a').port, kept('cleaned'))).sessionPresent).toBe(false);
+      await publish(site.at('a'), 'lwt/end', 'end');
+      await publish(site.at('a'), 't/a', 'end');
+      for (const client of [early, late])
+        await eventually(() => expect(client.payloads().toSorted()).toEqual(['a1', 'a2', 'backlog', 'end']));
+      await eventually(() => expect(again.payloads()).toEqual(['end']));
+      await eventually(() => expect(watcher.received.map(({ topic }) => topic)).toEqual(['lwt/gone', 'lwt/end']));
+    },
+    40_000,
+  );
+
+  it('a session survives a wipe, with the messages that its broker had not streamed', async () => {
+    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+    await subscribeAndLeave(site.at('a'), 'logger');
+    const subscriber = await connect(site.at('c').port);
+    await subscriber.mqtt.subscribeAsync('t/#', { qos: 2 });
+    await publish(site.at('a'), 't/a', 'streamed');
+    await eventually(() => expect(subscriber.payloads()).toEqual(['streamed']));
+    site.isolate(['c']);
+    await publish(site.at('a'), 't/a', 'copied');
+    await site.kill();
+    await site.revive({ isWiped: true });
+    const logger = await connect(site.at('a').port, kept('logger'));
+    expect(logger.sessionPresent).toBe(true);
+    for (const client of [logger, subscriber])
+      await eventually(() => expect(client.payloads()).toEqual(['streamed', 'copied']));
+  }, 40_000);
 });

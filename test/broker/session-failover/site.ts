@@ -9,9 +9,12 @@ import { freePorts } from '../../support/free-port.ts';
 import { cleanup, startBroker, type TestBroker, testConfig } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 
-/** Links that time out in a second. */
+/** Links that time out in two seconds. */
 const federate: NonNullable<BrokerDeps['federate']> = (options) =>
-  createFederation({ ...options, limits: { ...options.limits, keepAliveMs: 200, silenceMsMax: 1_000 } });
+  createFederation({
+    ...options,
+    limits: { ...options.limits, keepAliveMs: 500, silenceMsMax: 2_000, reconnectMsMax: 300, handshakeMsMax: 1_000 },
+  });
 
 /** In-process brokers. The links of the first, `a`, pass through proxies, so that it can fail without a word. */
 export class Site {
@@ -36,6 +39,8 @@ export class Site {
     }
     for (const id of ids.toReversed()) await site.boot(id);
     await site.linked();
+    const isCopied = ({ log }: TestBroker): boolean => log.some(({ msg }) => msg.includes('with two copies'));
+    if ('ack' in parts) await eventually(() => expect([...site.brokers.values()].every(isCopied)).toBe(true));
     return site;
   }
 

@@ -1,0 +1,39 @@
+import type { Logger } from 'pino';
+import type { AccountDirectory } from '../../core/auth/index.ts';
+import type { Random } from '../../core/random/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { BrokerConfig } from '../config/config.ts';
+import type { FederationPort, LinkFederation } from '../federation/index.ts';
+import type { MqttServer, OfflineSessions, Roaming } from '../mqtt/server/index.ts';
+import type { BrokerStore } from '../persistence/journal/index.ts';
+import type { Will } from '../persistence/state/index.ts';
+import type { HeldCopies, PeerWatch } from '../replication/index.ts';
+import type { LostSessions } from './lost-sessions.ts';
+
+/** The rest of the broker. */
+export interface FailoverParts {
+  config: BrokerConfig;
+  store: BrokerStore;
+  port: FederationPort;
+  federation: LinkFederation;
+  copies: HeldCopies;
+  peers: PeerWatch;
+  roaming: Roaming;
+  offline: OfflineSessions;
+  server: MqttServer;
+  directory: AccountDirectory;
+  lostSessions: LostSessions;
+  /** Publishes a will without its connection, if its account may. */
+  fireWill: (will: Will, stampMs: number) => Promise<void>;
+  /** Of the clients on the network, not those in this process. */
+  traffic: { readonly open: number; totals(): { bytesReceived: number } };
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  stopped: AbortSignal;
+}
+
+/** The other brokers that replicate and can be asked now. */
+export function livePeers({ peers, federation }: FailoverParts): string[] {
+  return federation.reachable().filter((id) => peers.isHeard(id));
+}

@@ -1,0 +1,293 @@
+import { z } from 'zod';
+import { messageOf } from '../../core/errors/index.ts';
+import { HLC_COUNTS, OnDemandTimer } from '../../core/time/index.ts';
+import {
+  type BatchMessage,
+  BrokerState,
+  encodeMoved,
+  type MovedDelivery,
+  MovedReader,
+  pagesOf,
+  type Session,
+  type Will,
+} from '../persistence/state/index.ts';
+import type { Copy } from '../replication/index.ts';
+import { accountOf, PAGE_BYTES } from '../session-migration/index.ts';
+import type { ClaimLog } from './claim-log.ts';
+import { type Handovers, handoverName } from './handovers.ts';
+import { isUserKey, Notes, userSessionKeys } from './notes.ts';
+import { type FailoverParts, livePeers } from './parts.ts';
+import { nameOf, type Undelivered } from './undelivered.ts';
+
+/** `sinceMs`: the lost broker may have missed the claims after this timestamp. */
+const adoptionSchema = z.object({ by: z.string(), end: z.number(), sinceMs: z.number(), hasWills: z.boolean() });
+type Adoption = z.infer<typeof adoptionSchema>;
+
+const USER = 'sessions';
+const RETRY_MS = 250;
+const SETTLE_TIMEOUT_MS = 2_000;
+/** Time for the clients to reconnect, before their wills are published. */
+const WILL_GRACE_MS = 5_000;
+/** A claim this much older than a copy's latest retained message may not have taken effect in it. */
+const CLAIM_DELAY_MS = 2_000;
+
+/** The lost brokers' journals (`nameOf`) from which a session was adopted, until its client has connected. */
+export const standbyFor = (session: Session | undefined): string[] =>
+  [...(session?.move?.from ?? [])].filter((from) => from.includes('/'));
+
+/**
+ * Adopts the sessions and publishes the wills of a lost broker, if this one holds its longest copy. An adopted session is on
+ * standby: it queues messages, but is dropped if that broker returns first. Once its client connects, it replaces the original.
+ */
+export class StandIn {
+  readonly #parts: FailoverParts;
+  readonly #claims: ClaimLog;
+  readonly #handovers: Handovers;
+  readonly #undelivered: Undelivered;
+  /** By `nameOf`. */
+  readonly #adoptions: Notes<Adoption>;
+  readonly #timer: OnDemandTimer;
+  readonly #willsDueMs = new Map<string, number>();
+  #adopting: string | undefined;
+
+  constructor(parts: FailoverParts, claims: ClaimLog, handovers: Handovers, undelivered: Undelivered) {
+    const { store, config, clock, copies, federation, roaming } = parts;
+    this.#parts = parts;
+    this.#claims = claims;
+    this.#handovers = handovers;
+    this.#undelivered = undelivered;
+    this.#adoptions = new Notes(store, config.site, 'adoptions', adoptionSchema);
+    this.#timer = new OnDemandTimer(clock, RETRY_MS, () => this.#run());
+    copies.use(USER, () => this.#timer.arm());
+    // At once, or the returned broker's claims would fetch the standby sessions.
+    federation.onReachableChanged((joined) => {
+      if (joined.length > 0) for (const key of store.state.sessions.keys()) this.settle(key);
+      this.#timer.arm();
+    });
+    // Connected clients' brokers ask for the adopted sessions as for any others.
+    this.#adoptions.onSet((name) => {
+      queueMicrotask(() => roaming.claimAgain(this.#adoptions.get(name)?.by ?? ''));
+      this.#timer.arm();
+    });
+    parts.stopped.addEventListener('abort', () => this.#timer.cancel());
+  }
+
+  /** Whether a session is about to be adopted from a copy here, supposing that the `silent` brokers are lost. */
+  async willAdopt(key: string, silent: readonly string[]): Promise<boolean> {
+    for (const copy of this.#parts.copies.list()) {
+      const isUp = copy.state === 'live' && this.#isBack(nameOf(copy));
+      if ((isUp && !silent.includes(copy.origin)) || this.#adoptionOf(copy) !== undefined) continue;
+      if (this.#isAdoptable(copy, (await copy.open()).state, key)) return true;
+    }
+    return false;
+  }
+
+  /** Ends a session's standby, once it is known which of it and the original lives on. */
+  settle(key: string): void {
+    const { store, offline, roaming, copies, federation } = this.#parts;
+    for (const name of standbyFor(store.state.sessions.get(key))) {
+      if (name === this.#adopting || store.isEnding(key)) continue;
+      const origin = name.split('/')[0] as string;
+      const copy = copies.list().find((each) => nameOf(each) === name);
+      const isEnded = copy?.state === 'ended';
+      const isBack = !isEnded && this.#isBack(name);
+      // An interrupted adoption is repeated.
+      if (!isBack && copy !== undefined && this.#adoptionOf(copy) === undefined) continue;
+      const left = this.#claims.left(key, origin, this.#adoptions.get(name)?.sinceMs);
+      if (left !== undefined || isEnded || (!isBack && federation.reachable().includes(origin))) {
+        if (left !== undefined && !isEnded && !isBack) void this.#try(this.#handOver(origin, key, left.stampMs, true));
+        void this.#try(roaming.endAdoption(key, name));
+      } else if (isBack) {
+        offline.discardWill(key);
+        void this.#try(offline.end(key));
+      }
+    }
+  }
+
+  #isBack(name: string): boolean {
+    const { federation } = this.#parts;
+    return federation.reachable().some((id) => name === `${id}/${federation.incarnationOf?.(id)}`);
+  }
+
+  #adoptionOf(copy: Copy): Adoption | undefined {
+    const adoption = this.#adoptions.get(nameOf(copy));
+    return adoption !== undefined && adoption.end >= copy.end ? adoption : undefined;
+  }
+
+  async #run(): Promise<void> {
+    const { copies, port, store } = this.#parts;
+    for (const [name, { by }] of this.#adoptions.list('#')) {
+      const copy = copies.list().find((each) => nameOf(each) === name);
+      if (by === port.brokerId && copy?.state === 'live' && this.#isBack(name))
+        await this.#try(this.#adoptions.set(name, undefined));
+    }
+    for (const copy of copies.list()) if (copy.state !== 'live') await this.#try(this.#standIn(copy));
+    for (const key of store.state.sessions.keys()) this.settle(key);
+  }
+
+  async #standIn(copy: Copy): Promise<void> {
+    const { port, clock, traffic, lostSessions } = this.#parts;
+    const name = nameOf(copy);
+    if (this.#adoptionOf(copy) === undefined && copy.isLongest) await this.#adopt(copy);
+    const adoption = this.#adoptionOf(copy);
+    if (adoption === undefined) return;
+    if (adoption.hasWills && (adoption.by === port.brokerId || copy.isLongest)) {
+      const dueMs = this.#willsDueMs.get(name) ?? clock.monotonicMs() + WILL_GRACE_MS;
+      this.#willsDueMs.set(name, dueMs);
+      // Without a peer or a client, it may be this broker that is cut off.
+      const isInTouch = copy.state === 'ended' || livePeers(this.#parts).length + traffic.open > 0;
+      if (clock.monotonicMs() < dueMs || !isInTouch || (copy.state !== 'ended' && this.#isBack(name)))
+        return this.#timer.arm();
+      await this.#publishWills(copy, adoption);
+      await this.#adoptions.set(name, { ...adoption, hasWills: false });
+    } else if (!adoption.hasWills && copy.state === 'ended') {
+      if (lostSessions.lists.get(name) !== undefined) await lostSessions.lists.set(name, undefined);
+      await Promise.all(this.#handovers.list(`${copy.origin}/+`).map(([each]) => this.#handovers.set(each, undefined)));
+      copy.done(USER);
+    }
+  }
+
+  async #adopt(copy: Copy): Promise<void> {
+    const { store, port, federation, roaming, offline, lostSessions, log } = this.#parts;
+    const { origin, end } = copy;
+    const name = nameOf(copy);
+    // First, or the adopted sessions would get the messages that they already got from the lost broker.
+    await this.#undelivered.fromLost(copy);
+    const { state } = await copy.open();
+    const sinceMs = sinceMsOf(state);
+    const keys = userSessionKeys(state).filter((key) => this.#isAdoptable(copy, state, key));
+    const sessions = keys.map((key) => state.sessions.get(key) as Session);
+    // A session that is already here is merged, and never dropped.
+    const merged = keys.filter(
+      (key) => store.state.sessions.has(key) && !standbyFor(store.state.sessions.get(key)).includes(name),
+    );
+    const queue = async (key: string, deliveries: MovedDelivery[]): Promise<void> => {
+      const reader = new MovedReader();
+      for (const page of pagesOf(deliveries.map(encodeMoved), PAGE_BYTES)) {
+        // The client may have started a clean session meanwhile.
+        if (store.isEnding(key) || !standbyFor(store.state.sessions.get(key)).includes(name)) return;
+        await roaming.sessions.adopt(key, name, reader.push(page));
+      }
+    };
+    this.#adopting = name;
+    try {
+      await Promise.all(
+        sessions.map(async (session) => {
+          const { clientId, expiry } = session;
+          const isNew = !store.state.sessions.has(clientId);
+          const { image, deliveries } = roaming.sessions.export(session, `${name}/`);
+          await Promise.all([
+            store.commit({ kind: 'session', clientId, username: accountOf(clientId) }),
+            isNew && expiry !== undefined && store.commit({ kind: 'expiry', clientId, expiry }),
+            roaming.sessions.install(clientId, name, image),
+          ]);
+          if (isNew && !roaming.isClaimed(clientId)) offline.restore(clientId);
+          await queue(clientId, deliveries());
+        }),
+      );
+      if (keys.length > 0) {
+        // From here on, new messages reach the sessions by their subscriptions.
+        await federation.interestSettled(SETTLE_TIMEOUT_MS);
+        const missed = await this.#missedBy(sessions, copy, state);
+        await Promise.all(missed.map((each) => queue(each.clientId, roaming.sessions.export(each).deliveries())));
+        // A message may arrive both ways, which the sessions detect only while on standby.
+        if (livePeers(this.#parts).length > 0) await federation.caughtUp(port.brokerId, SETTLE_TIMEOUT_MS);
+      }
+      const isAway = copy.state === 'unreachable' && !this.#isBack(name);
+      await Promise.all(
+        userSessionKeys(state).map(async (key) => {
+          const left = this.#claims.left(key, origin, sinceMs);
+          if (left?.isClean && standbyFor(store.state.sessions.get(key)).includes(name)) await offline.end(key);
+          if (left !== undefined && isAway) await this.#handOver(origin, key, left.stampMs, true);
+        }),
+      );
+      await Promise.all(merged.map((key) => roaming.endAdoption(key, name)));
+      const hasWills = [...state.wills.keys()].some(isUserKey);
+      this.#willsDueMs.delete(name);
+      await this.#adoptions.set(name, { by: port.brokerId, end, sinceMs, hasWills });
+      await lostSessions.lists.set(name, undefined);
+      log.info({ broker: origin, sessions: keys.length }, 'adopted the persistent sessions of a lost broker');
+    } finally {
+      this.#adopting = undefined;
+    }
+  }
+
+  /** Empty sessions with the same subscriptions, after they have received the survivors' backlog for the lost broker. */
+  async #missedBy(sessions: readonly Session[], copy: Copy, lost: BrokerState): Promise<Session[]> {
+    const { config, store } = this.#parts;
+    const { sessionQueueMessagesMax: queueMessagesMax, sessionQueueBytesMax: queueBytesMax } = config.limits;
+    const state = new BrokerState(copy.origin, { queueMessagesMax, queueBytesMax, messagesMax: 0, tombstonesMax: 0 });
+    state.permissionsOf = store.state.permissionsOf;
+    for (const { clientId, subscriptions } of sessions) {
+      state.apply(0, { kind: 'session', clientId, username: accountOf(clientId) });
+      state.apply(0, { kind: 'subscribe', clientId, subscriptions: [...subscriptions.values()] });
+    }
+    for await (const [all, { origin: peer, incarnation }] of this.#undelivered.toLost(copy, lost)) {
+      const messages = all.map(({ stamp, shares, ...message }): BatchMessage => {
+        const targets = shares?.map((share) => {
+          const clientId = state.shares.get(share.filter)?.members[0]?.subscriber.clientId;
+          return clientId === undefined ? share : { ...share, clientId };
+        });
+        const retained = stamp && { stampMs: stamp.ms, stampBroker: stamp.broker };
+        return { ...message, payload: message.payload as Buffer, ...retained, ...(targets && { shares: targets }) };
+      });
+      const link = { peer, incarnation, position: 0, previous: -1 };
+      state.apply(state.position + 1, { kind: 'batch', stampMs: 0, messages, link });
+    }
+    return [...state.sessions.values()];
+  }
+
+  #isAdoptable({ origin }: Copy, state: BrokerState, key: string): boolean {
+    const session = state.sessions.get(key);
+    if (session === undefined || session.isGateway || this.#isRemoved(key)) return false;
+    const { intervalS = 1, sinceMs = Number.POSITIVE_INFINITY } = session.expiry ?? {};
+    if (intervalS === 0 || sinceMs + intervalS * 1_000 < this.#parts.clock.wallMs()) return false;
+    if (this.#handovers.get(handoverName(origin, key))?.hasSessionMoved) return false;
+    return this.#claims.left(key, origin, sinceMsOf(state))?.isClean !== true;
+  }
+
+  #isRemoved(key: string): boolean {
+    return this.#parts.directory.records.get(accountOf(key))?.isRemoved === true;
+  }
+
+  async #publishWills(copy: Copy, { sinceMs }: Adoption): Promise<void> {
+    const { store, offline, fireWill } = this.#parts;
+    const { state } = await copy.open();
+    // Just above the lost broker's retained messages, so that any which the client has published since wins.
+    const stampMs = state.retained.latestStampMs + 1 / HLC_COUNTS;
+    const fire = async (will: Will): Promise<void> => {
+      const left = this.#claims.left(will.clientId, copy.origin, sinceMs);
+      const hasMoved = left !== undefined && state.sessions.has(will.clientId);
+      await Promise.all([
+        left === undefined && !this.#isRemoved(will.clientId) && fireWill(will, stampMs),
+        copy.state !== 'ended' &&
+          this.#handOver(copy.origin, will.clientId, left?.stampMs ?? store.hlc.now(), hasMoved),
+      ]);
+    };
+    const wills = [...state.wills.values()].filter(
+      ({ clientId }) => isUserKey(clientId) && this.#handovers.get(handoverName(copy.origin, clientId)) === undefined,
+    );
+    await Promise.all(
+      wills.map(async (will) => {
+        const { clientId, brokerId, connection, payload, appliedPosition: _, ...packet } = will;
+        const hasLeft = this.#claims.left(clientId, copy.origin, sinceMs) !== undefined;
+        if (hasLeft || !offline.delayWill(will, () => void this.#try(fire(will)))) await fire(will);
+        else await store.commit({ kind: 'will', clientId, brokerId, connection, will: packet, payload });
+      }),
+    );
+  }
+
+  #handOver(origin: string, key: string, stampMs: number, hasSessionMoved: boolean): Promise<void> {
+    return this.#handovers.set(handoverName(origin, key), { key, stampMs, hasSessionMoved });
+  }
+
+  /** Logs a failure, and runs again. */
+  async #try(work: Promise<unknown>): Promise<void> {
+    await work.catch((error: unknown) => {
+      this.#parts.log.debug({ reason: messageOf(error) }, 'cannot stand in for a lost broker yet');
+      this.#timer.arm();
+    });
+  }
+}
+
+const sinceMsOf = ({ retained }: BrokerState): number => retained.latestStampMs - CLAIM_DELAY_MS;

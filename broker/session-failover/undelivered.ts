@@ -1,0 +1,147 @@
+import { z } from 'zod';
+import { LatticeError } from '../../core/errors/index.ts';
+import { type FederatedMessage, messagesAt } from '../federation/index.ts';
+import { BATCH_MESSAGES_MAX, type BrokerState, formerPeer } from '../persistence/state/index.ts';
+import type { Copy } from '../replication/index.ts';
+import { FilterTree } from '../topic-filters/index.ts';
+import { type FailoverParts, livePeers } from './parts.ts';
+import type { Requests } from './requests.ts';
+
+const journalSchema = z.object({ origin: z.string(), incarnation: z.string() });
+const readSchema = journalSchema.extend({ from: z.number(), lost: z.string().optional() });
+type Read = z.infer<typeof readSchema>;
+/** The records that have local messages, in base64. */
+type Page = { records: [position: number, bytes: string][]; next: number; end: number };
+
+const PAGE_BYTES = 256 * 1_024;
+/** Beyond this many new filters, subscribers may get a few seconds of earlier messages. */
+const FILTERS_MAX = 65_536;
+
+export const nameOf = ({ origin, incarnation }: Pick<Copy, 'origin' | 'incarnation'>): string =>
+  `${origin}/${incarnation}`;
+
+/** Recovers the messages that were under way between a lost broker and the survivors, in both directions. */
+export class Undelivered {
+  readonly #parts: FailoverParts;
+  readonly #read: (to: string, request: Read) => Promise<Page>;
+  readonly #drain: (to: string, lost: z.infer<typeof journalSchema> & { isEnded: boolean }) => Promise<void>;
+  /** Where the stream to each broker stood when its link went down, by `nameOf`. */
+  readonly #streamedUntil = new Map<string, number>();
+  /** For each origin, the filters added since its stream last advanced, and the first position that each is entitled to. */
+  readonly #added = new Map<string, { accepted: number; from: Map<string, number> }>();
+
+  constructor(parts: FailoverParts, requests: Requests) {
+    const { federation, port } = parts;
+    this.#parts = parts;
+    this.#read = requests.define('read', readSchema, (request) => this.#page(request));
+    this.#drain = requests.define('drain', journalSchema.extend({ isEnded: z.boolean() }), (lost, holder) =>
+      this.#finishStream(holder, lost, lost.isEnded),
+    );
+    port.onLocalFilter((filter, isWanted) => isWanted && this.#noteFilter(filter));
+    federation.onReachableChanged((_, left) => {
+      for (const id of left) this.#streamedUntil.set(`${id}/${federation.incarnationOf?.(id)}`, this.#cursorOf(id));
+    });
+  }
+
+  /** Gives every survivor the rest of the lost broker's stream. Rejects if one of them still hears that broker. */
+  async fromLost({ origin, incarnation, state }: Copy): Promise<void> {
+    const isEnded = state === 'ended';
+    const survivors = livePeers(this.#parts).filter((id) => isEnded || id !== origin);
+    for (const id of [...survivors, this.#parts.port.brokerId]) await this.#drain(id, { origin, incarnation, isEnded });
+  }
+
+  /** The messages that the survivors have published since the lost broker last accepted any, each with its source. */
+  async *toLost(copy: Copy, { accepted }: BrokerState): AsyncGenerator<[FederatedMessage[], Read]> {
+    const { port, federation } = this.#parts;
+    for (const origin of [port.brokerId, ...livePeers(this.#parts)]) {
+      const incarnation = federation.incarnationOf?.(origin) ?? port.incarnation;
+      const known = accepted.get(origin);
+      const from = known?.incarnation === incarnation ? known.position + 1 : 0;
+      const source = { origin, incarnation, from, lost: nameOf(copy) };
+      for await (const [messages] of this.#messages(origin, source)) yield [messages, source];
+    }
+  }
+
+  async #finishStream(holder: string, lost: Omit<Read, 'from'>, isEnded: boolean): Promise<void> {
+    const { port, federation, peers } = this.#parts;
+    const { origin, incarnation } = lost;
+    if (!isEnded && !peers.isLost(origin)) throw new LatticeError('UNREACHABLE', `${origin} is still heard.`);
+    // If it is only slow, it must not go on streaming by the subscriptions that it knows.
+    if (!isEnded) federation.reconnect?.(origin, 'No heartbeat.');
+    // A successor streams under the origin's name.
+    const peer = isEnded ? formerPeer(origin) : origin;
+    const from = Math.max(port.acceptedUntil(origin, incarnation), port.acceptedUntil(peer, incarnation));
+    // The stream's position does not advance over unwanted messages. A client that has moved here since already got them.
+    const added = this.#added.get(origin);
+    const filters = new FilterTree<number>();
+    for (const filter of port.localFilters())
+      filters.set(filter, (added?.accepted === from ? added.from.get(filter) : undefined) ?? 0);
+    const isDue = ({ topic, retain, shares, sequence = 0 }: FederatedMessage): boolean => {
+      const starts: number[] = [];
+      filters.match(topic, (position) => starts.push(position * BATCH_MESSAGES_MAX));
+      return retain || shares !== undefined || starts.length === 0 || Math.min(...starts) <= sequence;
+    };
+    for await (const [all, until] of this.#messages(holder, { origin, incarnation, from })) {
+      const messages = all.filter(isDue);
+      for (const message of messages)
+        message.shares &&= message.shares.filter(({ broker }) => broker === port.brokerId);
+      // The origin has returned, and streams the rest itself.
+      if (!isEnded && !peers.isLost(origin)) throw new LatticeError('UNREACHABLE', `${origin} is back.`);
+      await port.accept(messages, { origin: peer, incarnation, until });
+    }
+  }
+
+  /** Where the stream to an unreachable broker stands; otherwise 0. */
+  #cursorOf(id: string): number {
+    const { federation, port } = this.#parts;
+    const stream = federation.streams().find(({ to, isReachable }) => to === id && !isReachable);
+    return stream === undefined ? 0 : port.journal.nextPosition - stream.backlogMessages;
+  }
+
+  #noteFilter(filter: string): void {
+    const { copies, port, peers } = this.#parts;
+    for (const { origin, incarnation, end } of copies.list().filter(({ state }) => state !== 'ended')) {
+      const accepted = port.acceptedUntil(origin, incarnation);
+      const known = this.#added.get(origin);
+      const added = known?.accepted === accepted ? known : { accepted, from: new Map<string, number>() };
+      if (added.from.size < FILTERS_MAX) added.from.set(filter, peers.isQuiet(origin) ? Number.POSITIVE_INFINITY : end);
+      this.#added.set(origin, added);
+    }
+  }
+
+  /** Yields batches that fit a journal record, each with the position after it. */
+  async *#messages(holder: string, request: Read): AsyncGenerator<[FederatedMessage[], until: number]> {
+    for (let from = request.from, end = Number.POSITIVE_INFINITY; from < end; ) {
+      const page = await this.#read(holder, { ...request, from });
+      let batch: FederatedMessage[] = [];
+      for (const [position, bytes] of page.records) {
+        const messages = messagesAt(this.#parts.port, position, Buffer.from(bytes, 'base64'));
+        for (const { stamp } of messages) if (stamp !== undefined) stamp.broker = request.origin;
+        if (batch.length + messages.length > BATCH_MESSAGES_MAX) {
+          yield [batch, position];
+          batch = [];
+        }
+        batch.push(...messages);
+      }
+      if (page.next > from) yield [batch, page.next];
+      [from, end] = [page.next, Math.min(end, page.end)];
+    }
+  }
+
+  /** Reads this broker's journal, or one of its copies. */
+  async #page(request: Read): Promise<Page> {
+    const { port, store, copies } = this.#parts;
+    const copy = copies.list().find((each) => nameOf(each) === nameOf(request));
+    if (copy === undefined && request.incarnation !== port.incarnation)
+      throw new LatticeError('UNREACHABLE', `There is no copy of ${request.origin}.`);
+    const [log, end] = copy ? [(await copy.open()).log, copy.end] : [store.log, store.state.position + 1];
+    const { lost = '' } = request;
+    const streamed = this.#streamedUntil.get(lost) ?? this.#cursorOf(lost.split('/')[0] as string);
+    const from = Math.max(request.from, log.firstPosition, streamed);
+    const read = from < end ? (await log.read(from, PAGE_BYTES)).filter(({ position }) => position < end) : [];
+    const records = read
+      .filter(({ payload }) => port.messagesOf(payload).length > 0)
+      .map(({ position, payload }): [number, string] => [position, Buffer.from(payload).toString('base64')]);
+    return { records, next: (read.at(-1)?.position ?? end - 1) + 1, end };
+  }
+}
