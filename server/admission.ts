@@ -6,7 +6,7 @@ import { withoutLogin } from '../core/store-client/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeFile } from './folder.ts';
-import type { JoinRequest, JoinResponse } from './messages.ts';
+import type { JoinRequest, JoinResponse, NodeView, OfflineNode } from './messages.ts';
 import { refuse } from './refuse.ts';
 import { checkRemoval } from './removal.ts';
 import { activeNodes, apiAddress, NODES_MAX, nodeName } from './roster.ts';
@@ -37,15 +37,33 @@ export class Admission {
     return { token, expiresAt: new Date(expiresMs).toISOString() };
   }
 
+  /** The nodes that the holder of a valid token can replace. */
+  async offline(secret: string): Promise<OfflineNode[]> {
+    await this.#inTurn(() => this.#tokens.check(secret));
+    const nodes = await this.#node.list();
+    return nodes.flatMap(({ name, hostname, address, online }) => {
+      try {
+        return online ? [] : { name, hostname, address, risks: this.#checkRemoval(nodes, [name], true) };
+      } catch {
+        // Too many nodes are offline to remove only this one.
+        return [];
+      }
+    });
+  }
+
   /** Admits a new node. `reachedAt` is the local address that it connected to. A refused request leaves the token valid. */
-  join({ secret, publicKey, node: joining, ...wanted }: JoinRequest, reachedAt: string): Promise<JoinResponse> {
+  join(
+    { secret, publicKey, node: joining, replace, ...wanted }: JoinRequest,
+    reachedAt: string,
+  ): Promise<JoinResponse> {
     const node = this.#node;
     const { setup } = node;
     return this.#inTurn(async () => {
       const authority = readSiteAuthority(siteDirOf(setup.dataDir));
       const { number, cert } = await this.#tokens.redeem(secret, async () => {
-        this.#checkJoining(joining);
+        this.#checkJoining(joining, replace);
         this.#checkEngines(joining, wanted);
+        if (replace !== undefined) await this.#replace(replace);
         const number = await this.#claimNumber();
         const name = nodeName({ number });
         return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
@@ -72,19 +90,33 @@ export class Admission {
   }
 
   remove(names: readonly string[], force: boolean): Promise<void> {
-    const node = this.#node;
-    return this.#inTurn(async () => {
-      checkRemoval(await node.list(), names, force, siteEngines(node.setup.settings).etcd !== undefined);
-      if (names.includes(nodeName(node.own))) refuse('A node cannot remove itself, and no other node responded.');
-      const leaving = node.setup.state.nodes.filter((each) => names.includes(nodeName(each)));
-      await node.merge(leaving.map((each) => ({ ...each, isRemoved: true })));
-      await node.apply();
-    });
+    return this.#inTurn(async () => this.#remove(await this.#node.list(), names, force));
   }
 
-  #checkJoining(joining: JoinRequest['node']): void {
+  async #replace(name: string): Promise<void> {
+    // An earlier attempt may have removed it and then failed.
+    if (this.#node.setup.state.nodes.some((each) => each.isRemoved && nodeName(each) === name)) return;
+    const nodes = await this.#node.list();
+    if (nodes.some((each) => each.name === name && each.online)) refuse(`${name} is online. Stop it first.`);
+    await this.#remove(nodes, [name], true);
+  }
+
+  async #remove(nodes: readonly NodeView[], names: readonly string[], force: boolean): Promise<void> {
+    const node = this.#node;
+    this.#checkRemoval(nodes, names, force);
+    if (names.includes(nodeName(node.own))) refuse('A node cannot remove itself, and no other node responded.');
+    const leaving = node.setup.state.nodes.filter((each) => names.includes(nodeName(each)));
+    await node.merge(leaving.map((each) => ({ ...each, isRemoved: true })));
+    await node.apply();
+  }
+
+  #checkRemoval(nodes: readonly NodeView[], names: readonly string[], force: boolean): string[] {
+    return checkRemoval(nodes, names, force, siteEngines(this.#node.setup.settings).etcd !== undefined);
+  }
+
+  #checkJoining(joining: JoinRequest['node'], replace: string | undefined): void {
     const { own, setup } = this.#node;
-    const nodes = activeNodes(setup.state.nodes);
+    const nodes = activeNodes(setup.state.nodes).filter((each) => nodeName(each) !== replace);
     if (nodes.length >= NODES_MAX) refuse(`A site has at most ${NODES_MAX} nodes.`);
     if (isLoopback(joining.host) !== isLoopback(own.host)) {
       refuse(
@@ -101,7 +133,7 @@ export class Admission {
     if (previous === undefined) return;
     const name = nodeName(previous);
     refuse(
-      `${name} has the address ${apiAddress(joining)}. If this machine replaces it, run \`lattice node remove ${name}\`, then use the same token again.`,
+      `${name} has the address ${apiAddress(joining)}. If this machine replaces it, add --replace ${name}, or run \`lattice node remove ${name}\` first. The token stays valid.`,
     );
   }
 

@@ -10,7 +10,14 @@ import { listenError } from '../core/process/index.ts';
 import { systemClock as clock } from '../core/time/index.ts';
 import { Admission } from './admission.ts';
 import { nodeFile } from './folder.ts';
-import { joinRequestSchema, removeRequestSchema, type Sync, syncSchema, tokenRequestSchema } from './messages.ts';
+import {
+  joinRequestSchema,
+  offlineRequestSchema,
+  removeRequestSchema,
+  type Sync,
+  syncSchema,
+  tokenRequestSchema,
+} from './messages.ts';
 import { siteLayout } from './plan.ts';
 import { activeNodes, portsOf } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
@@ -74,6 +81,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
   app.post('/v1/join', ({ body, socket }) =>
     admission.join(joinRequestSchema.parse(body), unmapped(socket.localAddress)),
   );
+  app.post('/v1/join/offline', ({ body }) => admission.offline(offlineRequestSchema.parse(body).secret));
   app.post('/v1/sync', (request) => exchangeRoster(node, request));
   app.register(async (users: FastifyInstance) => {
     letReadersIn(users, authenticator, '');

@@ -16,11 +16,14 @@ import { keyPinOf, pinnedTo } from '../core/net/links/index.ts';
 import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeRequest } from './client.ts';
 import { type NodeState, nodeFile, saveCredentials, saveState } from './folder.ts';
-import { caSchema, joinResponseSchema } from './messages.ts';
-import { type NodeRecord, nodeName } from './roster.ts';
+import { caSchema, joinResponseSchema, type OfflineNode, offlineNodesSchema } from './messages.ts';
+import { apiAddress, type NodeRecord, nodeName } from './roster.ts';
 import { hashOf, type JoinToken } from './tokens.ts';
 
 const JOIN_TIMEOUT_MS = 90_000;
+
+/** Returns the name of the node that this machine replaces, if any. */
+export type ChooseReplaced = (offline: OfflineNode[]) => Promise<string | undefined>;
 
 /** Creates a site with this node as its first. Reuses any secrets and CA that `lattice up` or a restore left in `dataDir`. */
 export async function createSite(dataDir: string, planned: NodeState): Promise<NodeState> {
@@ -46,10 +49,17 @@ export async function joinSite(
   own: NodeRecord,
   network: MeshNetwork,
   wanted: SavedEngines = {},
+  chooseReplaced?: ChooseReplaced,
 ): Promise<NodeState> {
   const { address, ca, clientAddress } = await findIssuer(token);
   const host = network.deviceHosts.includes(clientAddress) ? clientAddress : own.host;
   const { publicKey, privateKey: key } = generateKeys();
+  const trust = { ca, servername: token.node, ...pinnedTo(token.key), timeoutMs: JOIN_TIMEOUT_MS };
+  const asking = { ...trust, body: { secret: token.secret }, schema: offlineNodesSchema };
+  // A node that runs 0.2.0 lacks this route. The join reports any other error.
+  const offline = await nodeRequest(`https://${address}/v1/join/offline`, asking).catch(() => []);
+  const isLikely = (node: OfflineNode): number => Number(node.address === apiAddress({ ...own, host }));
+  const replace = await chooseReplaced?.(offline.sort((a, b) => isLikely(b) - isLikely(a)));
   const {
     cert,
     caKey,
@@ -58,18 +68,16 @@ export async function joinSite(
     engines = {},
     ...site
   } = await nodeRequest(`https://${address}/v1/join`, {
-    ca,
-    servername: token.node,
-    ...pinnedTo(token.key),
+    ...trust,
     body: {
       secret: token.secret,
       publicKey,
       node: { ...own, host },
       store: wanted.store?.target?.url,
       etcd: wanted.etcd?.endpoints,
+      replace,
     },
     schema: joinResponseSchema,
-    timeoutMs: JOIN_TIMEOUT_MS,
   });
   const state = { ...site, joinedWith: hashOf(token.secret) };
   await saveCredentials(dataDir, { ca, caKey, cert, key });

@@ -12,8 +12,17 @@ export const joinRequestSchema = z.object({
   /** The joining node's --store and --etcd, which must match the site's. */
   store: z.string().optional(),
   etcd: z.array(z.string()).optional(),
+  /** An offline node to remove first. */
+  replace: z.string().optional(),
 });
 export type JoinRequest = z.infer<typeof joinRequestSchema>;
+
+export const offlineRequestSchema = joinRequestSchema.pick({ secret: true });
+/** `risks` says what the site may lose if that node is removed. */
+export const offlineNodesSchema = z.array(
+  z.object({ name: z.string(), hostname: z.string(), address: z.string(), risks: z.array(z.string()) }),
+);
+export type OfflineNode = z.infer<typeof offlineNodesSchema>[number];
 
 export const joinResponseSchema = z.object({
   siteId: z.string(),

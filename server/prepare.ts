@@ -21,7 +21,7 @@ import { withAck } from './ack-setting.ts';
 import { checkSettings } from './config-check.ts';
 import type { EngineOptions } from './engines/options.ts';
 import { adoptEngines, withEngineOptions } from './engines/settle.ts';
-import { createSite, joinSite } from './enrol.ts';
+import { type ChooseReplaced, createSite, joinSite } from './enrol.ts';
 import { chooseFloating } from './floating-setting.ts';
 import { type NodeState, ownRecord, readState, saveState } from './folder.ts';
 import { type NodeSetup, runningRoles, siteLayout } from './plan.ts';
@@ -35,6 +35,7 @@ export interface NodeChoice extends NetworkChoice, EngineOptions {
   portBase?: number | undefined;
   roles?: Role[] | undefined;
   join?: string | undefined;
+  chooseReplaced?: ChooseReplaced;
   /** An IPv4 address, or `none`. */
   floatingAddress?: string | undefined;
   ack?: 'local' | 'replicated' | undefined;
@@ -61,7 +62,8 @@ export async function prepareNode(
     tcpPorts({ ...own, roles: runningRoles(own, settings) }),
   );
   if (token === undefined) for (const note of await adoptEngines(dataDir, settings)) warn(note);
-  if (token !== undefined) state = await joinSite(dataDir, token, own, network, settings.engines);
+  if (token !== undefined)
+    state = await joinSite(dataDir, token, own, network, settings.engines, choice.chooseReplaced);
   else if (saved === undefined) state = await createSite(dataDir, state);
   else if (state !== saved) await saveState(dataDir, state);
   if (token !== undefined && choice.floatingAddress !== undefined) {

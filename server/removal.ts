@@ -3,13 +3,13 @@ import type { NodeView } from './messages.ts';
 import { STORE_COPIES } from './plan.ts';
 import { refuse } from './refuse.ts';
 
-/** Throws if removing the named nodes would be unsafe for the site. `force` accepts a possible loss of data. */
+/** Throws if removing the named nodes would be unsafe for the site. `force` accepts a possible loss of data; the risks are returned. */
 export function checkRemoval(
   nodes: readonly NodeView[],
   names: readonly string[],
   force: boolean,
   usesEtcd = false,
-): void {
+): string[] {
   const unknown = names.find((name) => !nodes.some((node) => node.name === name));
   if (unknown !== undefined) throw new LatticeError('USAGE', `There is no ${unknown}; the nodes are ${list(nodes)}.`);
   const leaving = nodes.filter(({ name }) => names.includes(name));
@@ -23,25 +23,21 @@ export function checkRemoval(
   if (!hasQuorum && withRole(staying, 'gateway').length > 1) {
     refuse('The other nodes have no Raft quorum. Start the offline ones, or remove all nodes but one with --force.');
   }
-  if (force) return;
+  const stores = withRole(nodes, 'store');
+  const lacking = stores.filter((node) => leaving.includes(node) || node.history !== 'complete');
+  const hasOnlyCopy = withRole(leaving, 'store').length > 0 && lacking.length >= Math.min(STORE_COPIES, stores.length);
+  const onlyCopy = `${list(leaving)} may hold the only copy of some readings.`;
+  const lastCopy = "from the remaining node's copy, which may lack the last KV and shadow changes.";
+  if (force) return [...(hasQuorum ? [] : [`The site continues ${lastCopy}`]), ...(hasOnlyCopy ? [onlyCopy] : [])];
   const online = leaving.filter((node) => node.online);
   if (online.length > 0) {
     refuse(
       `${list(online)}: still online, and may hold readings that are not stored yet. Stop it first, or add --force.`,
     );
   }
-  if (!hasQuorum) {
-    refuse(
-      `Without ${list(leaving)} there is no Raft quorum. Add --force to continue from the remaining node's copy, which may lack the last KV and shadow changes.`,
-    );
-  }
-  const stores = withRole(nodes, 'store');
-  const lacking = stores.filter((node) => leaving.includes(node) || node.history !== 'complete');
-  if (withRole(leaving, 'store').length > 0 && lacking.length >= Math.min(STORE_COPIES, stores.length)) {
-    refuse(
-      `${list(leaving)} may hold the only copy of some readings. Start it and wait until the others' history is complete, or add --force.`,
-    );
-  }
+  if (!hasQuorum) refuse(`Without ${list(leaving)} there is no Raft quorum. Add --force to continue ${lastCopy}`);
+  if (hasOnlyCopy) refuse(`${onlyCopy} Start it and wait until the others' history is complete, or add --force.`);
+  return [];
 }
 
 const list = (nodes: readonly NodeView[]): string => nodes.map(({ name }) => name).join(', ');

@@ -75,6 +75,15 @@ export class TokenStore {
 
   /** Marks the token as used if `admit` succeeds. Throws TOKEN_INVALID, TOKEN_USED, TOKEN_EXPIRED. */
   async redeem<T extends { name: string }>(secret: string, admit: () => Promise<T>): Promise<T> {
+    const { tokens, token } = await this.check(secret);
+    const admitted = await admit();
+    token.usedBy = admitted.name;
+    await writeJson(this.#path, { tokens });
+    return admitted;
+  }
+
+  /** Throws as `redeem` does, without using the token. */
+  async check(secret: string): Promise<{ tokens: Issued[]; token: Issued }> {
     const tokens = await this.#read();
     const token = tokens.find(({ hash }) => hash === hashOf(secret));
     if (token === undefined) throw new LatticeError('TOKEN_INVALID', 'The site does not know this join token.');
@@ -87,10 +96,7 @@ export class TokenStore {
     if ((token.issuedMs ?? 0) > this.#clock.wallMs() + SET_BACK_MS_MAX) {
       throw new LatticeError('TOKEN_EXPIRED', 'This join token was issued before the clock was set back.');
     }
-    const admitted = await admit();
-    token.usedBy = admitted.name;
-    await writeJson(this.#path, { tokens });
-    return admitted;
+    return { tokens, token };
   }
 
   async #read(): Promise<Issued[]> {

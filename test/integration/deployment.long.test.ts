@@ -160,13 +160,14 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     await flowing(b, c);
     atRisk = new Set(missingFrom(earlier, acknowledged(a)));
     const token = await newToken(laptop);
-    await expect(a.serve('--join', token)).rejects.toThrow('lattice node remove node-1');
-    await lattice(laptop, 'node remove', 'node-1');
-    await a.serve('--join', token);
+    await expect(a.serve('--join', token)).rejects.toThrow('--replace node-1');
+    await a.serve('--join', token, '--replace', 'node-1');
     await healthy(laptop, b, c, a);
     await flowing(a, b, c);
-    expect(JSON.stringify(await lattice(laptop, 'gap list'))).toContain('broker-1');
-    await lattice(laptop, 'gap ack --all');
+    expect(a.node?.stderr).toMatch(/Replaced node-1\.\nAcknowledged: .*broker-1/);
+    const { gaps } = await lattice(laptop, 'gap list');
+    expect(gaps).toContainEqual(expect.objectContaining({ node: 'broker-1', acknowledged: true }));
+    expect(gaps).not.toContainEqual(expect.objectContaining({ acknowledged: false }));
   });
 
   it('loses nothing in a rolling restart, and agrees with an independent count', SLOW, async () => {

@@ -25,6 +25,14 @@ describe('checkRemoval', () => {
     expect(() => checkRemoval(site(nodes), ['node-1'], true)).not.toThrow();
   });
 
+  it('returns the risks that --force accepts', () => {
+    expect(checkRemoval(site([OFFLINE, {}, {}]), ['node-1'], true)).toEqual([]);
+    expect(checkRemoval(site([OFFLINE, { raft: 'learner', history: 'copying' }]), ['node-1'], true)).toEqual([
+      expect.stringContaining('may lack the last KV and shadow changes'),
+      'node-1 may hold the only copy of some readings.',
+    ]);
+  });
+
   it.each([
     ['no broker left', [{}], 'node-1'],
     ['remove all nodes but one', [OFFLINE, OFFLINE, {}], 'node-1'],

@@ -77,7 +77,7 @@ export async function removeNodes({
   if (json) printJson({ removed: names, nodes });
   else {
     process.stdout.write(`Removed ${names.join(', ')}. Remaining: ${nodes.map(({ name }) => name).join(', ')}.
-A removed broker's journal is reported as a gap: see \`lattice gap list\`, then run \`lattice gap ack --all\`.\n`);
+Readings that only a removed broker may have had are a gap: see \`lattice gap list\`, then run \`lattice gap ack --all\`.\n`);
   }
   return EXIT.ok;
 }

@@ -8,6 +8,7 @@ export function addServeCommand(program: Command): void {
   engineOptions(meshOptions(program.command('serve')))
     .description("run this machine's node of a site, in one process")
     .option('--join <token>', 'join the site that issued this token; see `lattice token create`')
+    .option('--replace <node>', 'with --join: take the place of this offline node, without being asked')
     .option(
       '--listen <address>',
       'accept devices and other nodes on this address; 0.0.0.0 or :: for every interface (default: last used, else 127.0.0.1, or every interface when joining another machine)',
@@ -53,6 +54,7 @@ Examples:
   $ lattice serve --listen 0.0.0.0 --floating-address 192.168.1.50
   $ lattice serve --listen 0.0.0.0 --ack replicated
   $ lattice serve --join TOKEN
+  $ lattice serve --join TOKEN --replace node-3
   $ lattice serve --join TOKEN --roles broker,gateway
   $ lattice serve --data /var/lib/lattice --port-base 21000 --json`,
     )

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { codeOf, EXIT } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { startNodeApi } from '../../../server/api.ts';
 import { nodeFile } from '../../../server/folder.ts';
@@ -17,6 +17,7 @@ import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
 interface ServeOptions extends NodeChoice {
   data: string;
   json: boolean;
+  replace?: string | undefined;
   encryptionKeyFile?: string | undefined;
 }
 
@@ -25,6 +26,8 @@ const JOIN_POLL_MS = 500;
 const STOP_TIMEOUT_MS = 20_000;
 
 export async function serve(options: ServeOptions): Promise<number> {
+  if (options.replace !== undefined && options.join === undefined)
+    throw new LatticeError('USAGE', '--replace needs --join.');
   const dataDir = resolve(options.data);
   const existed = existsSync(dataDir);
   // Output that is redirected to a full disk must not stop the node.
@@ -42,19 +45,32 @@ export async function serve(options: ServeOptions): Promise<number> {
 
 async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
-  const setup = await prepareNode(dataDir, options, (text) => process.stderr.write(`${text}\n`));
+  let replaced: string | undefined;
+  const chooseReplaced: NodeChoice['chooseReplaced'] = async (offline) => {
+    replaced = await (await import('./replace.ts')).chooseReplaced(offline, options.replace);
+    return replaced;
+  };
+  const setup = await prepareNode(dataDir, { ...options, chooseReplaced }, (text) => process.stderr.write(`${text}\n`));
   const ended = Promise.withResolvers<unknown>();
   void waitForShutdown().then(ended.resolve);
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
   const api = await startNodeApi(node);
+  const stopped = new AbortController();
   try {
     if (isJoining && !options.json)
       process.stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);
     await node.start();
-    const isReady = await Promise.race([
-      ended.promise.then(() => false),
-      isJoining ? caughtUp(node).then(() => true) : true,
-    ]);
+    const joined = async (): Promise<boolean> => {
+      await caughtUp(node);
+      // A node that runs 0.2.0 ignores the request to replace another.
+      const isRemoved = setup.state.nodes.some((each) => each.isRemoved && nodeName(each) === replaced);
+      if (replaced !== undefined && isRemoved)
+        await (await import('./replace.ts')).settleReplacement(dataDir, replaced, stopped.signal);
+      else if (replaced !== undefined)
+        process.stderr.write(`${replaced} is still a member: run \`lattice node remove ${replaced}\`.\n`);
+      return true;
+    };
+    const isReady = await Promise.race([ended.promise.then(() => false), isJoining ? joined() : true]);
     if (isReady)
       process.stdout.write(`${options.json ? JSON.stringify(node.endpoints()) : banner(node.endpoints())}\n`);
     const growth = growHeapWhenBusy({ clock });
@@ -62,6 +78,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     growth.cancel();
     if (failure !== undefined) throw failure;
   } finally {
+    stopped.abort();
     const deadline = clock.setTimer(STOP_TIMEOUT_MS, () => process.exit(EXIT.failed));
     await Promise.all([api.stop(), node.stop()]);
     deadline.cancel();
