@@ -1,1 +1,1 @@
-export { eventually } from '../../cli/commands/chaos/eventually.ts';
+export { eventually } from '../../cli/clients/eventually.ts';

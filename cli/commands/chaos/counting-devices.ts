@@ -1,7 +1,7 @@
 import { connectAsync, type MqttClient } from 'mqtt';
 import { meshTopic } from '../../../core/protocol/index.ts';
+import { eventually } from '../../clients/eventually.ts';
 import { queryStore } from '../../clients/store-query.ts';
-import { eventually } from './eventually.ts';
 import type { LocalMesh } from './operations.ts';
 
 const TIMESTAMP_ERROR_MS_MAX = 1_000;

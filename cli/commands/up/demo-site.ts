@@ -17,8 +17,8 @@ import {
   THERMOSTAT,
 } from '../../../device-sim/demo/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
+import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { eventually } from '../chaos/eventually.ts';
 import { devicesOf } from '../device/list.ts';
 import { StoreRemote } from '../store/remote.ts';
 
