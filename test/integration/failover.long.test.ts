@@ -149,7 +149,9 @@ describeOnLan('a site with a floating address and replicated acknowledgements', 
             expect([levels.length, new Set(levels).size]).toEqual([storePoints, storePoints]);
           }
           expect(delivery?.counts).toMatchObject({ stored: storePoints, queued: 0, rejected: 0 });
+          const lost = missingFrom(await site.stored(), acknowledged('reading'));
           if (size === 3) expect([delivery?.counts.dropped, delivery?.gaps]).toEqual([0, []]);
+          else if (lost.length > 0) expect(delivery?.gaps, 'a loss must be reported').not.toEqual([]);
         },
         60_000,
         1_000,
