@@ -2,7 +2,8 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { DECODERS, type Switching } from '../../core/inputs/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 
-export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'metrics'>;
+export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'metrics'> &
+  Partial<Pick<DeviceEntry, 'meta'>>;
 
 export type Switch =
   /** The device reports the output's state in the metric `output`. */
@@ -30,6 +31,9 @@ export function switchOf(entry: Switchable, channel?: string): Switch {
   const { device, input, metrics } = entry;
   const refuse = (reason: string): LatticeError => new LatticeError('SWITCH_UNKNOWN', `${device} ${reason}.`);
   if (input === undefined || input === 'lattice') {
+    // Until its first reading, a plug has no decoder either. The shim names itself, and may have no sensors.
+    if (Object.keys(metrics).length === 0 && entry.meta?.manufacturer !== 'lattice-shim')
+      throw refuse('has sent no reading yet, so its firmware is unknown. Try again once it has');
     if (channel === undefined) throw refuse(`needs the name of its GPIO output, as in ${device}:fan`);
     return { kind: 'gpio', output: channel };
   }

@@ -80,7 +80,6 @@ export function prepareDemo(data: string, model: Greenhouse, nowMs: number): Pro
 /** Adds the automation, unless the user has removed it. The plug must have reported. */
 export async function addCooling(data: string): Promise<void> {
   if (!existsSync(join(data, NEEDS_AUTOMATION))) return;
-  // Names no output, since that would be taken for a GPIO while the plug's firmware is not known yet.
   const body = { ...COOLING, switch: 'demo-cooler' };
   await callSite({ data }, AUTOMATIONS.add, { body }).catch((error: unknown) => {
     // The user has an automation of this name, or for this plug.

@@ -42,6 +42,8 @@ export class Relay {
     const isCalm = nowMs - this.#differedMs >= FAULT.calmMs;
     this.isSettled = isConfirmed || isCalm;
     if (isCalm) [this.isFaulty, this.#misses] = [false, 0];
+    // Obeying at once clears a fault from before a restart or failover.
+    if (isConfirmed && this.#misses === 0) this.isFaulty ??= false;
     if (isConfirmed && !this.isOn) return false;
     const exponent = agrees ? this.#sends - 1 : this.#misses;
     const waitMs = isConfirmed ? RETRY_MS.max : Math.min(RETRY_MS.max, RETRY_MS.first * 2 ** exponent);

@@ -240,6 +240,21 @@ describe('a switch', () => {
     expect(site.service.problems()).toEqual([]);
   });
 
+  test.each([35, 20])('that obeys after a restart is no longer a problem (at %d °C)', async (temperature) => {
+    await start({});
+    await site.hold(55 - temperature);
+    site.isLost = () => true;
+    await site.hold(temperature, 20_000);
+    expect(site.service.problems()).toHaveLength(1);
+    site.kill('gateway-1');
+    site.isLost = () => false;
+    site.boot('gateway-1');
+    for (const ms of [5_000, 30_000, 90_000]) {
+      await site.hold(temperature, ms);
+      expect([site.isOn, fan()?.problem], `${ms} ms`).toEqual([temperature > 30, undefined]);
+    }
+  });
+
   test('that is offline is a problem, whatever it reported last', async () => {
     await start({});
     await site.hold(35);

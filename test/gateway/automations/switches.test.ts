@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createInputRouter, createInputs, descriptorOf, inputsSchema } from '../../../core/inputs/index.ts';
-import { decodeMessage } from '../../../core/protocol/index.ts';
+import { decodeMessage, deviceMetaSchema } from '../../../core/protocol/index.ts';
 import { outputsOf, type Switchable, switchOf } from '../../../gateway/automations/switches.ts';
 
 const config = inputsSchema.parse({ aliases: { z2m: 'zigbee2mqtt' } });
@@ -99,9 +99,19 @@ describe('switch commands', () => {
   });
 
   it("needs the name of a shim's output", () => {
-    const pi = { device: 'pi', metrics: {} };
+    const pi = {
+      device: 'pi',
+      metrics: {},
+      meta: deviceMetaSchema.parse({ name: 'pi', manufacturer: 'lattice-shim' }),
+    };
     expect(switchOf(pi, 'fan')).toEqual({ kind: 'gpio', output: 'fan' });
     expect(() => switchOf(pi)).toThrow('pi:fan');
+  });
+
+  it('does not take the output of a device that has sent no reading for a GPIO', () => {
+    const plug = { device: 'plug', metrics: {}, meta: deviceMetaSchema.parse({ name: 'Plug' }) };
+    for (const channel of ['relay', undefined]) expect(() => switchOf(plug, channel)).toThrow('sent no reading yet');
+    expect(switchOf({ ...plug, metrics: { temperature: 3 } }, 'fan').kind).toBe('gpio');
   });
 
   it.each([
