@@ -23,6 +23,8 @@ export const MEASUREMENTS = {
   linkGap: 'link_gap',
   /** Firings and recoveries of alert rules. */
   alert: 'alert',
+  /** Devices' labels and locations, for Grafana. */
+  label: 'device_label',
   /** How many readings were deleted on purpose. */
   deletion: 'deletion',
   /** Probe readings, kept separate from the fleet's. */

@@ -4,6 +4,7 @@ import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../core/protocol/index.ts';
+import { writeLabelPoints } from '../admin/index.ts';
 import { AlertService, type AlertServiceOptions } from '../alerts/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { isCaughtUp } from '../pipeline/accounting/index.ts';
@@ -92,6 +93,21 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
         losses: gaps.map(({ node, cause, toMs }) => ({ node, cause, atMs: toMs })),
       };
     },
+  });
+  const labels = {
+    site: config.site,
+    group: agreement.coordinator,
+    devices: fleet.state.devices,
+    clock,
+    log: deps.log,
+  };
+  let tenure: AbortController | undefined;
+  agreement.onLeadership((token) => {
+    tenure?.abort();
+    if (token === undefined) return;
+    tenure = new AbortController();
+    const signal = AbortSignal.any([tenure.signal, service.engine.signal]);
+    for (const store of stores) void writeLabelPoints({ ...labels, store }, signal);
   });
   readings.watcher = service.engine.watcher;
   readings.excursions = service.engine.excursions;

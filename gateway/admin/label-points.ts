@@ -1,0 +1,75 @@
+import type { Logger } from 'pino';
+import { oneLine } from '../../core/command/output.ts';
+import { messageOf } from '../../core/errors/index.ts';
+import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import type { Coordinator } from '../cluster/coordination/index.ts';
+import type { FleetState } from '../devices/live-state/index.ts';
+import type { TimeSeriesStore } from '../outputs/index.ts';
+import { LABELS_PREFIX, readLabels } from './device-labels.ts';
+
+/** `settle` gathers a burst of changes, and gives each version of a label a second of its own. */
+const INTERVAL_MS = { settle: 2_000, retry: 30_000, rewrite: 3_600_000 };
+const BATCH_POINTS = 1_000;
+
+export interface LabelPointsOptions {
+  site: string;
+  group: Pick<Coordinator, 'get' | 'range' | 'watch'>;
+  devices: Pick<FleetState['devices'], 'lastSeen' | 'meta'>;
+  store: Pick<TimeSeriesStore, 'write'>;
+  /** A clock whose wallMs() returns mesh time. */
+  clock: Clock;
+  log: Logger;
+}
+
+/** Copies labels and locations to a store, for Grafana, until the signal aborts: all of them hourly, and each change. Never rejects. */
+export async function writeLabelPoints(options: LabelPointsOptions, signal: AbortSignal): Promise<void> {
+  const { site, group, devices, store, clock, log } = options;
+  let written = new Map<string, string>();
+  let rewriteMs = Number.NEGATIVE_INFINITY;
+  while (!signal.aborted) {
+    try {
+      await delay(clock, INTERVAL_MS.settle, signal);
+      const { revision } = await group.range({ key: LABELS_PREFIX }, { signal });
+      const labels = new Map((await readLabels(group)).labels);
+      const isFull = clock.monotonicMs() >= rewriteMs;
+      const seen = isFull ? Array.from(devices.lastSeen(site), ([device]) => device) : [];
+      const since = Math.floor(clock.wallMs() / 1_000);
+      const timeNs = BigInt(since) * 1_000_000_000n;
+      const points: Point[] = [];
+      const current = new Map<string, string>();
+      for (const device of new Set([...labels.keys(), ...written.keys(), ...seen])) {
+        const [set, meta] = [labels.get(device), devices.meta(site, device)];
+        const label = tagOf(set?.label ?? meta?.name) || device;
+        const location = tagOf(set?.location ?? meta?.area) || '-';
+        if (label !== device || location !== '-') current.set(device, `${label}\n${location}`);
+        // A removed label gets one last point with the defaults, which supersedes its earlier ones.
+        if (current.get(device) === written.get(device) && !(isFull && current.has(device))) continue;
+        const tags = { device, label, location, site };
+        points.push({ measurement: MEASUREMENTS.label, tags, fields: { since }, timeNs });
+      }
+      for (let at = 0; at < points.length; at += BATCH_POINTS) {
+        const { rejected } = await store.write(points.slice(at, at + BATCH_POINTS), signal);
+        if (rejected.length > 0) log.warn({ count: rejected.length }, 'the store rejected device labels');
+      }
+      written = current;
+      if (isFull) rewriteMs = clock.monotonicMs() + INTERVAL_MS.rewrite;
+      const due = new AbortController();
+      const timer = clock.setTimer(Math.max(0, rewriteMs - clock.monotonicMs()), () => due.abort());
+      const watch = { fromRevision: revision + 1, signal: AbortSignal.any([signal, due.signal]) };
+      try {
+        for await (const { events } of group.watch({ prefix: LABELS_PREFIX }, watch)) if (events.length > 0) break;
+      } finally {
+        timer.cancel();
+      }
+    } catch (error) {
+      log.debug({ reason: messageOf(error) }, 'failed to write device labels; retrying');
+      await delay(clock, INTERVAL_MS.retry, signal);
+    }
+  }
+}
+
+/** In line protocol, a tag can neither hold a line break nor end in a backslash. */
+function tagOf(text = ''): string {
+  return oneLine(text).replace(/\\$/, '\uff3c');
+}
