@@ -8,7 +8,10 @@ import { describeOnLan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 const PARTITION_MS = 60_000;
 const SLOW = { timeout: TEST_TIMEOUT_MS };
 
-const missingFrom = (found: number[], wanted: number[]): number[] => [...new Set(wanted).difference(new Set(found))];
+function missingFrom(found: number[], wanted: number[]): number[] {
+  const present = new Set(found);
+  return wanted.filter((number) => !present.has(number));
+}
 
 describeOnLan('a site with a floating address and replicated acknowledgements', () => {
   describe.concurrent.each([2, 3])('of %i nodes', (size) => {
