@@ -28,29 +28,29 @@ export interface BoardSpec {
   /** The measurement whose tags fill the pickers. Readings also get a metric picker. */
   measurement: string;
   scope: Scope;
+  /** Opens with whole days, and does not share its time range with the other dashboards. */
+  isDaily?: boolean;
   panels: Builder<Panel>[];
 }
 
 /** Adds what all dashboards have in common: variables, alert annotations and links. */
 export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
   const { prefix, titleSuffix } = SETS[dialect.language];
+  const { isDaily = false } = spec;
+  const dailyTag = `${prefix}-daily`;
+  const link = (title: string, tag: string) =>
+    new DashboardLinkBuilder(title).type(DashboardLinkType.Dashboards).tags([tag]).includeVars(true);
   const builder = new DashboardBuilder(`Lattice: ${spec.name}${titleSuffix}`)
     .uid(`${prefix}-${spec.name}`)
     .description(spec.description)
-    .tags([prefix])
+    .tags([isDaily ? dailyTag : prefix])
     .editable()
     .timezone('browser')
     .tooltip(DashboardCursorSync.Crosshair)
-    .time({ from: 'now-1h', to: 'now' })
-    .refresh('10s')
-    .link(
-      new DashboardLinkBuilder('Lattice')
-        .type(DashboardLinkType.Dashboards)
-        .tags([prefix])
-        .asDropdown(true)
-        .keepTime(true)
-        .includeVars(true),
-    )
+    .time({ from: isDaily ? 'now-30d/d' : 'now-1h', to: 'now' })
+    .refresh(isDaily ? '5m' : '10s')
+    .link(link('Lattice', prefix).asDropdown(true).keepTime(!isDaily))
+    .link(link('Daily', dailyTag))
     .variables(variablesOf(dialect, spec));
   for (const panel of spec.panels) builder.withPanel(panel);
   const dashboard = builder.build();
@@ -87,8 +87,10 @@ function variablesOf(dialect: Dialect, { measurement, scope }: BoardSpec) {
       // Refreshes on every change of the time range, so that a new device is found without a reload.
       .refresh(VariableRefresh.OnTimeRangeChanged)
       .sort(VariableSort.AlphabeticalCaseInsensitiveAsc);
+  const databases = dialect.databases(measurement);
   const pickers = [
     new DatasourceVariableBuilder('datasource').label('Data source').type(type).current(choice(uid, name)),
+    ...(databases === undefined ? [] : [variable('db', databases).label('Database').current(choice('lattice'))]),
     ...scope.map((tag, index) => variable(tag, dialect.tagValues(measurement, tag, scope.slice(0, index)))),
   ];
   if (measurement !== MEASUREMENTS.reading) return pickers;

@@ -115,6 +115,9 @@ function replacer(values: Readonly<Record<string, string>>, options: CheckOption
   const all: Record<string, string> = {
     ...values,
     timeFilter: `time >= ${nowMs - spanMs}ms and time <= ${nowMs}ms`,
+    __from: String(nowMs - spanMs),
+    __to: String(nowMs),
+    __timezone: 'UTC',
     __interval: interval,
     __interval_ms: String(Number.parseInt(interval, 10) * (UNIT_MS[interval.replace(/^\d+/, '')] ?? Number.NaN)),
   };

@@ -14,6 +14,9 @@ export type Language = keyof typeof DATA_SOURCES;
 /** The shortest query interval. Health is reported every 5 s, so a shorter one would only show gaps. */
 export const INTERVAL_MIN = '10s';
 
+/** With its cache, VictoriaMetrics moves a query of 50 or more steps to multiples of the step, which turns local days into UTC days. */
+export const METRICSQL_PARAMETERS = 'nocache=1';
+
 /** Panels, variables and annotations follow the dashboard's data source variable. */
 export function selectedDataSource(language: Language): { type: string; uid: string } {
   // biome-ignore lint/suspicious/noTemplateCurlyInString: Grafana's variable syntax

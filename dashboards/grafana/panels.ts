@@ -1,7 +1,9 @@
 import type { Builder, Dataquery } from '@grafana/grafana-foundation-sdk/cog';
 import {
+  BarAlignment,
   BigValueColorMode,
   BigValueGraphMode,
+  GraphDrawStyle,
   LegendDisplayMode,
   LegendPlacement,
   ReduceDataOptionsBuilder,
@@ -13,12 +15,12 @@ import {
   VizLegendOptionsBuilder,
   VizTooltipOptionsBuilder,
 } from '@grafana/grafana-foundation-sdk/common';
-import { MappingType, type Panel } from '@grafana/grafana-foundation-sdk/dashboard';
+import { MappingType } from '@grafana/grafana-foundation-sdk/dashboard';
 import { PanelBuilder as StatPanel } from '@grafana/grafana-foundation-sdk/stat';
 import { PanelBuilder as StateTimelinePanel } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as TablePanel } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as TimeSeriesPanel } from '@grafana/grafana-foundation-sdk/timeseries';
-import type { TableQuery, Target } from './dialects/dialect.ts';
+import { refIdOf, type TableQuery, type Target } from './dialects/dialect.ts';
 import { metricOverrides } from './units.ts';
 
 /**
@@ -64,9 +66,8 @@ function described<T extends AnyPanel>(panel: T, spec: PanelSpec, height = CHART
 }
 
 function queryOf(target: Target, index: number): Builder<Dataquery> {
-  const refId = String.fromCharCode('A'.charCodeAt(0) + index);
   // Casts the query, since the SDK's type needs a marker method that plain JSON lacks.
-  return { build: () => ({ refId, ...target }) as unknown as Dataquery };
+  return { build: () => ({ refId: refIdOf(index), ...target }) as unknown as Dataquery };
 }
 
 /** A visible legend below the chart; the SDK hides legends by default. */
@@ -98,6 +99,24 @@ export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPane
   return chart({ ...spec, description, gapMs: GAP_MS.readings, min: 0 }).interval('1m');
 }
 
+const DAY_MS = 86_400_000;
+
+/** The limit of points is high enough for Grafana to keep an interval of one day over ten years. */
+export function dailyChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
+  // A day can have 25 hours.
+  return chart({ ...spec, gapMs: 1.5 * DAY_MS })
+    .insertNulls(1.5 * DAY_MS)
+    .interval('1d')
+    .maxDataPoints(5_000);
+}
+
+export function dailyBars(spec: PanelSpec): TimeSeriesPanel {
+  return dailyChart({ ...spec, stacked: true, min: 0 })
+    .drawStyle(GraphDrawStyle.Bars)
+    .barAlignment(BarAlignment.After)
+    .fillOpacity(80);
+}
+
 export function stat(spec: PanelSpec): StatPanel {
   return described(new StatPanel(), spec, STAT_HEIGHT)
     .colorMode(BigValueColorMode.None)
@@ -122,7 +141,7 @@ export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): St
     .legend(legend());
 }
 
-export function table(spec: PanelSpec & TableQuery): Builder<Panel> {
+export function table(spec: PanelSpec & TableQuery): TablePanel {
   // Grafana formats text that looks like a number, such as the device `101`, unless its unit is `string`.
   const text = { matcher: { id: 'byType', options: 'string' }, properties: [{ id: 'unit', value: 'string' }] };
   return described(new TablePanel(), spec)

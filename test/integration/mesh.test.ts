@@ -368,6 +368,8 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
 
 /** Panels that are empty on a healthy mesh. */
 const OF_FAULTS = ['Unavailable sensors'];
+/** Queries for labels and for metrics that this mesh's devices need not have. */
+const OF_OTHER_DEVICES = /^SELECT last\("(since|humidity|co2|moisture|power)"\)/;
 
 describe('the Grafana dashboards', () => {
   it('find data for every panel in the store of a running mesh', async () => {
@@ -377,7 +379,9 @@ describe('the Grafana dashboards', () => {
         choices: { device: 'mote-1' },
       });
       expect(results.length).toBeGreaterThan(10);
-      expect(results.filter(({ values, panel }) => values === 0 && !OF_FAULTS.includes(panel))).toEqual([]);
+      expect(results.filter(({ fault }) => fault !== undefined)).toEqual([]);
+      const empty = results.filter(({ values, panel }) => values === 0 && !OF_FAULTS.includes(panel));
+      expect(empty.filter(({ statement }) => !OF_OTHER_DEVICES.test(statement))).toEqual([]);
     });
   });
 });

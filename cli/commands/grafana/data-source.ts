@@ -4,7 +4,12 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { certificatesIn, readPem } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, withHost } from '../../../core/net/index.ts';
-import { DATA_SOURCES, INTERVAL_MIN, type Language } from '../../../dashboards/grafana/data-source.ts';
+import {
+  DATA_SOURCES,
+  INTERVAL_MIN,
+  type Language,
+  METRICSQL_PARAMETERS,
+} from '../../../dashboards/grafana/data-source.ts';
 import { baseUrl } from './api.ts';
 
 export interface StoreOptions {
@@ -75,7 +80,12 @@ export function settingsOf(endpoints: Endpoints, { url, ca, serverName }: StoreA
     language === 'influxql'
       ? { version: 'InfluxQL', dbName: endpoints.store.db, httpMode: 'GET' }
       : // From this version on, Grafana asks for a label's values instead of listing all series.
-        { httpMethod: 'POST', prometheusType: 'Prometheus', prometheusVersion: '2.24.0' };
+        {
+          httpMethod: 'POST',
+          prometheusType: 'Prometheus',
+          prometheusVersion: '2.24.0',
+          customQueryParameters: METRICSQL_PARAMETERS,
+        };
   return {
     type: DATA_SOURCES[language].type,
     access: 'proxy',

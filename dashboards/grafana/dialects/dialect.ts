@@ -20,6 +20,8 @@ export interface Selection {
 /** A panel's query, without its `refId` and data source. */
 export type Target = Record<string, unknown>;
 
+export const refIdOf = (index: number): string => String.fromCharCode('A'.charCodeAt(0) + index);
+
 export interface TableQuery {
   targets: Target[];
   transformations: DataTransformerConfig[];
@@ -35,7 +37,15 @@ export interface Dialect {
   series(aggregate: 'mean' | 'min' | 'max' | 'rate', selection: Selection): Target;
   /** One value for the whole range. */
   total(aggregate: 'last' | 'min' | 'max' | 'count', selection: Selection): Target;
-  meanOfDevices(selection: Selection): Target;
+  /** One value per local day and device. */
+  daily(aggregate: 'min' | 'max', selection: Selection): Target;
+  /**
+   * A counter's increase per local day and device, from its highest value in each hour, which hides a brief drop to zero. A fall
+   * to less than half is a reset, after which the whole value counts. A smaller fall counts as nothing.
+   */
+  dailyConsumption(selection: Selection): Target;
+  /** Rows with the columns device, label, location, Time (of a reading) and the metrics. A device may have several rows. */
+  lastValues(metrics: readonly string[], scope: Scope): Omit<TableQuery, 'description'>;
   /** Readings per minute in each interval (0 if none), counting all readings or those with the picked metric. */
   readingRate(counted: 'all' | 'picked', selection: Omit<Selection, 'measurement' | 'field'>): Target;
   /** The number of readings in the last minute. */
@@ -45,6 +55,8 @@ export interface Dialect {
   latestReadings(scope: Scope): TableQuery;
   /** Undefined if the store has no strings. */
   texts(selection: Selection): Target | undefined;
+  /** Undefined if the data source selects the database. */
+  databases(measurement: string): QueryVariable | undefined;
   tagValues(measurement: string, tag: string, scope: Scope): QueryVariable;
   numericMetrics(scope: Scope): QueryVariable;
   /** Hidden variables that reading queries depend on, with their default values. */
@@ -53,6 +65,11 @@ export interface Dialect {
 }
 
 export const ALERT_MEASUREMENT = 'alert';
+
+/** Labels are written hourly, so this finds those of all current devices, whatever the time range. */
+export const LABEL_WINDOW = '1d';
+
+export const MERGE: DataTransformerConfig = { id: 'merge', options: {} };
 
 /** A lookahead that rejects a reading's header fields, its strings (`NAME_text`) and its raw values (`NAME~raw`). */
 export const ONLY_METRICS = '(?!(?:seq|boot|tq|.*_text|.*~raw)$)';

@@ -3,6 +3,8 @@ import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupPart, rollupField } from '..
 import {
   ALERT_MEASUREMENT,
   type Dialect,
+  LABEL_WINDOW,
+  MERGE,
   ONLY_METRICS,
   organize,
   PICKED,
@@ -96,6 +98,32 @@ function series(aggregate: 'mean' | 'min' | 'max' | 'last' | 'rate', selection: 
   return `SELECT ${merged(aggregate)} FROM ${sources([aggregate], selection, inner)} WHERE $timeFilter${outer}`;
 }
 
+const LOCAL = "tz('${__timezone:raw}')";
+const perDevice = (period: '1h' | '1d'): string => `GROUP BY time(${period}), "device" fill(none)`;
+
+function withHourRollups(
+  aggregate: 'min' | 'max',
+  { field, scope }: Selection,
+  range: string,
+  grouping: string,
+): string {
+  const rest = `WHERE ${[range, ...matching(scope)].join(' AND ')} ${grouping}`;
+  const raw = `SELECT ${aggregate}(${quoted(field)}) AS "${aggregate}" FROM ${READING} ${rest}`;
+  return `(${raw}), (SELECT ${ofRollups(aggregate, field)} AS "${aggregate}" FROM "$hours".${READING} ${rest})`;
+}
+
+function dailyConsumption(selection: Selection): string {
+  // Starts a day early, so that the first hour has a value to be compared with.
+  const range = 'time >= ${__from}ms - 1d AND time <= ${__to}ms';
+  const hours = withHourRollups('max', selection, range, perDevice('1h'));
+  const steps = `SELECT difference(max("max")) AS "rise", max("max") AS "total" FROM ${hours} WHERE ${range} ${perDevice('1h')}`;
+  // InfluxQL has no conditional expression, so rises and resets are separate subqueries.
+  const used = (column: string, when: string): string =>
+    `(SELECT "${column}" AS "used" FROM (${steps}) WHERE ${when} GROUP BY "device")`;
+  const from = `${used('rise', '"rise" >= 0')}, ${used('total', '"rise" < 0 AND "total" + "rise" < 0')}`;
+  return `SELECT sum("used") FROM ${from} WHERE ${range} ${perDevice('1d')} ${LOCAL}`;
+}
+
 function target(query: string, selection: Pick<Selection, 'by' | 'name'>): Target {
   const alias = seriesName(selection.by && `$tag_${selection.by}`, selection);
   return { query, rawQuery: true, resultFormat: 'time_series', alias };
@@ -108,8 +136,23 @@ export const influxql: Dialect = {
   language: 'influxql',
   series: (aggregate, selection) => target(series(aggregate, selection), selection),
   total: (aggregate, selection) => target(total(aggregate, selection), selection),
-  meanOfDevices: (selection) =>
-    target(`SELECT mean("last") FROM (${total('last', { ...selection, by: 'device' })})`, selection),
+  daily(aggregate, selection) {
+    const from = withHourRollups(aggregate, selection, '$timeFilter', `${perDevice('1d')} ${LOCAL}`);
+    return target(`SELECT ${merged(aggregate)} FROM ${from} WHERE $timeFilter ${perDevice('1d')} ${LOCAL}`, selection);
+  },
+  dailyConsumption: (selection) => target(dailyConsumption(selection), selection),
+  lastValues(metrics, scope) {
+    const recent = [`time > now() - ${LABEL_WINDOW}`, ...matching(scope)].join(' AND ');
+    const labels = `SELECT last("since"), "label", "location" FROM "${MEASUREMENTS.label}" WHERE ${recent}`;
+    // One query per field, since only a single selector returns the time of its point. Every reading has `tq`.
+    const values = ['tq', ...metrics].map(
+      (field) => `SELECT last("${field}") AS "${field}" FROM ${READING} ${where(scope)}`,
+    );
+    return {
+      targets: [labels, ...values].map((select) => tableTarget(`${select} GROUP BY "device"`)),
+      transformations: [{ ...organize(['Time']), filter: { id: 'byRefId', options: 'A' } }, MERGE],
+    };
+  },
   readingRate(counted, rest) {
     const selection = { ...rest, measurement: MEASUREMENTS.reading, field: PICKED };
     // Counts all raw readings by `tq` (time quality), a field that each one has. Rollups can only count the picked metric.
@@ -140,6 +183,7 @@ export const influxql: Dialect = {
     description: 'Raw readings; empty where they have expired.',
   }),
   texts: (selection) => target(series('last', selection), selection),
+  databases: () => undefined,
   tagValues(measurement, tag, scope) {
     const condition = scope.length === 0 ? '' : ` WHERE ${matching(scope).join(' AND ')}`;
     return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}"${condition}` };

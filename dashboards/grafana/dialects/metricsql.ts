@@ -2,9 +2,12 @@ import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import {
   ALERT_MEASUREMENT,
   type Dialect,
+  LABEL_WINDOW,
+  MERGE,
   ONLY_METRICS,
   organize,
   PICKED,
+  refIdOf,
   type Scope,
   type Selection,
   seriesName,
@@ -20,7 +23,11 @@ import {
 const INTERVAL = '[$__interval] offset -$__interval';
 const RANGE = '[$__range]';
 
-const labels = (scope: Scope): string[] => scope.map((tag) => `${tag}="$${tag}"`);
+/** A window excludes its start and includes its end; this one is shifted to do the opposite, and looks forward. */
+const next = (hours: number): string => `[${hours}h] offset -${hours * 3_600_000 - 1}ms`;
+
+/** VictoriaMetrics has no databases: it stores the database's name as the label `db`. */
+const labels = (scope: Scope): string[] => ['db', ...scope].map((tag) => `${tag}="$${tag}"`);
 
 /** Metric names may contain dots and spaces, so they go in `__name__`. */
 const selector = ({ measurement, field, scope }: Selection, ...more: string[]): string =>
@@ -56,7 +63,26 @@ export const metricsql: Dialect = {
   language: 'metricsql',
   series: (aggregate, selection) => target(aggregated(aggregate, selection, INTERVAL), 'range', selection),
   total: (aggregate, selection) => target(aggregated(aggregate, selection, RANGE), 'instant', selection),
-  meanOfDevices: (selection) => target(`avg(last_over_time(${selector(selection)}${RANGE}))`, 'instant', selection),
+  daily: (aggregate, selection) => target(aggregated(aggregate, selection, next(24)), 'range', selection),
+  dailyConsumption(selection) {
+    const steps = `total = ${aggregated('max', selection, next(1))}, before = last_over_time(total[30d:1h] offset 1h)`;
+    const used = '(total - before >= 0) default (total < before / 2)';
+    return target(`WITH (${steps}) sum_over_time((${used})[1d:1h] offset -23h)`, 'range', selection);
+  },
+  lastValues(metrics, scope) {
+    const written = selector({ measurement: MEASUREMENTS.label, field: 'since', scope });
+    const fields = `{${[`__name__=~"${MEASUREMENTS.reading}_(tq|${metrics.join('|')})"`, ...labels(scope)].join(', ')}}`;
+    const queries = [
+      `topk(1, max(tlast_over_time(${written}[${LABEL_WINDOW}] @ now())) by (device, label, location)) by (device)`,
+      `min(tlast_over_time(${fields}${RANGE}) keep_metric_names) by (device) * 1000`,
+      ...metrics.map((metric) => aggregated('last', { ...readings(metric, scope), by: 'device' }, RANGE)),
+    ];
+    const names = ['Time', ...metrics].map((name, index) => [`Value #${refIdOf(index + 1)}`, name]);
+    return {
+      targets: queries.map((expr) => ({ ...target(expr, 'instant', {}), format: 'table' })),
+      transformations: [MERGE, organize(['Time'], Object.fromEntries(names))],
+    };
+  },
   readingRate(counted, selection) {
     const field = counted === 'all' ? 'tq' : PICKED;
     const counts = aggregated('count', { ...selection, ...readings(field, selection.scope) }, INTERVAL);
@@ -69,10 +95,7 @@ export const metricsql: Dialect = {
       ...target(aggregated(aggregate, { ...selection, by: 'device' }, RANGE), 'instant', {}),
       format: 'table',
     })),
-    transformations: [
-      { id: 'merge', options: {} },
-      organize(['Time'], { 'Value #A': 'lowest', 'Value #B': 'mean', 'Value #C': 'highest' }),
-    ],
+    transformations: [MERGE, organize(['Time'], { 'Value #A': 'lowest', 'Value #B': 'mean', 'Value #C': 'highest' })],
     description: 'Over the selected time range.',
   }),
   latestReadings(scope) {
@@ -87,6 +110,7 @@ export const metricsql: Dialect = {
     };
   },
   texts: () => undefined,
+  databases: (measurement) => ({ query: `label_values({__name__=~"${measurement}_.+"}, db)` }),
   tagValues: (measurement, tag, scope) => ({ query: `label_values(${anyField(measurement, scope)}, ${tag})` }),
   numericMetrics: (scope) => ({
     query: `label_values(${anyField(MEASUREMENTS.reading, scope)}, __name__)`,

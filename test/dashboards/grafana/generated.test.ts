@@ -20,7 +20,7 @@ describe('the generated files of Grafana', () => {
   });
 
   it.each(ALL.map((dashboard) => [dashboard.uid, dashboard] as const))('%s is whole', (uid, dashboard) => {
-    expect(uid).toMatch(/^lattice-(vm-)?(fleet|device|gateways|brokers|time)$/);
+    expect(uid).toMatch(/^lattice-(vm-)?(fleet|device|daily|gateways|brokers|time)$/);
     expect(dashboard.schemaVersion).toBe(42);
     expect(JSON.stringify(dashboard)).not.toContain('inControlsMenu');
     const panels = (dashboard.panels ?? []).filter((panel) => 'targets' in panel);
@@ -76,7 +76,7 @@ describe('units', () => {
 
   it('leave text in tables as it is', () => {
     const tables = panels.filter(({ type }) => type === 'table');
-    expect(tables).toHaveLength(4);
+    expect(tables).toHaveLength(6);
     for (const table of tables)
       for (const text of ['101', '007', '12e3']) expect(shown(table, 'device', text), table.title).toBe(text);
   });

@@ -32,6 +32,7 @@ describe('dashboards over the embedded store', () => {
     const empty = async (nowMs: number) => {
       const results = await checkPanels((statement) => writer.query(statement), {
         nowMs,
+        spanMs: 6 * 3_600_000,
         choices: { device: 'hub.1' },
       });
       expect(results.filter(({ fault }) => fault !== undefined)).toEqual([]);

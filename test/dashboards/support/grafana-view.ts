@@ -1,10 +1,12 @@
 import { createRequire } from 'node:module';
 import type { DataFrame, FieldConfigSource } from '@grafana/data';
 import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
+import { vi } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { queryOnce } from '../../../core/store-client/index.ts';
 import { textsOf } from '../../../dashboards/grafana/check.ts';
-import { INTERVAL_MIN } from '../../../dashboards/grafana/data-source.ts';
+import { INTERVAL_MIN, METRICSQL_PARAMETERS } from '../../../dashboards/grafana/data-source.ts';
+import { refIdOf } from '../../../dashboards/grafana/dialects/dialect.ts';
 import { choicesOf, interpolate } from '../../../dashboards/grafana/templates.ts';
 
 /* Loads a dashboard as Grafana's InfluxDB and Prometheus data sources do, according to their source code. */
@@ -20,7 +22,20 @@ const {
   FieldType,
   formattedValueToString,
   rangeUtil,
+  getFieldDisplayName,
+  standardTransformers,
+  standardTransformersRegistry,
+  transformDataFrame,
 } = createRequire(import.meta.url)('@grafana/data') as typeof import('@grafana/data');
+
+standardTransformersRegistry.setInit(() =>
+  [...new Set(Object.values(standardTransformers))].map(
+    (each) => ({ id: each.id, name: each.id, transformation: async () => each }) as never,
+  ),
+);
+
+/** The simulated browser's time zone, which has no daylight saving time. */
+export const ZONE = { name: 'Asia/Tokyo', offsetMs: 9 * 3_600_000 };
 
 export interface Store {
   url: string;
@@ -98,6 +113,23 @@ export class DashboardView {
     return (await this.load(this.panel(title))).flat();
   }
 
+  /** A table's rows by column name, after Grafana's own transformations. */
+  async rows(title: string): Promise<Record<string, unknown>[]> {
+    const panel = this.panel(title);
+    const frames = (await this.load(panel)).flatMap((lines, index) => tableOf(lines, refIdOf(index)));
+    // transformDataFrame reads a property of the browser's window.
+    vi.stubGlobal('window', {});
+    const tables = await new Promise<DataFrame[]>((next, error) => {
+      transformDataFrame((panel.transformations ?? []) as never, frames).subscribe({ next, error });
+    }).finally(() => vi.unstubAllGlobals());
+    const [table, ...others] = tables;
+    if (table === undefined || others.length > 0) throw new Error(`"${title}" has ${tables.length} tables`);
+    return Array.from({ length: table.length }, (_, row) => {
+      const cells = table.fields.map((field) => [getFieldDisplayName(field, table), field.values[row]]);
+      return Object.fromEntries(cells.filter(([, value]) => value !== null && value !== undefined));
+    });
+  }
+
   /** The markers of each annotation, as [time, title, text]. */
   annotations(): Promise<unknown[][][]> {
     return Promise.all(
@@ -132,6 +164,9 @@ export class DashboardView {
     const text = interpolate(query, {
       ...this.#values,
       timeFilter: `time >= ${fromMs}ms and time <= ${toMs}ms`,
+      __from: String(fromMs),
+      __to: String(toMs),
+      __timezone: ZONE.name,
       __interval: interval,
       __interval_ms: String(intervalMs),
       __range: `${Math.round((toMs - fromMs) / 1_000)}s`,
@@ -152,7 +187,8 @@ export class DashboardView {
         }));
       });
     }
-    const aligned = (ms: number): number => (Math.floor(ms / stepMs) * stepMs) / 1_000;
+    const aligned = (ms: number): number =>
+      (Math.floor((ms + ZONE.offsetMs) / stepMs) * stepMs - ZONE.offsetMs) / 1_000;
     type Sample = [number, string];
     const { result } = await this.#prometheus<{ result: { metric: Line['tags']; value: Sample; values?: Sample[] }[] }>(
       target.instant ? 'query' : 'query_range',
@@ -177,7 +213,7 @@ export class DashboardView {
 
   async #prometheus<T>(path: string, parameters: Record<string, string | number>): Promise<T> {
     const { url, username, password = '' } = this.#store;
-    const response = await fetch(`${url}/api/v1/${path}`, {
+    const response = await fetch(`${url}/api/v1/${path}?${METRICSQL_PARAMETERS}`, {
       method: 'POST',
       headers: username === undefined ? {} : { authorization: basicAuthHeader(username, password) },
       body: new URLSearchParams(Object.entries(parameters).map(([name, value]) => [name, String(value)])),
@@ -189,6 +225,23 @@ export class DashboardView {
 
 const legend = (format: string, tags: Line['tags']): string =>
   format.replace(/\{\{(\w+)\}\}/g, (_, tag: string) => tags[tag] ?? '');
+
+/** The frame of a query in table format that has one row per series. */
+function tableOf(lines: Line[], refId: string): DataFrame[] {
+  const rows = [...Map.groupBy(lines, ({ tags }) => JSON.stringify(tags)).values()].map(
+    (columns): Record<string, unknown> => ({
+      Time: columns[0]?.times[0],
+      ...columns[0]?.tags,
+      ...Object.fromEntries(columns.map(({ name, values, stepMs }) => [stepMs ? `Value #${refId}` : name, values[0]])),
+    }),
+  );
+  const fields = Object.entries(rows[0] ?? {}).map(([name, value]) => ({
+    name,
+    type: name === 'Time' ? FieldType.time : typeof value === 'string' ? FieldType.string : FieldType.number,
+    values: rows.map((row) => row[name]),
+  }));
+  return rows.length === 0 ? [] : [createDataFrame({ refId, fields })];
+}
 
 function frameOf({ name, times, values, stepMs }: Line, custom?: object): DataFrame {
   return createDataFrame({

@@ -8,7 +8,7 @@ import { encodePoint } from '../../../gateway/outputs/line-protocol/encode.ts';
 import type { TimeSeriesStore } from '../../../gateway/outputs/types.ts';
 import { sendLines } from '../../store/servers.ts';
 import { eventually } from '../../support/eventually.ts';
-import { DashboardView, gapsOf, type Line, type Range, type Store, shown } from './grafana-view.ts';
+import { DashboardView, gapsOf, type Line, type Range, type Store, shown, ZONE } from './grafana-view.ts';
 import { SITE } from './mesh.ts';
 import { brokerPoint, gatewayPoint } from './points.ts';
 
@@ -26,6 +26,10 @@ const HISTORY_OUTAGE = { fromMs: HISTORY_END_MS - 12 * DAY, toMs: HISTORY_END_MS
 /** Two similar device names, to catch an unescaped dot in a regex that would also match the dash. */
 const [FAST, SLOW] = ['hub.1', 'hub-1'];
 
+/** Local midnight, ten days before the history ends. */
+const METER_START_MS = HISTORY_END_MS - 10 * DAY - ZONE.offsetMs;
+const meterDay = (day: number): number => METER_START_MS + day * DAY;
+
 function times({ fromMs, toMs }: Range, stepMs: number, outage?: Range): number[] {
   const all = Array.from({ length: Math.ceil((toMs - fromMs) / stepMs) }, (_, index) => fromMs + index * stepMs);
   return all.filter((ms) => outage === undefined || ms < outage.fromMs || ms >= outage.toMs);
@@ -35,6 +39,23 @@ function reading(device: string, tsMs: number, values: Record<string, number | s
   const metrics = storedMetrics({ metrics: { humidity: 40, ...values }, unavailable });
   return new ReadingPoint({ site: SITE, device, boot: 'b1', seq: 1, tsMs, timeQuality: 'sync', metrics });
 }
+
+/** Adds 0.25 kWh every 15 minutes. It is reset on day 2, reports one zero on day 3, and is silent from day 4 to day 5. */
+function meter(): Point[] {
+  const [resetMs, zeroMs] = [meterDay(2) + 10.5 * HOUR, meterDay(3) + 5.75 * HOUR];
+  const silence = { fromMs: meterDay(4) + 12 * HOUR, toMs: meterDay(5) + 18 * HOUR };
+  return times({ fromMs: meterDay(0), toMs: meterDay(7) }, 15 * MINUTE, silence).map((ms) => {
+    const energy = ms < resetMs ? 500 + (ms - METER_START_MS) / HOUR : 0.25 + (ms - resetMs) / HOUR;
+    return reading('meter', ms, { energy: ms === zeroMs ? 0 : energy });
+  });
+}
+
+const label = (device: string, label: string, location: string, atMs: number): Point => ({
+  measurement: 'device_label',
+  tags: { site: SITE, device, label, location },
+  fields: { since: Math.floor(atMs / 1_000) },
+  timeNs: BigInt(atMs) * 1_000_000n,
+});
 
 function points(): Point[] {
   const alert = (state: string, atMs: number): Point => ({
@@ -59,6 +80,22 @@ function points(): Point[] {
       reading('attic', ms + MINUTE, { temperature: 4, moisture: 1 }),
       reading('attic', ms + 2 * MINUTE, { temperature: 8, moisture: 3 }),
     ]),
+    ...meter(),
+    new ReadingPoint({
+      site: 'yard',
+      device: 'gate',
+      boot: 'b1',
+      seq: 1,
+      tsMs: NOW_MS - HOUR,
+      timeQuality: 'sync',
+      metrics: { contact: 1 },
+    }),
+    reading('plug', NOW_MS - 5 * HOUR, { power: 60, co2: 400, moisture: 30, energy: 1 }),
+    reading('plug', NOW_MS - 2 * HOUR, { power: 0, energy: 2 }),
+    label(FAST, 'Old name', 'Shed', NOW_MS - 3 * HOUR),
+    label(FAST, 'Tomatoes', 'Greenhouse', NOW_MS - 2 * HOUR),
+    label('plug', '101', 'Cold room', NOW_MS - 2 * HOUR),
+    label('attic', 'Attic', 'House', NOW_MS - 2 * HOUR),
     ...health({ fromMs: NOW_MS - 2 * DAY, toMs: NOW_MS - HOUR }, HOUR),
     ...health(last(HOUR), HEALTH_INTERVAL_MS),
     ...[alert('firing', NOW_MS - 10 * MINUTE), alert('resolved', NOW_MS - 4 * MINUTE)],
@@ -79,7 +116,8 @@ async function rollUpAndExpire(store: TimeSeriesStore, url: string): Promise<voi
   // DELETE would remove the rollups too, and expiry is slow, so replace the default policy instead.
   await store.query('CREATE RETENTION POLICY "recent" ON "lattice" DURATION INF REPLICATION 1 DEFAULT');
   await store.query('DROP RETENTION POLICY "autogen" ON "lattice"');
-  await store.write(points().filter(({ tags }) => tags['device'] !== 'attic'));
+  await store.write(points().filter(({ tags }) => tags['device'] !== 'attic' && tags['device'] !== 'meter'));
+  await store.write(points().filter(({ measurement }) => measurement === 'device_label'));
 }
 
 const known = ({ values }: Line): unknown[] => values.filter((value) => value !== null);
@@ -97,7 +135,7 @@ export function panelSuite(
   async function emptyQueries(range: Range): Promise<string[]> {
     const empty: string[] = [];
     for (const { uid = '' } of dashboards) {
-      const view = await open(uid, range);
+      const view = await open(uid, uid.endsWith('daily') ? RANGES['30 days'] : range);
       for (const panel of view.panels) {
         const queries = await view.load(panel);
         if (queries.some((lines) => lines.flatMap(known).length === 0)) empty.push(`${uid}: ${panel.title}`);
@@ -115,6 +153,21 @@ export function panelSuite(
     await writer.ensureDatabase();
     expect((await writer.write(points())).rejected).toEqual([]);
     if (kind === 'metricsql') {
+      // The same site and device in another database, and another site in this one. No figure may include them.
+      const foreign = [
+        reading(FAST, NOW_MS - 1, { temperature: 99, other: 1 }),
+        reading('meter', meterDay(1), { energy: 9_000 }),
+        label(FAST, 'Foreign', 'Barn', NOW_MS),
+      ];
+      await sendLines(reader.url, 'other', foreign.map(encodePoint).join('\n'));
+      await writer.write(
+        foreign.map(({ measurement, tags, fields, timeNs }) => ({
+          measurement,
+          tags: { ...tags, site: 'zoo' },
+          fields,
+          timeNs,
+        })),
+      );
       await eventually(async () => {
         await fetch(`${reader.url}/internal/force_flush`);
         const view = await open('fleet', last(HOUR));
@@ -146,7 +199,7 @@ export function panelSuite(
 
   it('shows an outage in every chart, as one gap or as zero readings', async () => {
     let checked = 0;
-    for (const { uid = '' } of dashboards) {
+    for (const { uid = '' } of dashboards.filter((each) => !each.uid?.endsWith('daily'))) {
       const view = await open(uid, last(HOUR));
       for (const panel of view.panels.filter(({ type }) => type === 'timeseries' || type === 'state-timeline')) {
         const lines = (await view.load(panel)).flat().filter(({ name }) => !name.startsWith(SLOW));
@@ -211,7 +264,9 @@ export function panelSuite(
     const view = await open('device', RANGES[name], { device: 'attic' });
     const [mean] = await view.lines('$metric');
     expect(new Set(known(mean!))).toEqual(new Set([6]));
-    expect(gapsOf(view.panel('$metric'), mean!).map(([, toMs]) => toMs)).toEqual([HISTORY_OUTAGE.toMs]);
+    // A year's interval is a day, which Grafana starts at local midnight for VictoriaMetrics.
+    const endMs = HISTORY_OUTAGE.toMs - (kind === 'metricsql' && name === 'a year' ? ZONE.offsetMs : 0);
+    expect(gapsOf(view.panel('$metric'), mean!).map(([, toMs]) => toMs)).toEqual([endMs]);
   });
 
   it.each(Object.entries(RANGES))('counts a reading once, though it is also in a rollup, over %s', async (_, range) => {
@@ -224,16 +279,84 @@ export function panelSuite(
 
   it('shows current figures: each device once, and no node that is down', async () => {
     const view = await open('fleet', last(HOUR));
-    expect(await valuesOf(view, 'Mean temperature')).toEqual([15.5]);
     expect((await view.lines('Devices per gateway')).map(({ name }) => name)).toEqual(['gateway-1']);
     expect([[6], [7]]).toContainEqual(await valuesOf(view, 'Readings per minute'));
     const rates = await valuesOf(await open('gateways', last(15 * MINUTE)), 'Stored per second');
     expect(rates.toSorted()[Math.floor(rates.length / 2)]).toBe(10);
   });
 
+  it('lists current values by location and label, with the age of the oldest', async () => {
+    const view = await open('fleet', last(15 * MINUTE));
+    const rows = await view.rows('Current values');
+    const slowMs = times(last(2 * DAY), 5 * MINUTE + 700).at(-1);
+    expect(rows.filter(({ device }) => device === SLOW)).toEqual([
+      { device: SLOW, measured: slowMs, temperature: 10, humidity: 40 },
+    ]);
+    expect(rows.filter(({ device }) => device !== SLOW)).toEqual([
+      {
+        location: 'Cold room',
+        label: '101',
+        device: 'plug',
+        measured: NOW_MS - 5 * HOUR,
+        humidity: 40,
+        co2: 400,
+        moisture: 30,
+        power: 0,
+      },
+      {
+        location: 'Greenhouse',
+        label: 'Tomatoes',
+        device: FAST,
+        measured: NOW_MS - 9_999,
+        temperature: 21,
+        humidity: 40,
+      },
+      { location: 'House', label: 'Attic', device: 'attic' },
+    ]);
+    expect(view.panels[0]?.title).toBe('Current values');
+    expect(shown(view.panel('Current values'), 'measured', NOW_MS - 5 * HOUR)).toBe('5 hours ago');
+    expect(shown(view.panel('Current values'), 'temperature', 21)).toBe('21.0 °C');
+  });
+
+  it('lists a device in a site with no labels and none of the listed metrics', async () => {
+    const view = await open('fleet', last(DAY), { site: 'yard' });
+    expect(await view.rows('Current values')).toEqual([{ device: 'gate', measured: NOW_MS - HOUR }]);
+  });
+
+  /** The meter's values by day, from day 1 on. */
+  async function meterDays(title: string, range: Range): Promise<unknown[][]> {
+    const lines = await (await open('daily', range, { metric: 'energy' })).lines(title);
+    const { times, values } = lines.find(({ tags }) => tags['device'] === 'meter')!;
+    return times.map((ms, row) => [(ms - METER_START_MS) / DAY, values[row]]).filter(([day]) => Number(day) >= 1);
+  }
+
+  it.each([
+    ['a week', { fromMs: meterDay(1), toMs: meterDay(8) }],
+    ['a year', last(365 * DAY)],
+  ])('has consumption, lows and highs per local day over %s', async (_, range) => {
+    const days = (...values: number[]) => values.map((value, index) => [index + 1, value]);
+    expect(await meterDays('Energy per day', range)).toEqual(days(24, 24, 24, 12, 36, 24));
+    expect(await meterDays('Lowest $metric per day', range)).toEqual(days(524, 0.25, 0, 37.75, 79.75, 85.75));
+    expect(await meterDays('Highest $metric per day', range)).toEqual(days(547.75, 558.25, 37.5, 49.5, 85.5, 109.5));
+  });
+
+  it.runIf(kind === 'metricsql')('keeps databases and sites on one server apart', async () => {
+    const own = await open('device', last(HOUR));
+    expect([own.choices['db'], own.choices['site']]).toEqual([
+      ['lattice', 'other'],
+      [SITE, 'yard', 'zoo'],
+    ]);
+    expect(await valuesOf(own, 'Maximum')).toEqual([21]);
+    const other = await open('device', last(HOUR), { db: 'other', device: FAST });
+    expect(other.choices['site']).toEqual([SITE]);
+    expect(await valuesOf(other, 'Minimum')).toEqual([99]);
+  });
+
   it('offers only numeric metrics, and shows the picked one in its unit', async () => {
     const view = await open('device', last(HOUR), { device: FAST, metric: 'pressure' });
-    const offered = view.choices['metric']?.filter((name) => name !== 'moisture');
+    const offered = view.choices['metric']?.filter(
+      (name) => !['moisture', 'contact', 'co2', 'energy', 'power'].includes(name),
+    );
     expect(offered).toEqual(['error_count', 'humidity', 'pressure', 'temperature']);
     for (const title of ['Last', 'Minimum', 'Maximum', '$metric', 'Latest readings']) {
       const [line] = await view.lines(title);

@@ -92,7 +92,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     expect(first.stdout).not.toContain(source().secureJsonData?.['basicAuthPassword']);
     await expectReadOnly(grafana, source());
     expect([...grafana.dashboards.values()].map(({ meta }) => grafana.folders.get(meta.folderUid))).toEqual(
-      Array(5).fill('Lattice'),
+      Array(6).fill('Lattice'),
     );
 
     grafana.writes.length = 0;
@@ -102,7 +102,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     const { basicAuthUser } = source();
     Object.assign(source(), { isDefault: true }).secureJsonData!['basicAuthPassword'] = 'mistyped';
     grafana.dashboards.get('lattice-time')!.dashboard.title = 'Edited';
-    expect(await push(grafana)).toMatchObject({ ...OK, stdout: expect.stringContaining('4 unchanged, 1 updated') });
+    expect(await push(grafana)).toMatchObject({ ...OK, stdout: expect.stringContaining('5 unchanged, 1 updated') });
     expect(source()).toMatchObject({ basicAuthUser, isDefault: true });
 
     // A second Grafana, set up from a laptop, does not lock out the first.
@@ -135,7 +135,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     expect(await lattice('grafana export out')).toMatchObject(OK);
     const first = exported('out');
     await expectReadOnly(grafana, first.source);
-    expect(first.dashboards).toHaveLength(5);
+    expect(first.dashboards).toHaveLength(6);
     expect(first.service).toMatchObject({ network_mode: 'host', environment: { GF_SERVER_HTTP_ADDR: '127.0.0.1' } });
     for (const name of readdirSync(join(laptop.folder, 'out'), { recursive: true, encoding: 'utf8' })) {
       const path = join(laptop.folder, 'out', name);
@@ -151,7 +151,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     grafana.folders.set('random', 'Lattice');
     const meta = { folderUid: 'random', provisioned: true };
     grafana.dashboards.set('lattice-fleet', { dashboard: { uid: 'lattice-fleet', title: 'Old' }, meta });
-    expect(await push(grafana)).toMatchObject({ ...OK, stdout: expect.stringContaining('4 created, 1 provisioned') });
+    expect(await push(grafana)).toMatchObject({ ...OK, stdout: expect.stringContaining('5 created, 1 provisioned') });
     expect(new Set(grafana.writes)).toEqual(new Set(['POST /dashboards/db']));
   });
 
