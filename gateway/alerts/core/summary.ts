@@ -108,8 +108,10 @@ function singleText(
   field: Field | undefined,
 ): string {
   const { end, detail, value, sinceMs } = alert;
+  // A machine's `node down` alert begins with the machine's name.
+  const subject = (condition.kind === 'node down' && name !== 'site' && detail?.split(' ')[0]) || name;
   if (end?.isGone && state === 'resolved')
-    return `${name}${field && end.detail ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
+    return `${subject}${field && end.detail ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
   const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
   switch (condition.kind) {
     case 'threshold':
@@ -126,8 +128,7 @@ function singleText(
           `${detail}`,
           detail?.includes('quorum') ? 'The gateways have a quorum again' : 'Changes can be saved again',
         );
-      // A machine's alert begins with the machine's name.
-      return pick(detail ?? `${name} is down`, `${detail?.split(' ')[0] ?? name} is up again`);
+      return pick(detail ?? `${name} is down`, `${subject} is up again`);
     case 'disk':
       return pick(`${name}: the disk is ${value}% full`, `${name}: the disk is back at ${end?.value}%`);
     case 'readings dropped':
