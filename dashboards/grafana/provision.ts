@@ -44,7 +44,7 @@ function datasources(): object {
   };
 }
 
-export function providers(): object {
+export function providers(path = '$LATTICE_DASHBOARDS_DIR'): object {
   return {
     apiVersion: 1,
     providers: [
@@ -54,7 +54,7 @@ export function providers(): object {
         type: 'file',
         disableDeletion: true,
         allowUiUpdates: false,
-        options: { path: '$LATTICE_DASHBOARDS_DIR' },
+        options: { path },
       },
     ],
   };

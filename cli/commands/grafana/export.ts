@@ -32,6 +32,16 @@ const PROVIDER_FILE = 'provisioning/dashboards/lattice.yaml';
 const GRAFANA_VERSION = '13.2.3';
 /** The dashboards' mount point in the container. It is outside /var/lib/grafana, which is a Docker volume. */
 const MOUNTED_DASHBOARDS = '/etc/grafana/lattice';
+/** Grafana's package runs as its own user with ProtectHome=true, so everything is copied to /etc. */
+const PACKAGE_STEPS = [
+  `install -D -m 644 -t ${MOUNTED_DASHBOARDS} dashboards/*.json`,
+  `install -D -m 644 ${DATA_SOURCE_FILE} /etc/grafana/${DATA_SOURCE_FILE}`,
+  `install -D -m 644 package/lattice.yaml /etc/grafana/${PROVIDER_FILE}`,
+  `install -m 600 ${ENV_FILE} /etc/grafana/lattice.env`,
+  'install -D -m 644 package/lattice.conf /etc/systemd/system/grafana-server.service.d/lattice.conf',
+  'systemctl daemon-reload',
+  'systemctl restart grafana-server',
+];
 
 export async function grafanaExport(path: string, options: StoreOptions, audited: Audited): Promise<number> {
   const dir = resolve(path);
@@ -70,6 +80,8 @@ export async function grafanaExport(path: string, options: StoreOptions, audited
         : []),
       `\nRun \`docker compose up -d\` in that folder, and open ${link}`,
       `Log in as admin, with GF_SECURITY_ADMIN_PASSWORD from ${ENV_FILE}.`,
+      "\nFor Grafana's Debian or RPM package, run these in that folder instead. An existing admin password stays.",
+      ...PACKAGE_STEPS.map((step) => `  sudo ${step}`),
     ].join('\n');
     return {
       json: { dir, files: [ENV_FILE, ...Object.keys(files)], link, storeUrl: access.url, username: login?.username },
@@ -101,6 +113,8 @@ function publicFiles(endpoints: Endpoints, access: StoreAccess, login: Login | u
     [COMPOSE_FILE]: yaml(compose(isLoopback(hostOf(access.url)))),
     [DATA_SOURCE_FILE]: yaml({ apiVersion: 1, datasources: [{ name, uid, ...settings, secureJsonData }] }),
     [PROVIDER_FILE]: yaml(providers()),
+    'package/lattice.yaml': yaml(providers(MOUNTED_DASHBOARDS)),
+    'package/lattice.conf': `${HEADER}[Service]\nEnvironmentFile=/etc/grafana/lattice.env\n`,
     ...Object.fromEntries(
       dashboardsOf(language).map((each) => [`dashboards/${each.uid}.json`, `${JSON.stringify(each, null, 2)}\n`]),
     ),
