@@ -12,6 +12,7 @@ export interface ExportRequest extends Selection {
   /** Whether the metrics are counters. Default: by their roles. */
   counter?: boolean | undefined;
   onlyCounters?: boolean | undefined;
+  approximate?: boolean | undefined;
 }
 
 interface MetricFacts {
@@ -65,7 +66,13 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
     for (const { field } of columns) found.add(field).add(field.replace(/_text$/, ''));
     if (periods !== undefined) {
       for (const column of columns)
-        for await (const rows of aggregated(site, device, column, periods, range)) yield { type: 'rows', done, rows };
+        for await (const rows of aggregated(
+          site,
+          { ...column, device, approximate: request.approximate },
+          periods,
+          range,
+        ))
+          yield { type: 'rows', done, rows };
       continue;
     }
     const scan = { ...range, device, fields: columns.map(({ field }) => field) };
@@ -126,12 +133,11 @@ function columnsOf(request: ExportRequest, site: ExportSite, device: string, fie
 
 async function* aggregated(
   { source, timeZone, calibrations }: ExportSite,
-  device: string,
-  column: Column,
+  column: Column & { device: string } & Pick<ExportRequest, 'approximate'>,
   periods: Periods,
   range: TimeRange,
 ): AsyncGenerator<ExportRow[]> {
-  const { field, metric, unit } = column;
+  const { device, field, metric, unit } = column;
   const series = { ...range, device, field };
   let aggregates: AsyncIterable<Aggregate>;
   if (column.isCounter) {
@@ -139,7 +145,8 @@ async function* aggregated(
     const around = { ...series, fromMs: await counterStartMs(source, series), toMs: ALL_TIME.toMs };
     const dayStartMs = days && ((timeMs: number): number => days.at(timeMs).fromMs);
     const options = { dayStartMs, calibrations: calibrations?.(device, field) };
-    aggregates = counterAggregates(summariesOf(source, around), periods, range, options);
+    const pages = summariesOf(source, around, column.approximate ? periods.stepMs : undefined);
+    aggregates = counterAggregates(pages, periods, range, options);
   } else aggregates = gaugeAggregates(summariesOf(source, series, periods.stepMs), periods, range);
   const rows: ExportRow[] = [];
   for await (const { fromMs, gauge, consumption, notes } of aggregates) {

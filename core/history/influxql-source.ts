@@ -59,7 +59,9 @@ export function influxQlSource(query: (text: string) => Promise<Series[]>, site:
       )[0]?.[0];
     },
     async *steps(scan, stepMs) {
-      const columns = ['min', 'max', 'sum', 'count'].map((part) => `${part}(${quoteIdentifier(scan.fields[0] ?? '')})`);
+      const columns = ['min', 'max', 'sum', 'count', 'last'].map(
+        (part) => `${part}(${quoteIdentifier(scan.fields[0] ?? '')})`,
+      );
       for (let fromMs = await firstMs(scan); fromMs !== undefined; ) {
         const toMs = Math.min(scan.toMs, bucketStart(fromMs, stepMs) + STEPS_MAX * stepMs);
         const rows = await select({ ...scan, fromMs, toMs }, `GROUP BY time(${stepMs}ms) fill(none)`, columns);

@@ -26,6 +26,6 @@ export interface Source {
   firstMs(scan: Scan): Promise<number | undefined>;
   /** The time of the last value above zero, or of the last value if the store cannot filter. */
   lastPositiveMs(scan: Scan): Promise<number | undefined>;
-  /** Pages of minimum, maximum, sum and count for each step, if the store can compute them. */
+  /** Pages of minimum, maximum, sum, count and last value for each step, if the store can compute them. */
   steps?(scan: Scan, stepMs: number): AsyncGenerator<FieldRow[]>;
 }

@@ -79,8 +79,8 @@ async function countIn(source: Source, tiers: Tier[], { fromMs, toMs }: TimeRang
 }
 
 async function* read(source: Source, tier: Tier, stepMs?: number): AsyncGenerator<Summary[]> {
-  const widthMs = tier.level ? ROLLUP_BUCKET_MS[tier.level] : 0;
-  const steps = widthMs === 0 && stepMs !== undefined ? source.steps?.(scanOf(tier), stepMs) : undefined;
+  const steps = !tier.level && stepMs !== undefined ? source.steps?.(scanOf(tier), stepMs) : undefined;
+  const widthMs = tier.level ? ROLLUP_BUCKET_MS[tier.level] : ((steps && stepMs) ?? 0);
   for await (const rows of steps ?? source.rows(scanOf(tier))) {
     yield (rows as [number, number, ...number[]][]).map(
       ([timeMs, min, max = min, sum = min, count = 1, last = max]) => ({

@@ -7,6 +7,12 @@ const change = { console: true, isSelfAudited: true, response: rules.alertRuleSc
 const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
 const heartbeat = z.object({ heartbeat: heartbeatSchema.optional() });
 
+const metricAlerts = z.object({
+  thresholds: z.array(z.object({ rule: z.string(), operator: z.string(), value: z.number() })),
+  firings: z.array(z.object({ rule: z.string(), fromMs: z.number(), toMs: z.number().optional() })),
+});
+export type MetricAlerts = z.output<typeof metricAlerts>;
+
 export const ALERTS = {
   view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
     console: true,
@@ -62,6 +68,15 @@ export const ALERTS = {
     audit: 'alert.heartbeat.test',
     response: rules.alertTestResultSchema,
   }),
+  ofMetric: operation(
+    'GET /alerts/metric',
+    "The rules' limits for a device's metric, in its unit, and their firings.",
+    {
+      console: true,
+      query: z.strictObject({ device: z.string().max(64), metric: z.string().max(256) }),
+      response: metricAlerts,
+    },
+  ),
   history: operation('GET /alerts/history', 'Recent firings and recoveries, newest first.', {
     console: true,
     query: z.strictObject({

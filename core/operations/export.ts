@@ -22,6 +22,10 @@ export const EXPORT = {
         every: text.optional().describe('Period to aggregate by, such as `1d`.'),
         counter: z.boolean().optional().describe('Whether the metrics are counters. Default: by their roles.'),
         onlyCounters: z.boolean().optional(),
+        approximate: z
+          .boolean()
+          .optional()
+          .describe('Compute consumption from summaries of up to an hour, which is faster.'),
       }),
     },
   ),

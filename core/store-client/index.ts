@@ -46,3 +46,4 @@ export {
 } from './rollups.ts';
 export { ROW_HEAD, type RowDeclaration, type RowField, type RowWrite } from './rows.ts';
 export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema, withoutLogin } from './target.ts';
+export { readTexts, TEXTS_MAX } from './texts.ts';

@@ -143,7 +143,7 @@ export function policyDurationMs(text: string): number {
   return parts.reduce((sum, ms) => sum + ms, 0) || Number.POSITIVE_INFINITY;
 }
 
-function whereOf({ site, device, fromMs, toMs }: MetricRange): string {
+export function whereOf({ site, device, fromMs, toMs }: MetricRange): string {
   const text = (value: string): string => `'${value.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
   return `WHERE "site" = ${text(site)} AND "device" = ${text(device)} AND time >= ${fromMs}ms AND time <= ${toMs}ms`;
 }

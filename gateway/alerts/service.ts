@@ -1,5 +1,5 @@
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { ALERTS } from '../../core/operations/alerts.ts';
+import { ALERTS, type MetricAlerts } from '../../core/operations/alerts.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../core/protocol/heartbeat.ts';
 import type {
   AlertEvent,
@@ -14,6 +14,7 @@ import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { clarifiedWhen, type RuleRecord, ruleOf, writtenWhen } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine.ts';
+import { metricAlerts } from './metric-alerts.ts';
 import { HEARTBEAT_KEY, put, targetsOf } from './records.ts';
 import { RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
@@ -55,6 +56,11 @@ export class AlertService {
   async history(query: HistoryQuery): Promise<AlertEvent[]> {
     await this.#loaded();
     return historyOf(this.engine.mirror, query);
+  }
+
+  async ofMetric(query: { device: string; metric: string }): Promise<MetricAlerts> {
+    await this.#loaded();
+    return metricAlerts(this.engine, query, this.#options.clock.wallMs());
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {

@@ -14,6 +14,7 @@ export function alertRoutes(app: FastifyInstance, alerts: AlertService | undefin
   route(ALERTS.view, () => service().view());
   route(ALERTS.rules, () => service().rules());
   route(ALERTS.history, ({ query }) => service().history(query));
+  route(ALERTS.ofMetric, ({ query }) => service().ofMetric(query));
   route(ALERTS.add, ({ body, user }) => service().add(body, user));
   route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user));
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));

@@ -7,11 +7,13 @@ import {
   importedDevices,
   type MetricRange,
   type ReadTarget,
-  readHistory,
+  readBuckets,
   readStoreDamage,
+  readTexts,
+  TEXTS_MAX,
 } from '../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
-import type { History } from '../model/types.ts';
+import type { History } from '../model/history.ts';
 import { type Extremes, readExtremes } from './extremes.ts';
 
 const QUERY_TIMEOUT_MS = 8_000;
@@ -46,21 +48,31 @@ export class StoreReader {
   }
 
   /**
-   * Bucket means as [wall ms, value], oldest first; from rollups where raw readings have expired. Throws STORE_UNREACHABLE,
-   * STORE_AUTH, STORE_MISCONFIGURED, QUERY_SYNTAX or QUERY_UNSUPPORTED.
+   * A metric's buckets, oldest first; from rollups where raw readings have expired. Throws STORE_UNREACHABLE, STORE_AUTH,
+   * STORE_MISCONFIGURED, QUERY_SYNTAX or QUERY_UNSUPPORTED.
    */
-  async history(request: {
-    site: string;
-    device: string;
-    metric: string;
-    fromMs: number;
-    toMs: number;
-    bucketMs: number;
-  }): Promise<Pick<History, 'points' | 'warnings'>> {
+  async history(
+    wanted: Omit<MetricRange, 'measurement'>,
+    bucketMs: number,
+    isText = false,
+  ): Promise<Omit<History, 'device' | 'metric' | 'bucketMs'>> {
     const reader = createReader(this.#stores[this.#current]!.target, { clock });
     try {
-      const points = await readHistory(reader, { ...request, measurement: MEASUREMENTS.reading }, request.bucketMs);
-      return reader.warnings?.size ? { points, warnings: [...reader.warnings] } : { points };
+      const range = { ...wanted, measurement: MEASUREMENTS.reading };
+      const buckets = isText ? [] : await readBuckets(reader, range, bucketMs);
+      const texts = isText ? await readTexts(reader, range, bucketMs) : undefined;
+      const rollup = buckets.findLast(({ level }) => level);
+      const warnings = [...(reader.warnings ?? [])];
+      if (isText && reader.query === undefined) warnings.push('VictoriaMetrics does not store text.');
+      if (texts && texts.flatMap(([, values]) => values).length >= TEXTS_MAX)
+        warnings.push('The text changes too often.');
+      return {
+        points: buckets.map(({ startMs, mean }) => [startMs, mean]),
+        stats: buckets.map(({ min, max, count, last }) => [min, max, count, last]),
+        ...(rollup && { rollupsUntilMs: rollup.startMs + bucketMs }),
+        ...(texts && { texts }),
+        ...(warnings.length > 0 && { warnings }),
+      };
     } finally {
       reader.close();
     }

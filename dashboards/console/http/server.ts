@@ -3,25 +3,19 @@ import type { Logger } from 'pino';
 import { z } from 'zod';
 import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
+import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Demand } from '../feed/demand.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { Poller } from '../feed/poller.ts';
-import { bucketMsOf, type StoreReader } from '../feed/store.ts';
+import type { StoreReader } from '../feed/store.ts';
 import type { Trends } from '../feed/trends.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
-import {
-  type ApiFault,
-  DEVICE_SORTS,
-  type DeviceList,
-  type DeviceView,
-  type History,
-  type MeshSnapshot,
-} from '../model/types.ts';
+import { type ApiFault, DEVICE_SORTS, type DeviceList, type DeviceView, type MeshSnapshot } from '../model/types.ts';
 import { type Asset, loadAssets, loadScript, PAGE_ROUTES } from './assets.ts';
 import { checked } from './checked.ts';
 import { forwardRoutes } from './forward.ts';
+import { historyRoutes } from './history.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
 import { pageUrlOf } from './page-url.ts';
@@ -31,8 +25,6 @@ import { StreamHub } from './stream.ts';
 const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
-/** The latest time that a query may name: stores count time in 64-bit nanoseconds, which end in the year 2262. */
-const HISTORY_MS_MAX = 9e12;
 
 /** The login page, its assets and the health check need no login. */
 const OPEN_PATHS: readonly string[] = ['/health', '/login', '/style.css', '/icon.svg'];
@@ -48,14 +40,6 @@ export const listQuery = z.object({
 });
 const deviceName = z.string().refine(isMeshName, 'not a valid device name');
 export const streamQuery = listQuery.extend({ device: deviceName.optional() });
-export const historyQuery = z.object({
-  device: deviceName,
-  metric: z.string().refine(isFieldName, 'not a valid metric name'),
-  sinceMs: z.coerce.number().int().min(1_000).max(HISTORY_MS_MAX).default(900_000),
-  fromMs: z.coerce.number().int().min(0).max(HISTORY_MS_MAX).optional(),
-  toMs: z.coerce.number().int().min(0).max(HISTORY_MS_MAX).optional(),
-  points: z.coerce.number().int().min(10).max(2_000).default(300),
-});
 export const loginForm = z.object({ username: z.string().max(64), password: z.string().max(256) });
 
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
@@ -182,21 +166,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     await demand.use();
     return model.clockOffsets.snapshot(clock.wallMs());
   });
-  app.get('/api/history', async (request): Promise<History> => {
-    const { device, metric, sinceMs, points, ...range } = checked(historyQuery, request.query);
-    const { toMs = clock.wallMs(), fromMs = Math.max(0, toMs - sinceMs) } = range;
-    if (fromMs >= toMs) throw new LatticeError('USAGE', 'fromMs must be before toMs.');
-    const bucketMs = bucketMsOf(toMs - fromMs, points);
-    const history = await options.store.history({
-      site: options.site,
-      device,
-      metric,
-      fromMs,
-      toMs,
-      bucketMs,
-    });
-    return { device, metric, bucketMs, ...history };
-  });
+  void app.register(historyRoutes(options));
   app.get('/api/stream', async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);
     await Promise.all([listDevices(view), options.poller.refresh()]);

@@ -260,17 +260,6 @@ export interface MeshDelta {
   rows?: DeviceRow[];
 }
 
-/** GET /api/history */
-export interface History {
-  device: string;
-  metric: string;
-  bucketMs: number;
-  /** [wall ms, mean] in order of time. */
-  points: [number, number][];
-  /** Store warnings, such as damaged data in the range. */
-  warnings?: string[];
-}
-
 export interface ApiFault {
   code: string;
   message: string;

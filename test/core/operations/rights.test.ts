@@ -68,6 +68,7 @@ POST /alerts/heartbeat operator console alert.heartbeat.set
 DELETE /alerts/heartbeat operator console alert.heartbeat.remove
 POST /alerts/heartbeat/test operator console alert.heartbeat.test
 GET /alerts/history reader console
+GET /alerts/metric reader console
 GET /automations reader console
 GET /automations/history reader console
 POST /automations admin console automation.add

@@ -5,6 +5,7 @@ import {
   hasPolicies,
   readBuckets,
   readHistory,
+  readTexts,
   storeTargetSchema,
 } from '../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
@@ -111,6 +112,32 @@ for (const [driver, peers, start, retentionMs] of ENGINES) {
         [today - 10 * DAY, 10],
         [today - 10 * DAY + MINUTE, 30],
       ]);
+    });
+
+    it('lists every text of a bucket, with the latest last', async () => {
+      const modes = [
+        [0, 'idle'],
+        [1, 'fault'],
+        [2, 'heat'],
+        [3, 'fault'],
+        [DAY, 'idle'],
+      ] as const;
+      for (const [ms, mode] of modes)
+        await write(`reading,site=home,device=o'1 n=1,mode_text="${mode}"`, today - 3 * DAY + ms);
+      const range = {
+        measurement: 'reading',
+        site: 'home',
+        device: "o'1",
+        metric: 'mode',
+        fromMs: today - 365 * DAY,
+        toMs: today,
+      };
+      const days = (await readTexts(reader, range, DAY)).map(([ms, texts]) => [ms, texts.toSorted(), texts.at(-1)]);
+      const stored = [
+        [today - 3 * DAY, ['fault', 'heat', 'idle'], 'fault'],
+        [today - 2 * DAY, ['idle'], 'idle'],
+      ];
+      expect(days).toEqual(driver === 'victoriametrics' ? [] : stored);
     });
 
     it('keeps the extremes of single readings in a year, from raw readings and from both rollups', async () => {

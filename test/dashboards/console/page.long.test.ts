@@ -55,6 +55,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     );
     const deliveries = { queued: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 };
     serve('GET /alerts', () => ({ rules: [], active: [], deliveries }));
+    serve('GET /alerts/metric', () => ({ thresholds: [], firings: [] }));
     serve('GET /shards', () => ({ members: [], weights: {}, shards: [] }));
     serve('GET /dead-letters', () => ({ total: 0, letters: [] }));
     const nowMs = Date.now();
@@ -289,8 +290,9 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const chart = page.locator('[data-metric=temperature]');
     await eventually(async () =>
       expect(await chart.locator('.legend li').allTextContents()).toEqual([
-        expect.stringMatching(/^Kitchen 1 min .*°C · mean .* · max .* \(of 2 s means\)$/),
+        expect.stringMatching(/^Kitchen 1 min .*°C · mean .* · max .*$/),
         expect.stringMatching(/^Cellar 1 min/),
+        'Means of 2 s, in a band from min to max',
       ]),
     );
     const colours = await chart.locator('canvas').evaluate((canvas: HTMLCanvasElement) => {
@@ -298,21 +300,20 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       return new Set(new Uint32Array(data.buffer)).size;
     });
     expect(colours).toBeGreaterThan(3);
-    expect(await page.getByText('°C · means of 2 s').count()).toBe(1);
 
     const box = (await chart.locator('.u-over').boundingBox())!;
     await page.mouse.move(box.x + box.width / 4, box.y + 50);
     await page.mouse.down();
     await page.mouse.move(box.x + box.width / 2, box.y + 50, { steps: 3 });
     await page.mouse.up();
-    await page.getByText('°C · means of 1 s').waitFor();
+    await chart.getByText('Means of 1 s').waitFor();
     const { searchParams } = new URL(page.url());
     expect((Date.parse(searchParams.get('to')!) - Date.parse(searchParams.get('from')!)) / 900_000).toBeCloseTo(
       0.25,
       1,
     );
     await page.goBack();
-    await page.getByText('°C · means of 2 s').waitFor();
+    await chart.getByText('Means of 2 s').waitFor();
     expect(page.url()).toBe(before);
     await page.screenshot({ path: `${ARTIFACTS}console-explore.png` });
     await openOverview();

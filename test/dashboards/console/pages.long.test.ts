@@ -188,12 +188,12 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
       [0, 81_284],
     ] as const)
       await publish('meter', 'state', JSON.stringify({ ts: Date.now() - hoursAgo * 3_600_000, energy }));
-    const table = page.getByRole('table', { name: 'Consumption' });
+    const bars = page.locator('[data-metric=energy] .plot-frame', { has: page.locator('.legend') });
     const days = async (): Promise<string> => {
       await visit('/devices/meter');
-      return table.innerText({ timeout: 5_000 });
+      return bars.innerText({ timeout: 5_000 });
     };
-    await eventually(async () => expect(await days()).toMatch(/\b2[345] kWh\s+outage/));
+    await eventually(async () => expect(await days()).toMatch(/Yesterday 2[345](\.\d+)? kWh.*total 72 kWh.*outage/s));
     await audit('consumption');
   });
 

@@ -9,7 +9,7 @@ import { stringify } from 'yaml';
 import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
 import type { ChildMessage } from '../../../core/process/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import type { History } from '../../../dashboards/console/model/types.ts';
+import type { History } from '../../../dashboards/console/model/history.ts';
 import { createStore, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { ACCESS_TOKEN, fleetOf, historyOf } from '../support/fleet.ts';

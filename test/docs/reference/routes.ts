@@ -1,18 +1,15 @@
 import { z } from 'zod';
 import { eraseRequestSchema } from '../../../core/history/index.ts';
+import type { MetricAlerts } from '../../../core/operations/alerts.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
-import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
+import { consumptionQuery, historyQuery, metricQuery } from '../../../dashboards/console/http/history.ts';
+import { listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import { tilesQuery } from '../../../dashboards/console/http/tiles.ts';
 import { topicsQuery } from '../../../dashboards/console/http/topics.ts';
-import type {
-  ApiFault,
-  ClockOffsets,
-  DeviceList,
-  History,
-  MeshSnapshot,
-} from '../../../dashboards/console/model/types.ts';
+import type { Consumption, History } from '../../../dashboards/console/model/history.ts';
+import type { ApiFault, ClockOffsets, DeviceList, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
 import type { Maintenance } from '../../../store/engine/types.ts';
 import * as group from '../../../store/group/requests.ts';
 import { type Api, type Content, METRICS_ROUTE, outline, type Route, TEXT } from './api.ts';
@@ -177,15 +174,29 @@ const CONSOLE: Api = {
       response: outline<ClockOffsets>({ atMs: 'number', gateways: 'array' }),
     },
     'GET /api/history': {
-      summary: 'One metric from `fromMs` to `toMs`, or over the last `sinceMs`, as pairs of Unix ms and mean.',
+      summary:
+        'One metric from `fromMs` to `toMs`, or over the last `sinceMs`, as pairs of Unix ms and mean, with min, max, count and last in `stats`.',
       query: historyQuery,
       response: outline<History>({
         device: 'string',
         metric: 'string',
         bucketMs: 'number',
         points: 'array',
+        stats: 'array',
+        rollupsUntilMs: 'number',
+        texts: 'array',
         warnings: 'array',
       }),
+    },
+    'GET /api/history/alerts': {
+      summary: "The alert thresholds and recent firings of one device's metric.",
+      query: metricQuery,
+      response: outline<MetricAlerts>({ thresholds: 'array', firings: 'array' }),
+    },
+    'GET /api/history/consumption': {
+      summary: "A counter's consumption in each period of the site's time zone, as start in Unix ms, amount and notes.",
+      query: consumptionQuery,
+      response: outline<Consumption>({ timeZone: 'string', periods: 'array', warnings: 'array' }),
     },
     'GET /api/stream': {
       summary: 'Server-sent `mesh` events with the fields that changed.',

@@ -22,6 +22,36 @@ async function report(temperature: number, thenMs = 2 * S): Promise<void> {
 
 const view = (): ReturnType<Site['service']['view']> => site.settle(site.service.view());
 
+describe("a metric's limits and firings, for its chart", () => {
+  const of = (device: string, metric: string) => site.settle(site.service.ofMetric({ device, metric }));
+
+  it("has the limits of the rules that cover it, in the metric's unit", async () => {
+    await site.label('freezer', { location: 'Cellar' });
+    await site.add({ name: 'range', when: 'any temperature < 2 or 30 <= any temperature', locations: ['cellar'] });
+    await site.add({ name: 'own', when: 'temp_f > 90', device: 'free*' });
+    await site.add({ name: 'named', when: 'temp_f@freezer < 10 and humidity > 80', device: 'shed' });
+    await site.add({ name: 'excluded', when: 'temp_f > 1', exclude: ['freezer'] });
+    await site.add({ name: 'computed', when: 'temp_f - 2 > 5 or temp_f == 7' });
+    const limits = async (device: string, metric: string) =>
+      (await of(device, metric)).thresholds.map(({ rule, operator, value }) => `${rule} ${operator} ${value}`).sort();
+    expect(await limits('freezer', 'temp_f')).toEqual(['named < 10', 'own > 90', 'range < 35.6', 'range >= 86']);
+    expect(await limits('freezer', 'temperature')).toEqual(['range < 2', 'range >= 30']);
+    expect(await limits('freezer', 'humidity')).toEqual([]);
+    expect(await limits('shed', 'temp_f')).toEqual(['excluded > 1']);
+  });
+
+  it('has its past and present firings, and not those of other metrics or devices', async () => {
+    await site.add({ when: WARM });
+    const startMs = site.clock.wallMs();
+    for (const value of [-10, -20, -10]) await report(value);
+    expect((await of('freezer', 'temperature')).firings).toEqual([
+      { rule: 'rule', fromMs: startMs, toMs: startMs + 2 * S },
+      { rule: 'rule', fromMs: startMs + 4 * S },
+    ]);
+    expect([(await of('freezer', 'humidity')).firings, (await of('shed', 'temperature')).firings]).toEqual([[], []]);
+  });
+});
+
 describe('a threshold', () => {
   it('fires once, and recovers only beyond the hysteresis', async () => {
     await site.add({ when: WARM, hysteresis: 1 });

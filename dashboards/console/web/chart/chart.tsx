@@ -1,20 +1,23 @@
+import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import { dateAndTime, duration } from '../format.ts';
+import { dateAndTime } from '../format.ts';
 import { useWidth } from '../hooks.ts';
 import { Store, useStore } from '../store.ts';
 import { type Point, withGaps } from './gaps.ts';
 import { COLORS, plotOptions } from './options.ts';
+import type { Overlay } from './overlay.ts';
+import { type Buckets, extremesOf, summaryOf } from './summary.ts';
 
-interface Line {
+export interface Line extends Buckets {
   label: string;
-  /** In time order. */
-  points: readonly Point[];
+  /** Draws an earlier period this much later, dashed and without its band. */
+  shiftMs?: number;
   /** Index into the palette. Default: the line's position. */
   color?: number;
 }
 
-interface ChartProps {
+interface ChartProps extends Overlay {
   /** The accessible name. */
   label: string;
   lines: readonly Line[];
@@ -22,16 +25,19 @@ interface ChartProps {
   toMs: number;
   /** The time span of one point. */
   bucketMs: number;
-  /** Points are bucket means, so the legend's extremes are not the readings' extremes. */
-  isMeans?: boolean;
   format: (value: number) => string;
-  height?: number;
+  height?: number | undefined;
   note?: string | undefined;
-  onZoom?: (fromMs: number, toMs: number) => void;
+  onZoom?: ((fromMs: number, toMs: number) => void) | undefined;
+  /** Called with the times around a click. */
+  onPick?: ((fromMs: number, toMs: number) => void) | undefined;
+  /** More items for the legend. */
+  legend?: (cursorMs: number | undefined) => ComponentChildren;
 }
 
 /** uPlot's join mode that extends a null over the adjacent timestamps of other lines. */
 const NULL_EXPAND = 2;
+const DAY_MS = 86_400_000;
 
 const darkQuery = matchMedia('(prefers-color-scheme: dark)');
 const darkScheme = new Store(darkQuery.matches);
@@ -39,42 +45,49 @@ darkQuery.addEventListener('change', () => darkScheme.set(darkQuery.matches));
 
 /** Lines over time, broken where data is missing. The legend gives their statistics, or the values under the pointer. */
 export function Chart(props: ChartProps) {
-  const { lines, bucketMs, format, height = 180 } = props;
+  const { lines, bucketMs, height = 180 } = props;
   const [box, width] = useWidth();
   const plot = useRef<uPlot>(null);
   const latest = useRef(props);
   latest.current = props;
   const [cursorMs, setCursorMs] = useState<number>();
   const isDark = useStore(darkScheme);
-  const isEmpty = lines.every(({ points }) => points.length === 0);
-  const colors = lines.map(({ color }, index) => (color ?? index) % COLORS);
+  const isEmpty = !props.lanes?.length && lines.every(({ points }) => points.length === 0);
+  const styles = lines.map(({ color, shiftMs }, index) => ({ color: (color ?? index) % COLORS, isDashed: !!shiftMs }));
 
   useLayoutEffect(() => {
     if (isEmpty || width === 0) return;
     const options = plotOptions({
       width,
       height,
-      colors,
-      range: () => [latest.current.fromMs, latest.current.toMs],
+      styles,
+      latest: () => latest.current,
       onCursor: setCursorMs,
-      onZoom: props.onZoom && ((fromMs, toMs) => latest.current.onZoom?.(fromMs, toMs)),
     });
-    plot.current = new uPlot(options, [[], ...lines.map(() => [])], box.current!);
+    plot.current = new uPlot(options, [[], ...options.series.slice(1).map(() => [])], box.current!);
     return () => {
       plot.current?.destroy();
       plot.current = null;
     };
-  }, [isEmpty, width, height, isDark, colors.join()]);
+  }, [isEmpty, width, height, isDark, JSON.stringify(styles)]);
 
   useLayoutEffect(() => {
-    const tables = lines.map(({ points }) => withGaps(points, bucketMs));
+    // Each line is three series: its means, minima and maxima. A chart without lines needs one series for its axes.
+    const series = lines.flatMap((line) =>
+      [line.points, extremesOf(line, 0), extremesOf(line, 1)].map((points) =>
+        points.map(([timeMs, value]): Point => [timeMs + (line.shiftMs ?? 0), value]),
+      ),
+    );
+    const tables = (series.length > 0 ? series : [[[props.fromMs, 0] as const]]).map((points) =>
+      withGaps(points, bucketMs),
+    );
     plot.current?.setData(
       uPlot.join(
         tables,
         tables.map(() => [0, NULL_EXPAND]),
       ),
     );
-  }, [lines, props.fromMs, props.toMs, bucketMs, width, height, isDark]);
+  }, [props, width, isDark]);
 
   return (
     <div class="plot-frame">
@@ -84,26 +97,36 @@ export function Chart(props: ChartProps) {
       </div>
       {!isEmpty && (
         <ul class="legend">
-          {lines.map(({ label, points }, index) => (
-            <li key={label}>
-              {(lines.length > 1 || label !== props.label) && <b data-color={colors[index]}>{label} </b>}
-              {summary(points, cursorMs, format)}
-              {props.isMeans && points.length > 0 && cursorMs === undefined && ` (of ${duration(bucketMs)} means)`}
+          {lines.map((line, index) => (
+            <li key={line.label}>
+              {(lines.length > 1 || line.label !== props.label) && (
+                <b data-color={styles[index]?.color}>{line.label} </b>
+              )}
+              {summary(line, cursorMs, props)}
             </li>
           ))}
+          {props.legend?.(cursorMs)}
         </ul>
       )}
     </div>
   );
 }
 
-function summary(points: readonly Point[], cursorMs: number | undefined, format: (value: number) => string): string {
+function summary(line: Line, cursorMs: number | undefined, { format, bucketMs, fromMs, toMs }: ChartProps): string {
+  const { points, stats, shiftMs = 0 } = line;
   if (points.length === 0) return 'no readings';
   if (cursorMs !== undefined) {
-    const [timeMs, value] = points.reduce((a, b) => (Math.abs(b[0] - cursorMs) < Math.abs(a[0] - cursorMs) ? b : a));
-    return `${format(value)} at ${dateAndTime(timeMs)}`;
+    const offBy = ([timeMs]: Point): number => Math.abs(timeMs + shiftMs - cursorMs);
+    const point = points.reduce((a, b) => (offBy(b) < offBy(a) ? b : a));
+    const [min = 0, max = 0] = stats?.[points.indexOf(point)] ?? [];
+    return `${format(point[1])}${min < max ? ` (${format(min)} to ${format(max)})` : ''} at ${dateAndTime(point[0])}`;
   }
-  const values = points.map(([, value]) => value);
-  const mean = values.reduce((sum, value) => sum + value) / values.length;
-  return `min ${format(Math.min(...values))} · mean ${format(mean)} · max ${format(Math.max(...values))}`;
+  const { min, mean, max } = summaryOf(line);
+  const style = {
+    ...(toMs - fromMs > DAY_MS + 60_000 && ({ day: 'numeric', month: 'short' } as const)),
+    ...(bucketMs <= DAY_MS / 24 && ({ hour: '2-digit', minute: '2-digit' } as const)),
+  };
+  const timed = ([timeMs, value]: Point): string =>
+    `${format(value)} (${new Date(timeMs).toLocaleString('en-GB', style)})`;
+  return `min ${timed(min)} · mean ${format(mean)} · max ${timed(max)}`;
 }

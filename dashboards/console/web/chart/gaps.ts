@@ -1,7 +1,7 @@
 export type Point = readonly [timeMs: number, value: number];
 
 /** A pause longer than this many typical intervals is a gap. */
-const GAP_INTERVALS = 3.5;
+export const GAP_INTERVALS = 3.5;
 /** Intervals on each side of a pause that define the typical interval. */
 const NEIGHBOURS = 4;
 

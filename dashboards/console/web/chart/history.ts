@@ -1,7 +1,8 @@
-import type { History } from '../../model/types.ts';
+import type { History } from '../../model/history.ts';
 import { api, queryString } from '../api.ts';
 import { type Resource, useResource } from '../hooks.ts';
 import { nowMs } from '../live.ts';
+import { Store, useStore } from '../store.ts';
 
 export interface Series {
   device: string;
@@ -11,14 +12,34 @@ export interface Series {
 /** Either the last `spanMs` up to now, or a fixed range in wall ms. */
 export type TimeRange = { spanMs: number } | { fromMs: number; toMs: number };
 
+/** What every kind of chart needs. */
+export interface PlotProps {
+  metric: string;
+  label: string;
+  range: TimeRange;
+  unit?: string | undefined;
+  /** Also shows the period of the same length before the range. */
+  isCompared?: boolean | undefined;
+  onZoom?: ((fromMs: number, toMs: number) => void) | undefined;
+}
+
+interface HistoryOptions extends Pick<PlotProps, 'isCompared'> {
+  points: number;
+  values?: 'text' | undefined;
+}
+
 export interface Histories {
   fromMs: number;
   toMs: number;
   bucketMs: number;
   histories: History[];
+  previous: History[];
 }
 
 const REFRESH_MS = { min: 3_000, max: 60_000 };
+const revision = new Store(0);
+
+export const reloadCharts = (): void => revision.set(revision.value + 1);
 
 export function boundsOf(range: TimeRange): { fromMs: number; toMs: number } {
   if ('fromMs' in range) return range;
@@ -29,20 +50,38 @@ export function boundsOf(range: TimeRange): { fromMs: number; toMs: number } {
 export async function fetchHistories(
   series: readonly Series[],
   range: TimeRange,
-  points: number,
+  { isCompared, ...options }: HistoryOptions,
   signal?: AbortSignal,
 ): Promise<Histories> {
-  const bounds = boundsOf(range);
-  const histories = await Promise.all(
-    series.map((each) => api<History>(`/api/history${queryString({ ...each, ...bounds, points })}`, { signal })),
-  );
-  return { ...bounds, bucketMs: histories[0]!.bucketMs, histories };
+  const { fromMs, toMs } = boundsOf(range);
+  const load = (bounds: { fromMs: number; toMs: number }): Promise<History[]> =>
+    Promise.all(
+      series.map((each) => api<History>(`/api/history${queryString({ ...each, ...bounds, ...options })}`, { signal })),
+    );
+  const before = { fromMs: Math.max(0, 2 * fromMs - toMs), toMs: fromMs - 1 };
+  const [histories, previous] = await Promise.all([
+    load({ fromMs, toMs }),
+    isCompared && fromMs > 1 ? load(before) : [],
+  ]);
+  return { fromMs, toMs, bucketMs: histories[0]!.bucketMs, histories, previous };
 }
 
 /** Loads histories as fetchHistories does, and refreshes them periodically if the range ends at the current time. */
-export function useHistories(series: readonly Series[], range: TimeRange, points = 600): Resource<Histories> {
-  const load = (signal: AbortSignal): Promise<Histories> => fetchHistories(series, range, points, signal);
+export function useHistories(
+  series: readonly Series[],
+  range: TimeRange,
+  options: HistoryOptions,
+): Resource<Histories> {
   const refreshMs =
     'spanMs' in range ? Math.min(REFRESH_MS.max, Math.max(REFRESH_MS.min, range.spanMs / 300)) : undefined;
-  return useResource(series.length === 0 ? undefined : JSON.stringify([series, range, points]), load, refreshMs);
+  return useChartData([series, range, options], refreshMs, (signal) => fetchHistories(series, range, options, signal));
+}
+
+/** A resource that `reloadCharts` loads again. */
+export function useChartData<Data>(
+  key: unknown,
+  refreshMs: number | undefined,
+  load: (signal: AbortSignal) => Promise<Data>,
+): Resource<Data> {
+  return useResource(JSON.stringify([key, useStore(revision)]), load, refreshMs);
 }

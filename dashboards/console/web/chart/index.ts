@@ -1,4 +1,5 @@
+export { Bands } from './bands.tsx';
 export { Chart } from './chart.tsx';
-export { boundsOf, type TimeRange, useHistories } from './history.ts';
-export { MetricChart } from './metric-chart.tsx';
-export { HistoryWarnings } from './warnings.tsx';
+export { boundsOf, reloadCharts, type TimeRange } from './history.ts';
+export { DailyBars, MetricChart } from './metric-chart.tsx';
+export type { SpikeDeletion } from './spike.ts';

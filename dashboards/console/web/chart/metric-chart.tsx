@@ -1,50 +1,37 @@
-import { ErrorMessage } from '../components/index.ts';
-import { shown, withUnit } from '../format.ts';
-import { Chart } from './chart.tsx';
-import type { Point } from './gaps.ts';
-import { useHistories } from './history.ts';
-import { HistoryWarnings } from './warnings.tsx';
+import type { MetricKind } from '../../model/metric-order.ts';
+import { metricLabel, withUnit } from '../format.ts';
+import { Bands, type BandsProps } from './bands.tsx';
+import { Bars } from './bars.tsx';
+import { Timeline } from './timeline.tsx';
 
-interface MetricChartProps {
+interface MetricChartProps extends Omit<BandsProps, 'devices' | 'label' | 'latest'> {
   device: string;
-  metric: string;
-  spanMs: number;
-  /** Where the span ends. Default: now. */
-  endMs?: number | undefined;
-  unit?: string | undefined;
+  kind: MetricKind;
   label?: string | undefined;
-  value?: number | undefined;
-  /** The newest value's timestamp, which lets it be drawn before the store has it. */
+  value?: number | boolean | string | null | undefined;
+  /** The newest value's timestamp. */
   atMs?: number | undefined;
 }
 
-export function MetricChart({ device, metric, spanMs, endMs, unit, value, atMs, ...props }: MetricChartProps) {
-  const range = endMs === undefined ? { spanMs } : { fromMs: Math.max(0, endMs - spanMs), toMs: endMs + 1 };
-  const { data, error } = useHistories([{ device, metric }], range, 300);
-  const label = props.label ?? shown(metric, 0).label;
-  const format = (each: number): string => withUnit(metric, each, unit);
-  const stored = data?.histories[0]?.points ?? [];
-  const { fromMs = 0, toMs = 0, bucketMs = 0 } = data ?? {};
-  const latest: Point | undefined = value === undefined || atMs === undefined ? undefined : [atMs, value];
-  const isNew = data && latest && latest[0] >= (stored.at(-1)?.[0] ?? fromMs) + bucketMs;
+/** The chart that suits a metric's kind. Without `actions`, `onZoom` and `onSpike`, it only shows. */
+export function MetricChart({ kind, value, atMs, ...given }: MetricChartProps) {
+  const { device, metric, unit, actions, label = metricLabel(metric) } = given;
+  const props = { ...given, label };
+  const latest = typeof value === 'number' && atMs !== undefined ? ([atMs, value] as const) : undefined;
   return (
     <section class="chart" data-metric={metric}>
       <header>
         <h3>{label}</h3>
-        {value !== undefined && <b>{format(value)}</b>}
+        {value !== undefined && <b>{withUnit(metric, value, unit)}</b>}
       </header>
-      <ErrorMessage error={error} />
-      <HistoryWarnings data={data} />
-      <Chart
-        label={label}
-        lines={[{ label, points: isNew ? [...stored, latest] : stored }]}
-        fromMs={fromMs}
-        toMs={isNew ? Math.max(toMs, latest[0]) : toMs}
-        bucketMs={bucketMs}
-        isMeans
-        format={format}
-        note={data === undefined ? (error ? 'No history.' : 'Loading…') : undefined}
-      />
+      {kind === 'gauge' && <Bands {...props} devices={[{ id: device, label }]} latest={latest} />}
+      {kind === 'counter' && <Bars {...props} />}
+      {(kind === 'state' || kind === 'text') && <Timeline {...props} isText={kind === 'text'} />}
+      {kind !== 'gauge' && actions && <div class="actions chart-actions">{actions}</div>}
     </section>
   );
+}
+
+export function DailyBars({ days = 14, ...props }: Omit<MetricChartProps, 'kind' | 'range'> & { days?: number }) {
+  return <MetricChart {...props} kind="counter" range={{ spanMs: days * 86_400_000 }} />;
 }

@@ -1,20 +1,25 @@
 import type uPlot from 'uplot';
 import { isolatedIndexes } from './gaps.ts';
+import { drawOverlay, type Overlay } from './overlay.ts';
 
 /** The number of line colors: the style sheet defines --series-0 to --series-7. */
 export const COLORS = 8;
 const DAY_MS = 86_400_000;
+/** How far from a click a spike is looked for. */
+const PICK_PX = 12;
+
+type OnRange = ((fromMs: number, toMs: number) => void) | undefined;
 
 interface PlotSettings {
   width: number;
   height: number;
-  colors: readonly number[];
-  range: () => [fromMs: number, toMs: number];
+  styles: readonly { color: number; isDashed: boolean }[];
+  /** The settings that may change while the plot exists. */
+  latest: () => Overlay & { fromMs: number; toMs: number; onZoom?: OnRange; onPick?: OnRange };
   onCursor: (timeMs: number | undefined) => void;
-  onZoom: ((fromMs: number, toMs: number) => void) | undefined;
 }
 
-export function plotOptions({ width, height, colors, range, onCursor, onZoom }: PlotSettings): uPlot.Options {
+export function plotOptions({ width, height, styles, latest, onCursor }: PlotSettings): uPlot.Options {
   const style = getComputedStyle(document.documentElement);
   const css = (name: string): string => style.getPropertyValue(name).trim();
   const axis = {
@@ -23,31 +28,56 @@ export function plotOptions({ width, height, colors, range, onCursor, onZoom }: 
     ticks: { show: false },
     font: `11px ${style.fontFamily}`,
   };
-  const line = (color: number): uPlot.Series => ({
-    stroke: css(`--series-${color}`),
-    ...(colors.length === 1 && { fill: `${css(`--series-${color}`)}1f`, fillTo: (plot) => plot.scales['y']!.min! }),
-    width: 1.8,
-    points: {
+  const seriesOf = ({ color, isDashed }: PlotSettings['styles'][number]): uPlot.Series[] => {
+    const stroke = css(`--series-${color}`);
+    const points = {
       show: false,
       size: 6,
-      fill: css(`--series-${color}`),
-      filter: (plot, index) => isolatedIndexes(plot.data[index]!),
-    },
-  });
+      fill: stroke,
+      filter: (plot: uPlot, index: number) => isolatedIndexes(plot.data[index]!),
+    };
+    // The band's edges have a line too, so that a spike in one bucket is visible.
+    const edge = { stroke: `${stroke}80`, width: 0.8, points, show: !isDashed };
+    return [{ stroke, width: isDashed ? 1.2 : 1.8, points, ...(isDashed && { dash: [5, 4] }) }, edge, { ...edge }];
+  };
+  const lanes = () => latest().lanes ?? [];
+  const laneAxis: uPlot.Axis = {
+    grid: { show: false },
+    size: 76,
+    splits: () => lanes().map((_, at) => lanes().length - at - 0.5),
+    values: () => lanes().map((lane) => (lane.length > 11 ? `${lane.slice(0, 10)}…` : lane)),
+  };
+  const hasLanes = styles.length === 0;
   return {
     width,
     height,
     ms: 1,
     padding: [10, 18, 0, 0],
     legend: { show: false },
-    cursor: { y: false, points: { size: 7 }, drag: { x: onZoom !== undefined, y: false, setScale: false, dist: 5 } },
-    scales: { x: { time: true, range }, y: { range: (_plot, low, high) => padded(low, high) } },
+    cursor: {
+      y: false,
+      points: { size: hasLanes ? 0 : 6 },
+      drag: { x: latest().onZoom !== undefined, y: false, setScale: false, dist: 5 },
+    },
+    scales: {
+      x: { time: true, range: () => [latest().fromMs, latest().toMs] },
+      y: { range: (_plot, low, high) => (hasLanes ? [0, lanes().length] : padded(low, high, latest().limits)) },
+    },
     axes: [
       { ...axis, values: timeLabels, space: 80, size: 26 },
-      { ...axis, values: valueLabels, size: 54, space: 32 },
+      { ...axis, values: valueLabels, size: 54, space: 32, ...(hasLanes && laneAxis) },
     ],
-    series: [{}, ...colors.map(line)],
+    series: [{}, ...(hasLanes ? [{ points: { show: false } }] : styles.flatMap(seriesOf))],
+    bands: styles.map(({ color }, at) => ({ series: [3 * at + 3, 3 * at + 2], fill: `${css(`--series-${color}`)}30` })),
     hooks: {
+      drawAxes: [(plot) => drawOverlay(plot, latest(), css)],
+      init: [
+        (plot) =>
+          plot.over.addEventListener('click', ({ clientX }) => {
+            const left = clientX - plot.over.getBoundingClientRect().left;
+            latest().onPick?.(plot.posToVal(left - PICK_PX, 'x'), plot.posToVal(left + PICK_PX, 'x'));
+          }),
+      ],
       setCursor: [
         (plot) => {
           const { left = -1 } = plot.cursor;
@@ -58,16 +88,19 @@ export function plotOptions({ width, height, colors, range, onCursor, onZoom }: 
         (plot) => {
           const { left, width } = plot.select;
           plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
-          if (width > 0) onZoom?.(plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x'));
+          if (width > 0) latest().onZoom?.(plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x'));
         },
       ],
     },
   };
 }
 
-/** Pads the y range, centering a constant value. */
-function padded(low: number | null, high: number | null): [number, number] {
-  if (low === null || high === null) return [0, 1];
+/** Pads the y range, centering a constant value. It includes the limits, unless that would flatten the line. */
+function padded(min: number | null, max: number | null, limits: readonly number[] = []): [number, number] {
+  if (min === null || max === null) return [0, 1];
+  const reach = Math.max(4 * (max - min), Math.abs(max) / 2);
+  const near = limits.filter((limit) => limit >= min - reach && limit <= max + reach);
+  const [low, high] = [Math.min(min, ...near), Math.max(max, ...near)];
   const margin = high === low ? Math.max(Math.abs(high) * 0.05, 0.5) : (high - low) * 0.12;
   return [low - margin, high + margin];
 }

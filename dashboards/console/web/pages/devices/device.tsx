@@ -1,24 +1,20 @@
-import { useState } from 'preact/hooks';
-import { rolesOf } from '../../../../../core/protocol/field-kinds.ts';
+import type { FieldRole } from '../../../../../core/protocol/index.ts';
 import type { DeviceRow } from '../../../model/types.ts';
-import { queryString } from '../../api.ts';
-import { MetricChart } from '../../chart/index.ts';
-import { Ago, Card, Empty, Facts, Page, Segmented } from '../../components/index.ts';
+import { Ago, Card, Empty, Facts, Page } from '../../components/index.ts';
 import { duration } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
 import { SwitchCard } from '../automations/switch.tsx';
-import { rangeParams } from '../explore/view.ts';
 import { Inputs } from '../topics/inputs.tsx';
 import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
-import { ConsumptionCard } from './consumption.tsx';
 import { kindOf } from './credentials.tsx';
 import { UnfinishedEdits } from './edit-history.tsx';
+import { HistoryCard } from './history.tsx';
 import { MetricsCard } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
-import { StateBadge, unitOf, Values } from './row-parts.tsx';
+import { StateBadge, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
 import { deviceRoute } from './urls.ts';
 
@@ -28,20 +24,9 @@ interface Entry extends Pick<DeviceRow, 'units'> {
   lastSeenMs?: number;
   input?: string;
   availability?: string;
-  roles?: Record<string, string>;
+  roles?: Record<string, FieldRole>;
   settings?: Record<string, { label?: string }>;
 }
-
-const HOUR_MS = 3_600_000;
-const SPANS = [
-  [HOUR_MS / 4, '15 min'],
-  [HOUR_MS, '1 h'],
-  [24 * HOUR_MS, '24 h'],
-  [7 * 24 * HOUR_MS, '7 d'],
-  [30 * 24 * HOUR_MS, '30 d'],
-  [365 * 24 * HOUR_MS, '1 y'],
-] as const;
-const CHARTS_AT_FIRST = 8;
 
 export function DevicePage({ site, name }: { site: string; name: string }) {
   const route = deviceRoute(site, name);
@@ -66,8 +51,8 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
     );
   }
   const values = { ...entry?.metrics, ...row?.values };
-  const roles = entry === undefined ? rolesOf(values) : (entry.roles ?? {});
-  const counters = Object.keys(roles).filter((metric) => roles[metric] === 'counter');
+  // The gateway lists no role for a gauge, even if its name suggests a counter.
+  const gauges = Object.fromEntries(Object.keys(entry?.metrics ?? {}).map((metric) => [metric, 'gauge' as const]));
   const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
   // The entry is reloaded after a change to the metric settings, whereas the row follows with the next reading.
   const units = { ...row?.units, ...entry?.units };
@@ -105,76 +90,20 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       <UnfinishedEdits />
       <SwitchCard route={route} />
       <Inputs account={name} />
-      <History name={name} row={row} values={values} units={units} labels={labels} />
+      <HistoryCard
+        name={name}
+        row={row}
+        values={values}
+        roles={{ ...gauges, ...entry?.roles }}
+        units={units}
+        labels={labels}
+      />
       <MetricsCard route={route} name={name} onSaved={reload} />
-      {counters.length > 0 && <ConsumptionCard device={name} counters={counters.sort()} />}
       <Rejections route={route} refreshMs={10_000} />
       <div class="columns">
         <ShadowCard route={route} isSupported={takesCalls} />
         {isOperator && takesCalls && <CallCard route={route} />}
       </div>
     </Page>
-  );
-}
-
-function History({
-  name,
-  row,
-  values,
-  units,
-  labels,
-}: { name: string; row: DeviceRow | undefined } & Pick<DeviceRow, 'values' | 'units' | 'labels'>) {
-  const endMs = row?.importedUntilMs;
-  const [spanMs = SPANS[endMs === undefined ? 0 : 2][0], setSpanMs] = useState<number>();
-  const [isAll, setIsAll] = useState(false);
-  const metrics = Object.keys(values).filter((metric) => typeof values[metric] !== 'string');
-  if (metrics.length === 0)
-    return (
-      <Card title="History">
-        <Empty title="No numeric readings yet." />
-      </Card>
-    );
-  const timeOf = (metric: string): number | undefined =>
-    row?.values[metric] === undefined || row.older?.includes(metric)
-      ? undefined
-      : (row.tsMs ?? row.lastSeenMs ?? undefined);
-  const actions = (
-    <>
-      <Segmented label="Time range" value={spanMs} options={SPANS} onChange={setSpanMs} />
-      <a
-        class="quiet"
-        href={`/explore${queryString({ device: name, ...(endMs && rangeParams(endMs - spanMs, endMs + 1_000)) })}`}
-      >
-        Open in Explore
-      </a>
-    </>
-  );
-  return (
-    <Card title="History" id="history" actions={actions}>
-      <div class="card-body">
-        <div class="columns">
-          {metrics.slice(0, isAll ? undefined : CHARTS_AT_FIRST).map((metric) => (
-            <MetricChart
-              key={metric}
-              device={name}
-              metric={metric}
-              spanMs={spanMs}
-              endMs={endMs}
-              unit={unitOf(units, metric)}
-              label={unitOf(labels, metric)}
-              value={values[metric] === null ? undefined : Number(values[metric])}
-              atMs={timeOf(metric)}
-            />
-          ))}
-        </div>
-        {metrics.length > CHARTS_AT_FIRST && (
-          <div class="actions">
-            <button type="button" class="quiet" onClick={() => setIsAll(!isAll)}>
-              {isAll ? 'Show fewer charts' : `Show all ${metrics.length} charts`}
-            </button>
-          </div>
-        )}
-      </div>
-    </Card>
   );
 }

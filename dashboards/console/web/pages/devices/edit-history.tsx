@@ -1,11 +1,13 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { gateway } from '../../api.ts';
+import { reloadCharts } from '../../chart/index.ts';
 import { Card, Dialog, ErrorMessage, SelectField, TextField } from '../../components/index.ts';
 import { useAction, useApi } from '../../hooks.ts';
 import { navigate } from '../../router.ts';
 
 interface Planned {
+  id?: string;
   notes: string[];
   device?: string;
   matches?: {
@@ -24,8 +26,12 @@ interface Props {
   onClose: () => void;
 }
 
-export function DeleteDataDialog({ name, onClose }: Props) {
-  const [form, setForm] = useState<Record<string, string>>({});
+export function DeleteDataDialog({
+  name,
+  initial = {},
+  onClose,
+}: Omit<Props, 'route'> & { initial?: Record<string, string> }) {
+  const [form, setForm] = useState(initial);
   const bind = (key: string) => ({
     value: form[key] ?? '',
     onInput: (value: string) => setForm((old) => ({ ...old, [key]: value })),
@@ -118,6 +124,7 @@ function EditDialog(
       const result = await gateway<Planned>(path, { body: { ...body, dryRun: !isReady } });
       if (!isReady) return setPreview({ ...result, key });
       onClose();
+      void finished(result.id).then(reloadCharts, reloadCharts);
       if (result.device !== undefined) navigate(`/devices/${encodeURIComponent(result.device)}`);
     });
   };
@@ -154,8 +161,16 @@ function EditDialog(
   );
 }
 
+type Edit = { id: string; summary: string; state: string; progress?: string; waitingFor: string[] };
+
+async function finished(id: string | undefined): Promise<void> {
+  do await new Promise((resolve) => setTimeout(resolve, 500));
+  while (
+    (await gateway<{ edits: Edit[] }>('/data/edits')).edits.some((edit) => edit.id === id && edit.state === 'running')
+  );
+}
+
 export function UnfinishedEdits() {
-  type Edit = { id: string; summary: string; state: string; progress?: string; waitingFor: string[] };
   const { data } = useApi<{ edits: Edit[] }>('/api/gateway/data/edits', 2_000);
   const edits = data?.edits.filter(({ state }) => state !== 'done') ?? [];
   if (edits.length === 0) return null;

@@ -18,9 +18,27 @@ const ROWS = [
   ['1mo', 'Monthly'],
 ] as const;
 
-/** Saves the view as the CSV of `lattice data export`, with each device's name and location. */
-export function DownloadCard({ view, known }: { view: View; known: ReadonlyMap<string, DeviceRow> }) {
+interface Props {
+  view: Pick<View, 'devices' | 'metrics' | 'range'>;
+  known: ReadonlyMap<string, DeviceRow>;
+}
+
+export function DownloadCard(props: Props) {
   const [every, setEvery] = useState<(typeof ROWS)[number][0]>('');
+  return (
+    <Card title="Download">
+      <div class="card-body">
+        <SelectField label="Rows" value={every} options={ROWS} onChange={setEvery} />
+        <div class="actions">
+          <DownloadButton {...props} every={every} />
+        </div>
+      </div>
+    </Card>
+  );
+}
+
+/** Saves the view as the CSV of `lattice data export`, with each device's name and location. */
+export function DownloadButton({ view, known, every }: Props & { every?: string }) {
   const [status, setStatus] = useState('');
   const action = useAction();
   const named = (row: ExportRow): ExportRow => [
@@ -53,17 +71,12 @@ export function DownloadCard({ view, known }: { view: View; known: ReadonlyMap<s
     setTimeout(() => URL.revokeObjectURL(link.href), REVOKE_MS);
   };
   return (
-    <Card title="Download">
-      <div class="card-body">
-        <SelectField label="Rows" value={every} options={ROWS} onChange={setEvery} />
-        <div class="actions">
-          <button type="button" class="quiet" aria-disabled={action.isBusy} onClick={() => action.run(download)}>
-            Download CSV
-          </button>
-          <span role="status">{status}</span>
-        </div>
-      </div>
+    <>
+      <button type="button" class="quiet" aria-disabled={action.isBusy} onClick={() => action.run(download)}>
+        Download CSV
+      </button>
+      <span role="status">{status}</span>
       <ErrorMessage error={action.error} />
-    </Card>
+    </>
   );
 }

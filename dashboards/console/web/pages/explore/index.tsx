@@ -1,28 +1,40 @@
-import { useMemo } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
+import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceList, DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
-import { Chart, HistoryWarnings, useHistories } from '../../chart/index.ts';
+import { Bands, MetricChart, type SpikeDeletion } from '../../chart/index.ts';
 import { Card, Empty, ErrorMessage, Page } from '../../components/index.ts';
-import { duration, shown, withUnit } from '../../format.ts';
+import { shown } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
+import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
+import { useIsOperator } from '../../session.ts';
+import { DeleteDataDialog } from '../devices/edit-history.tsx';
 import { DownloadCard } from './download.tsx';
 import { DevicePicker, MetricPicker } from './pickers.tsx';
-import { RangePicker } from './range-picker.tsx';
-import { rangeParams, type View, viewOf } from './view.ts';
+import { RangeBar } from './range-picker.tsx';
+import { firstRange, rangeParams, type View, viewOf } from './view.ts';
 
 const REFRESH_MS = 10_000;
 
 export function ExplorePage() {
   const url = useUrl();
-  const view = useMemo(() => viewOf(url.searchParams), [url]);
-  const { devices, metrics } = view;
+  const { devices, metrics } = viewOf(url.searchParams);
   const path = devices.length === 0 ? undefined : `/api/devices${queryString({ ids: devices.join() })}`;
-  const { data } = useApi<DeviceList>(path, REFRESH_MS);
+  const { data, error } = useApi<DeviceList>(path, REFRESH_MS);
   // Rows are kept across changes of the selection, so that names do not flicker while the next ones load.
   const known = useMemo(() => new Map<string, DeviceRow>(), []);
   for (const row of data?.rows ?? []) known.set(row.id, row);
+  const view = viewOf(
+    url.searchParams,
+    firstRange(
+      devices.flatMap((id) => known.get(id) ?? []),
+      nowMs(),
+    ),
+  );
   const isReady = devices.length > 0 && metrics.length > 0;
+  // The kind of chart depends on the rows.
+  const hasRows = data !== undefined || error !== undefined || devices.some((id) => known.has(id));
   return (
     <Page title="Explore">
       <ErrorMessage error={view.faults.length > 0 ? new Error(view.faults.join(' ')) : undefined} />
@@ -32,9 +44,11 @@ export function ExplorePage() {
           {devices.length > 0 && <MetricPicker view={view} known={known} />}
         </div>
         <div class="stack">
-          <RangePicker view={view} />
+          <Card>
+            <RangeBar view={view} />
+          </Card>
           {isReady ? (
-            metrics.map((metric) => <MetricCard key={metric} metric={metric} view={view} known={known} />)
+            hasRows && metrics.map((metric) => <MetricCard key={metric} metric={metric} view={view} known={known} />)
           ) : (
             <Card>
               <Empty title={devices.length === 0 ? 'Choose devices to compare' : 'Choose a metric'}>
@@ -50,36 +64,37 @@ export function ExplorePage() {
 }
 
 function MetricCard({ metric, view, known }: { metric: string; view: View; known: ReadonlyMap<string, DeviceRow> }) {
-  const { devices, range } = view;
-  const { data, error } = useHistories(
-    devices.map((device) => ({ device, metric })),
-    range,
-  );
-  const unit = devices.map((device) => known.get(device)?.units?.[metric]).find(Boolean);
+  const { range, isCompared } = view;
+  const [spike, setSpike] = useState<SpikeDeletion>();
+  const onSpike = useIsOperator() ? setSpike : undefined;
+  const rows = view.devices.flatMap((id) => known.get(id) ?? []);
+  const unit = rows.map((row) => row.units?.[metric]).find(Boolean);
+  const kinds = [...rows, { values: { [metric]: 0 } }].flatMap(orderMetrics);
+  const kind = kinds.find((each) => each.metric === metric)?.kind ?? 'gauge';
   const { label, symbol } = shown(metric, 0, unit);
-  const names = devices.map((device) => known.get(device)?.name ?? device);
-  const lines = devices.map((device, index) => ({
-    label: names.filter((name) => name === names[index]).length > 1 ? `${names[index]} (${device})` : names[index]!,
-    points: data?.histories[index]?.points ?? [],
+  const names = view.devices.map((id) => known.get(id)?.name ?? id);
+  const devices = view.devices.map((id, index) => ({
+    id,
+    label: names.filter((name) => name === names[index]).length > 1 ? `${names[index]} (${id})` : names[index]!,
   }));
+  const onZoom = (fromMs: number, toMs: number): void => setParams(rangeParams(fromMs, toMs));
+  const props = { metric, range, unit, isCompared, onZoom };
   return (
-    <Card title={label} hint={[symbol, data && `means of ${duration(data.bucketMs)}`].filter(Boolean).join(' · ')}>
-      <ErrorMessage error={error} />
-      <HistoryWarnings data={data} />
-      <div class="card-body" data-metric={metric}>
-        <Chart
-          label={label}
-          lines={lines}
-          fromMs={data?.fromMs ?? 0}
-          toMs={data?.toMs ?? 0}
-          bucketMs={data?.bucketMs ?? 0}
-          isMeans
-          height={view.metrics.length === 1 ? 340 : 220}
-          format={(value) => withUnit(metric, value, unit)}
-          note={data === undefined ? (error ? 'No history.' : 'Loading…') : undefined}
-          onZoom={(fromMs, toMs) => setParams(rangeParams(fromMs, toMs))}
-        />
+    <Card title={label} hint={symbol}>
+      <div class="card-body" data-metric={kind === 'gauge' ? metric : undefined}>
+        {kind === 'gauge' ? (
+          <Bands
+            {...props}
+            label={label}
+            devices={devices}
+            height={view.metrics.length === 1 ? 340 : 220}
+            onSpike={onSpike}
+          />
+        ) : (
+          devices.map(({ id, label }) => <MetricChart key={id} {...props} device={id} kind={kind} label={label} />)
+        )}
       </div>
+      {spike && <DeleteDataDialog name={spike.device} initial={spike} onClose={() => setSpike(undefined)} />}
     </Card>
   );
 }

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceList, DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
 import { Card, ErrorMessage, TextField } from '../../components/index.ts';
@@ -27,7 +28,7 @@ export function DevicePicker({ view: { devices, metrics }, known }: PickerProps)
     const row = rows.find((each) => each.id === id);
     if (row !== undefined) known.set(id, row);
     const isFirst = devices.length === 0 && metrics.length === 0;
-    setParams({ device: toggled(devices, id), ...(isFirst && { metric: numericMetrics(row).slice(0, 1) }) });
+    setParams({ device: toggled(devices, id), ...(isFirst && { metric: metricsOf(row).slice(0, 1) }) });
   };
   return (
     <Card title="Devices" hint={`${devices.length} of at most ${DEVICES_MAX}`}>
@@ -79,7 +80,7 @@ export function DevicePicker({ view: { devices, metrics }, known }: PickerProps)
 
 export function MetricPicker({ view: { devices, metrics }, known }: PickerProps) {
   const [other, setOther] = useState('');
-  const names = new Set([...devices.flatMap((id) => numericMetrics(known.get(id))), ...metrics]);
+  const names = new Set([...devices.flatMap((id) => metricsOf(known.get(id))), ...metrics]);
   const isFull = metrics.length >= METRICS_MAX;
   const add = (event: Event): void => {
     event.preventDefault();
@@ -125,8 +126,8 @@ function Choice(props: { isChecked: boolean; isFull: boolean; onToggle: () => vo
   );
 }
 
-function numericMetrics(row: DeviceRow | undefined): string[] {
-  return Object.entries(row?.values ?? {}).flatMap(([name, value]) => (typeof value === 'number' ? [name] : []));
+function metricsOf(row: DeviceRow | undefined): string[] {
+  return row === undefined ? [] : orderMetrics(row).map(({ metric }) => metric);
 }
 
 function toggled(list: readonly string[], item: string): string[] {

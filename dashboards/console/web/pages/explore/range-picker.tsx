@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { boundsOf } from '../../chart/index.ts';
-import { Card, Field, FormDialog, Segmented } from '../../components/index.ts';
+import { Field, FormDialog, Segmented } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
 import { setParams } from '../../router.ts';
 import { isValidRange, rangeParams, type View } from './view.ts';
@@ -23,14 +23,14 @@ const MOVES = [
   ['Zoom out', -0.5, 0.5],
 ] as const;
 
-export function RangePicker({ view: { range, preset } }: { view: View }) {
+export function RangeBar({ view: { range, preset, isCompared } }: { view: View }) {
   const [isEditing, setEditing] = useState(false);
   const move = (fromSpans: number, toSpans: number): void => {
     const { fromMs, toMs } = boundsOf(range);
     setParams(rangeParams(fromMs + fromSpans * (toMs - fromMs), toMs + toSpans * (toMs - fromMs)));
   };
   return (
-    <Card>
+    <>
       <div class="range-bar">
         <Segmented<string>
           label="Time range"
@@ -39,6 +39,14 @@ export function RangePicker({ view: { range, preset } }: { view: View }) {
           onChange={(value) => setParams({ range: value, from: undefined, to: undefined })}
         />
         <div class="actions">
+          <button
+            type="button"
+            class="quiet"
+            aria-pressed={isCompared}
+            onClick={() => setParams({ compare: isCompared ? undefined : 'previous' })}
+          >
+            Compare with previous
+          </button>
           <button type="button" class="quiet" onClick={() => setEditing(true)}>
             Custom…
           </button>
@@ -53,7 +61,7 @@ export function RangePicker({ view: { range, preset } }: { view: View }) {
         </p>
       </div>
       {isEditing && <RangeDialog {...boundsOf(range)} onClose={() => setEditing(false)} />}
-    </Card>
+    </>
   );
 }
 

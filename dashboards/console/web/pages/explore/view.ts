@@ -1,3 +1,4 @@
+import type { DeviceRow } from '../../../model/types.ts';
 import type { TimeRange } from '../../chart/index.ts';
 
 export const DEVICES_MAX = 8;
@@ -7,6 +8,14 @@ const SPAN_MS_MIN = 10_000;
 const TIME_MS_MAX = 9e12;
 const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
 const DEFAULT_RANGE = '1h';
+/** Each first range, with the longest interval between readings that it suits, and the greatest age of the last reading. */
+const FIRST_RANGES = [
+  ['15m', 7 * UNIT_MS.s, 10 * UNIT_MS.m],
+  ['1h', 25 * UNIT_MS.s, 45 * UNIT_MS.m],
+  ['24h', 45 * UNIT_MS.m, 18 * UNIT_MS.h],
+  ['7d', 5 * UNIT_MS.h, 5 * UNIT_MS.d],
+  ['30d', 3 * UNIT_MS.d, 25 * UNIT_MS.d],
+] as const;
 
 /** The page's state, all of which is in the URL. */
 export interface View {
@@ -15,25 +24,43 @@ export interface View {
   range: TimeRange;
   /** The `range` parameter, such as `24h`; undefined for a fixed range. */
   preset: string | undefined;
+  /** Whether the URL has a range. */
+  isChosen: boolean;
+  isCompared: boolean;
   /** Messages about ignored URL parameters. */
   faults: string[];
 }
 
-export function viewOf(params: URLSearchParams): View {
+/** The shortest range that shows some dozens of readings of each device, and its last one. An unknown interval counts as a minute. */
+export function firstRange(
+  rows: readonly (Pick<DeviceRow, 'intervalMs' | 'lastSeenMs'> & { importedUntilMs?: number | undefined })[],
+  nowMs: number,
+): string {
+  const suits = ([, intervalMsMax, ageMsMax]: (typeof FIRST_RANGES)[number]): boolean =>
+    rows.every(
+      (row) =>
+        (row.intervalMs ?? UNIT_MS.m) <= intervalMsMax &&
+        nowMs - (row.lastSeenMs ?? row.importedUntilMs ?? nowMs) <= ageMsMax,
+    );
+  return rows.length === 0 ? DEFAULT_RANGE : (FIRST_RANGES.find(suits)?.[0] ?? '365d');
+}
+
+export function viewOf(params: URLSearchParams, defaultRange = DEFAULT_RANGE): View {
   const faults: string[] = [];
   const list = (name: string, max: number): string[] => {
     const values = [...new Set(params.getAll(name))].filter((value) => value !== '');
     if (values.length > max) faults.push(`Only the first ${max} ${name}s are shown.`);
     return values.slice(0, max);
   };
-  const lists = { devices: list('device', DEVICES_MAX), metrics: list('metric', METRICS_MAX), faults };
+  const flags = { isChosen: params.has('range') || params.has('from'), isCompared: params.has('compare') };
+  const lists = { ...flags, devices: list('device', DEVICES_MAX), metrics: list('metric', METRICS_MAX), faults };
   const [from, to] = [params.get('from'), params.get('to')];
   if (from !== null || to !== null) {
     const [fromMs, toMs] = [timeOf(from), timeOf(to)];
     if (isValidRange(fromMs, toMs)) return { ...lists, range: { fromMs, toMs }, preset: undefined };
     faults.push('"from" and "to" in the address must be ISO 8601 times from 1970 on, with "from" first.');
   }
-  const preset = params.get('range') ?? DEFAULT_RANGE;
+  const preset = params.get('range') ?? defaultRange;
   const [, amount, unit] = /^([1-9]\d{0,5})([smhdw])$/.exec(preset) ?? [];
   if (unit !== undefined) {
     return { ...lists, range: { spanMs: Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS] }, preset };

@@ -1,0 +1,100 @@
+import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
+import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { readResponse } from '../../../core/gateway-client/index.ts';
+import { readEvents } from '../../../core/history/index.ts';
+import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { GatewayClient } from '../feed/gateways.ts';
+import { bucketMsOf, type StoreReader } from '../feed/store.ts';
+import type { Consumption, History } from '../model/history.ts';
+import { checked } from './checked.ts';
+
+/** The latest time that a query may name: stores count time in 64-bit nanoseconds, which end in the year 2262. */
+const HISTORY_MS_MAX = 9e12;
+/** Consumption over a longer range is computed from hourly summaries, since reading every value would take seconds. */
+const EXACT_MS_MAX = 70 * 86_400_000;
+const PERIODS_MAX = 2_000;
+const READER = { username: 'console', role: 'reader', isLocal: false } as const;
+
+export const metricQuery = z.object({
+  device: z.string().refine(isMeshName, 'not a valid device name'),
+  metric: z.string().refine(isFieldName, 'not a valid metric name'),
+});
+const rangeQuery = metricQuery.extend({
+  sinceMs: z.coerce.number().int().min(1_000).max(HISTORY_MS_MAX).default(900_000),
+  fromMs: z.coerce.number().int().min(0).max(HISTORY_MS_MAX).optional(),
+  toMs: z.coerce.number().int().min(0).max(HISTORY_MS_MAX).optional(),
+});
+export const historyQuery = rangeQuery.extend({
+  points: z.coerce.number().int().min(10).max(2_000).default(300),
+  values: z.enum(['numbers', 'text']).default('numbers').describe('With `text`, the response has `texts`.'),
+});
+export const consumptionQuery = rangeQuery.extend({ every: z.enum(['5m', '1h', '1d', '1mo']).default('1d') });
+
+interface HistoryOptions {
+  site: string;
+  store: StoreReader;
+  gateways: Pick<GatewayClient, 'send'>;
+  clock: Clock;
+}
+
+/** The data of charts. Each route returns one metric of one device and nothing else. */
+export function historyRoutes({ site, store, gateways, clock }: HistoryOptions): FastifyPluginAsync {
+  const rangeOf = ({ device, metric, sinceMs, ...range }: z.output<typeof rangeQuery>) => {
+    const { toMs = Math.floor(clock.wallMs()), fromMs = Math.max(0, toMs - sinceMs) } = range;
+    if (fromMs >= toMs) throw new LatticeError('USAGE', 'fromMs must be before toMs.');
+    return { site, device, metric, fromMs, toMs };
+  };
+  return async (app) => {
+    app.get('/api/history', async (request): Promise<History> => {
+      const query = checked(historyQuery, request.query);
+      const range = rangeOf(query);
+      const bucketMs = bucketMsOf(range.toMs - range.fromMs, query.points);
+      const history = await store.history(range, bucketMs, query.values === 'text');
+      return { device: query.device, metric: query.metric, bucketMs, ...history };
+    });
+    app.get('/api/history/alerts', async (request) => {
+      const url = `/alerts/metric?${new URLSearchParams(checked(metricQuery, request.query))}`;
+      return readResponse(await gateways.send({ user: READER, method: 'GET', url }));
+    });
+    app.get('/api/history/consumption', async (request, reply): Promise<Consumption> => {
+      const query = checked(consumptionQuery, request.query);
+      const { device, metric, fromMs, toMs } = rangeOf(query);
+      const [from, to] = [fromMs, toMs].map((timeMs) => new Date(timeMs).toISOString());
+      const approximate = toMs - fromMs > EXACT_MS_MAX || undefined;
+      const body = JSON.stringify({
+        device: [device],
+        metric: [metric],
+        from,
+        to,
+        every: query.every,
+        counter: true,
+        approximate,
+      });
+      const closed = new AbortController();
+      reply.raw.once('close', () => closed.abort());
+      const response = await gateways.send({
+        user: READER,
+        method: 'POST',
+        url: '/data/export',
+        body,
+        signal: closed.signal,
+      });
+      if (!response.ok) await readResponse(response);
+      const found: Consumption = { timeZone: 'UTC', periods: [] };
+      for await (const event of readEvents(response)) {
+        if (event.type === 'start') found.timeZone = event.timeZone;
+        if (event.type === 'end' && event.warnings.length > 0) found.warnings = event.warnings;
+        // USAGE means that nothing is stored yet. Its text lists other devices, so it must not be passed on.
+        if (event.type === 'error' && event.code !== 'USAGE')
+          throw new LatticeError(event.code as ErrorCode, event.detail);
+        for (const [timeMs, ofDevice, ofMetric, , , , , amount, , note] of event.type === 'rows' ? event.rows : [])
+          if (ofDevice === device && ofMetric === metric) found.periods.push([timeMs, Number(amount), String(note)]);
+        if (found.periods.length > PERIODS_MAX)
+          throw new LatticeError('USAGE', `The range has over ${PERIODS_MAX} periods.`);
+      }
+      return found;
+    });
+  };
+}

@@ -1,0 +1,24 @@
+/** GET /api/history */
+export interface History {
+  device: string;
+  metric: string;
+  bucketMs: number;
+  /** [wall ms, mean] in order of time. */
+  points: [number, number][];
+  /** The readings behind each of `points`. */
+  stats: [min: number, max: number, count: number, last: number][];
+  /** The points before this time come from rollups. */
+  rollupsUntilMs?: number;
+  /** With `values=text`: each bucket's start, and its distinct values with the latest last. */
+  texts?: [number, string[]][];
+  /** Store warnings, such as damaged data in the range. */
+  warnings?: string[];
+}
+
+/** GET /api/history/consumption */
+export interface Consumption {
+  timeZone: string;
+  /** Oldest first. The notes are those of an export. */
+  periods: [startMs: number, amount: number, notes: string][];
+  warnings?: string[];
+}

@@ -1,0 +1,22 @@
+import type { History } from '../../model/history.ts';
+import type { Point } from './gaps.ts';
+
+/** A point without `stats` is one reading. */
+export interface Buckets {
+  points: readonly Point[];
+  stats?: History['stats'];
+}
+
+export const extremesOf = ({ points, stats }: Buckets, part: 0 | 1): Point[] =>
+  points.map(([timeMs, mean], at) => [timeMs, stats?.[at]?.[part] ?? mean]);
+
+/** The lowest and highest reading, each with its bucket's time, and the mean of all readings. Needs a point. */
+export function summaryOf(buckets: Buckets): { min: Point; mean: number; max: Point } {
+  const counts = buckets.points.map((_, at) => buckets.stats?.[at]?.[2] ?? 1);
+  const sum = buckets.points.reduce((total, [, mean], at) => total + mean * counts[at]!, 0);
+  return {
+    min: extremesOf(buckets, 0).reduce((a, b) => (b[1] < a[1] ? b : a)),
+    mean: sum / counts.reduce((total, count) => total + count),
+    max: extremesOf(buckets, 1).reduce((a, b) => (b[1] > a[1] ? b : a)),
+  };
+}

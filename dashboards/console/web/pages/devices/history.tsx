@@ -1,0 +1,105 @@
+import { useState } from 'preact/hooks';
+import { orderMetrics } from '../../../model/metric-order.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { queryString } from '../../api.ts';
+import { MetricChart, type SpikeDeletion } from '../../chart/index.ts';
+import { Card, Empty } from '../../components/index.ts';
+import { nowMs } from '../../live.ts';
+import { setParams, useUrl } from '../../router.ts';
+import { useIsOperator } from '../../session.ts';
+import { PinButton } from '../boards/pin-button.tsx';
+import { DownloadButton } from '../explore/download.tsx';
+import { RangeBar } from '../explore/range-picker.tsx';
+import { firstRange, rangeParams, viewOf } from '../explore/view.ts';
+import { DeleteDataDialog } from './edit-history.tsx';
+import { unitOf } from './row-parts.tsx';
+
+const CHARTS_AT_FIRST = 8;
+const COUNTER_DAYS = { spanMs: 14 * 86_400_000 };
+
+type Props = { name: string; row: DeviceRow | undefined } & Parameters<typeof orderMetrics>[0] &
+  Pick<DeviceRow, 'units' | 'labels'>;
+
+/** A chart for each of a device's metrics. The range is in the URL, as in Explore. */
+export function HistoryCard({ name, row, values, roles, units, labels }: Props) {
+  const { searchParams } = useUrl();
+  const [isAll, setIsAll] = useState(false);
+  const [spike, setSpike] = useState<SpikeDeletion>();
+  const isOperator = useIsOperator();
+  const view = viewOf(
+    searchParams,
+    firstRange(row === undefined ? [] : [{ ...row, importedUntilMs: undefined }], nowMs()),
+  );
+  const endMs = row?.importedUntilMs;
+  const ending = (range: typeof view.range) =>
+    endMs !== undefined && 'spanMs' in range ? { fromMs: Math.max(0, endMs - range.spanMs), toMs: endMs + 1 } : range;
+  // Until a range is chosen, a counter shows days, whatever suits the other metrics.
+  const rangeOf = (kind: string) => ending(kind === 'counter' && !view.isChosen ? COUNTER_DAYS : view.range);
+  const metrics = orderMetrics({ values, roles });
+  const first = metrics.filter(
+    ({ kind, group }, at) => at < CHARTS_AT_FIRST || (kind === 'counter' && group !== 'diagnostic'),
+  );
+  if (metrics.length === 0)
+    return (
+      <Card title="History">
+        <Empty title="No readings yet." />
+      </Card>
+    );
+  const timeOf = (metric: string): number | undefined =>
+    row?.values[metric] === undefined || row.older?.includes(metric)
+      ? undefined
+      : (row.tsMs ?? row.lastSeenMs ?? undefined);
+  const range = ending(view.range);
+  const shownRange = 'spanMs' in range ? { range: view.preset } : rangeParams(range.fromMs, range.toMs + 1_000);
+  const explore = `/explore${queryString({ device: name, metric: metrics[0]?.metric, ...shownRange })}`;
+  return (
+    <Card
+      title="History"
+      id="history"
+      actions={
+        <a class="quiet" href={explore}>
+          Open in Explore
+        </a>
+      }
+    >
+      <RangeBar view={{ ...view, range }} />
+      <div class="card-body">
+        <div class="columns">
+          {(isAll ? metrics : first).map(({ metric, kind }) => (
+            <MetricChart
+              key={metric}
+              device={name}
+              metric={metric}
+              kind={kind}
+              range={rangeOf(kind)}
+              isCompared={view.isCompared}
+              unit={unitOf(units, metric)}
+              label={unitOf(labels, metric)}
+              value={values[metric] as DeviceRow['values'][string]}
+              atMs={timeOf(metric)}
+              onZoom={(fromMs, toMs) => setParams(rangeParams(fromMs, toMs))}
+              onSpike={isOperator ? setSpike : undefined}
+              actions={
+                <>
+                  <PinButton item={{ kind: kind === 'counter' ? 'bars' : 'chart', device: name, metric }} />
+                  <DownloadButton
+                    view={{ devices: [name], metrics: [metric], range: rangeOf(kind) }}
+                    known={new Map(row && [[name, row]])}
+                  />
+                </>
+              }
+            />
+          ))}
+        </div>
+        {metrics.length > first.length && (
+          <div class="actions">
+            <button type="button" class="quiet" onClick={() => setIsAll(!isAll)}>
+              {isAll ? 'Show fewer charts' : `Show all ${metrics.length} charts`}
+            </button>
+          </div>
+        )}
+      </div>
+      {spike && <DeleteDataDialog name={name} initial={spike} onClose={() => setSpike(undefined)} />}
+    </Card>
+  );
+}
