@@ -3,8 +3,8 @@ import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { Dialog, FormDialog, TextField } from '../../components/index.ts';
 import { navigate } from '../../router.ts';
+import { DeleteDataDialog, MoveDialog } from '../explore/edit-history.tsx';
 import { type Credentials, CredentialsView, type Kind, KindField } from './credentials.tsx';
-import { DeleteDataDialog, MoveDialog } from './edit-history.tsx';
 
 interface ActionProps {
   route: string;

@@ -9,9 +9,9 @@ import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { PinButton } from '../boards/pin-button.tsx';
 import { DownloadButton } from '../explore/download.tsx';
+import { DeleteDataDialog } from '../explore/edit-history.tsx';
 import { RangeBar } from '../explore/range-picker.tsx';
 import { firstRange, rangeParams, viewOf } from '../explore/view.ts';
-import { DeleteDataDialog } from './edit-history.tsx';
 import { unitOf } from './row-parts.tsx';
 
 const CHARTS_AT_FIRST = 8;
