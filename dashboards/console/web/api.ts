@@ -1,4 +1,8 @@
+import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import type { ApiFault } from '../model/types.ts';
+
+/** Nobody reloads a wall tablet, so a request that hangs must end by itself. */
+const WALL_TIMEOUT_MS = 30_000;
 
 export interface Session {
   username: string;
@@ -51,7 +55,9 @@ export function gateway<Result = unknown>(route: string, options?: RequestOption
 /** Like `api`, for responses that are not JSON. */
 export async function request(path: string, { method, body, signal }: RequestOptions = {}): Promise<Response> {
   method ??= body === undefined ? 'GET' : 'POST';
-  const headers = new Headers();
+  const isWall = location.pathname === WALL_PATH;
+  const headers = new Headers(isWall ? { [LINK_HEADER]: location.hash.slice(1) } : {});
+  if (isWall) signal = AbortSignal.timeout(WALL_TIMEOUT_MS);
   if (method !== 'GET') headers.set('x-csrf-token', (await fetchSession()).csrfToken);
   if (body !== undefined) headers.set('content-type', 'application/json');
   const init = { method, headers, body: body === undefined ? null : JSON.stringify(body), signal: signal ?? null };
@@ -62,7 +68,7 @@ export async function request(path: string, { method, body, signal }: RequestOpt
   if (response.ok) return response;
   const fault: Partial<ApiFault> = await response.json().catch(() => ({}));
   // The session has ended. The server now shows the login form at this URL, and returns here afterwards.
-  if (response.status === 401) location.reload();
+  if (response.status === 401 && !isWall) location.reload();
   const { code = 'INTERNAL', message = `The request failed with HTTP ${response.status}.`, remedy = '' } = fault;
   throw new ApiError({ code, message, remedy }, response.status);
 }

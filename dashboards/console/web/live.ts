@@ -65,6 +65,12 @@ export function nowMs(): number {
   return Date.now() + serverAheadMs;
 }
 
+/** Takes the server's time from a response; undefined means that the connection is lost. */
+export function noteContact(atMs: number | undefined): void {
+  if (atMs !== undefined) serverAheadMs = atMs - Date.now();
+  isLost.set(atMs === undefined);
+}
+
 export function useNow(): number {
   const [, setTicks] = useState(0);
   useEffect(() => {
@@ -107,8 +113,7 @@ function connect(search: string): { source: EventSource; search: string } {
 }
 
 function apply(delta: MeshDelta, search: string, isFirst: boolean): void {
-  serverAheadMs = delta.atMs - Date.now();
-  isLost.set(false);
+  noteContact(delta.atMs);
   if (delta.overview !== undefined) overview.set(delta.overview);
   if (delta.rows === undefined && delta.order === undefined && delta.matched === undefined) return;
   const { order = list.value.order, matched = list.value.matched } = delta;

@@ -1,0 +1,73 @@
+import { createHash } from 'node:crypto';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { type ActiveAlert, alertsViewSchema } from '../../../core/protocol/alert-rules.ts';
+import { type Board, type BoardList, boardListSchema } from '../../../core/protocol/boards.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import type { GatewayClient } from './gateways.ts';
+
+/** Requests with a link, valid or not, cause at most one read of the gateways in this time. */
+const REFRESH_MS = 1_000;
+/** While reads keep ending, a slow one does not hold up requests. After a pause, requests wait for it. */
+const SLOW_READ = { waitMs: 1_000, pauseMs: 15_000 };
+
+/** The boards and alerts, read on demand. While no gateway responds, the last ones stay in force. */
+export class BoardFeed {
+  readonly #gateways: Pick<GatewayClient, 'read'>;
+  readonly #refreshBoards: () => Promise<void>;
+  readonly #refreshAlerts: () => Promise<void>;
+  #list: BoardList | undefined;
+  #alerts: ActiveAlert[] = [];
+
+  constructor(gateways: Pick<GatewayClient, 'read'>, clock: Clock) {
+    this.#gateways = gateways;
+    this.#refreshBoards = throttled(clock, () => this.read());
+    this.#refreshAlerts = throttled(clock, async () => {
+      this.#alerts = alertsViewSchema.pick({ active: true }).parse(await gateways.read('/alerts')).active;
+    });
+  }
+
+  /** Falls back to a gateway's own copy without a quorum. Throws COORDINATION_UNAVAILABLE if no boards were ever read. */
+  async read(): Promise<Board[]> {
+    const get = (url: string) => this.#gateways.read(url).then(boardListSchema.parse, () => undefined);
+    const known = this.#list;
+    const agreed = await get('/boards');
+    const list = agreed ?? (await get('/boards?local=true'));
+    // An older copy must not bring a revoked link back. Only a quorum can lower the revision, as after a restore.
+    if (list && (list.revision >= (this.#list?.revision ?? 0) || (agreed && this.#list === known))) this.#list = list;
+    return this.#boards();
+  }
+
+  /** Throws AUTH_FAILED, or as `read` does. */
+  async ofLink(secret: string): Promise<Board> {
+    await this.#refreshBoards();
+    const hash = createHash('sha256').update(secret).digest('hex');
+    const board = this.#boards().find(({ links }) => links.some((link) => link.hash === hash));
+    if (board === undefined) throw new LatticeError('AUTH_FAILED', 'This link is incomplete or has been revoked.');
+    return board;
+  }
+
+  async firing(): Promise<ActiveAlert[]> {
+    await this.#refreshAlerts();
+    return this.#alerts.filter(({ state }) => state === 'firing');
+  }
+
+  #boards(): Board[] {
+    if (this.#list !== undefined) return this.#list.boards;
+    throw new LatticeError('COORDINATION_UNAVAILABLE', 'No gateway has returned the boards yet.');
+  }
+}
+
+/** Shares one `load` among its callers, and ignores its failure. */
+function throttled(clock: Clock, load: () => Promise<unknown>): () => Promise<void> {
+  let endedMs = Number.NEGATIVE_INFINITY;
+  let running: Promise<void> | undefined;
+  const end = (): void => {
+    [running, endedMs] = [undefined, clock.monotonicMs()];
+  };
+  return async () => {
+    const ageMs = clock.monotonicMs() - endedMs;
+    if (ageMs < REFRESH_MS) return;
+    running ??= load().then(end, end);
+    await (ageMs < SLOW_READ.pauseMs ? waitAtMost(clock, SLOW_READ.waitMs, running) : running);
+  };
+}

@@ -1,0 +1,80 @@
+import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Board } from '../../../core/protocol/boards.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { BoardFeed } from '../feed/boards.ts';
+import type { Demand } from '../feed/demand.ts';
+import type { Tiles } from '../feed/tiles.ts';
+import type { Trends } from '../feed/trends.ts';
+import { type BoardView, LINK_HEADER, type PinView } from '../model/boards.ts';
+import type { DeviceTable } from '../model/devices.ts';
+import { orderMetrics } from '../model/metric-order.ts';
+import { loadScript } from './assets.ts';
+import { checked } from './checked.ts';
+
+/** The routes that read the one series that `device` and `metric` name. */
+const SERIES_ROUTES = ['/api/history', '/api/history/consumption', '/api/history/alerts'];
+
+export const wallQuery = z.object({ days: z.stringbool().optional().describe("Add each tile's low, high and trend.") });
+export const boardsQuery = wallQuery.extend({ id: z.string().optional().describe('Also return its pins, as `view`.') });
+
+/** Lets a request with a board's link read that board and its charts' series. Throws for everything else. */
+export async function admitLink(boards: Pick<BoardFeed, 'ofLink'>, request: FastifyRequest): Promise<void> {
+  const { pins } = await boards.ofLink(String(request.headers[LINK_HEADER]));
+  const { url = '' } = request.routeOptions;
+  const { device, metric } = request.query as Record<string, unknown>;
+  const isPinned = pins.some(
+    ({ item, isRemoved }) => !isRemoved && item.kind !== 'tile' && item.device === device && item.metric === metric,
+  );
+  if (request.method === 'GET' && (url === '/api/wall' || (SERIES_ROUTES.includes(url) && isPinned))) return;
+  throw new LatticeError('REFUSED_FOR_SAFETY', 'This link shows one board and nothing else.');
+}
+
+export interface BoardSources {
+  boards: BoardFeed;
+  devices: Pick<DeviceTable, 'row'>;
+  tiles: Pick<Tiles, 'of'>;
+  demand: Pick<Demand, 'use'>;
+  trends: Pick<Trends, 'load'>;
+  clock: Clock;
+}
+
+export function boardRoutes({ boards, devices, tiles, demand, trends, clock }: BoardSources): FastifyPluginAsync {
+  async function viewOf({ name, pins }: Board, hasDays = false): Promise<BoardView> {
+    const present = pins.flatMap(({ item, isRemoved }) => (isRemoved ? [] : item));
+    const tiled = present.flatMap(({ kind, device }) => (kind === 'tile' ? device : []));
+    const [firing, script] = await Promise.all([boards.firing(), loadScript(), demand.use()]);
+    void trends.load(present.map(({ device }) => device));
+    const days = new Map(hasDays ? (await tiles.of(tiled)).map(({ row, day }) => [row.id, day]) : []);
+    const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    const pinView = (pin: Board['pins'][number]): PinView => {
+      const { item } = pin;
+      const row = pin.isRemoved ? undefined : devices.row(item.device, now);
+      if (row === undefined) return pin;
+      if (item.kind === 'tile') return { ...pin, tile: { row, day: days.get(row.id) } };
+      const own = <T>(all: Readonly<Record<string, T>> = {}) =>
+        Object.hasOwn(all, item.metric) ? all[item.metric] : undefined;
+      const kind = orderMetrics(row).find(({ metric }) => metric === item.metric)?.kind;
+      const value = row.older?.includes(item.metric) ? undefined : own(row.values);
+      const { name, state, units, labels } = row;
+      return { ...pin, series: { name, state, kind, unit: own(units), label: own(labels), value } };
+    };
+    const alerts = firing.flatMap(({ rule, device, isSilenced }) =>
+      tiled.includes(device) ? { rule, device, isSilenced } : [],
+    );
+    return { name, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
+  }
+
+  return async (scope) => {
+    scope.get('/api/wall', async ({ headers, query }) =>
+      viewOf(await boards.ofLink(String(headers[LINK_HEADER])), checked(wallQuery, query).days),
+    );
+    scope.get('/api/boards', async ({ query }) => {
+      const { id, days } = checked(boardsQuery, query);
+      const all = await boards.read();
+      const board = all.find((each) => each.id === id);
+      return { boards: all, view: board && (await viewOf(board, days)) };
+    });
+  };
+}

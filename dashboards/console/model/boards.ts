@@ -1,0 +1,28 @@
+import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
+import type { Board } from '../../../core/protocol/boards.ts';
+import type { MetricKind } from './metric-order.ts';
+import type { DeviceRow, TileData } from './types.ts';
+
+/** The page of a board's link. The secret is the URL's fragment, which browsers send to no server and in no Referer. */
+export const WALL_PATH = '/wall';
+export const LINK_HEADER = 'x-board-link';
+
+/** All that a chart's pin discloses of its device. */
+export interface SeriesData extends Pick<DeviceRow, 'name' | 'state'> {
+  kind: MetricKind | undefined;
+  unit: string | undefined;
+  label: string | undefined;
+  value: DeviceRow['values'][string] | undefined;
+}
+
+/** A pin has neither `tile` nor `series` if its device was removed or is unknown. */
+export type PinView = Board['pins'][number] & { tile?: TileData | undefined; series?: SeriesData };
+
+export interface BoardView {
+  name: string;
+  atMs: number;
+  /** Changes with the page's script. */
+  version: string;
+  pins: PinView[];
+  alerts: Pick<ActiveAlert, 'rule' | 'device' | 'isSilenced'>[];
+}

@@ -1,0 +1,73 @@
+import type { ComponentChildren } from 'preact';
+import type { BoardView, PinView } from '../../../model/boards.ts';
+import { DailyBars, MetricChart } from '../../chart/index.ts';
+import { Empty } from '../../components/index.ts';
+import { metricLabel } from '../../format.ts';
+import { useResource } from '../../hooks.ts';
+import { useIsDisconnected, useOverview } from '../../live.ts';
+import { DeviceTile } from '../home/tile.tsx';
+import { describeItem } from './pin-button.tsx';
+
+/** Boards poll, so that wall tablets take none of the console's event streams. */
+export const REFRESH_MS = 3_000;
+const DAYS_REFRESH_MS = 60_000;
+const DAY = { spanMs: 86_400_000 };
+
+interface BoardGridProps {
+  view: BoardView;
+  /** Loads the view with its tiles' days, which cost store queries. */
+  loadDays: () => Promise<BoardView | undefined>;
+  controls?: ((pin: PinView, position: number) => ComponentChildren) | undefined;
+  isReadOnly?: boolean;
+}
+
+export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: BoardGridProps) {
+  const site = useOverview()?.site;
+  const isDisconnected = useIsDisconnected();
+  const tiled = view.pins.flatMap(({ tile }) => tile?.row.id ?? []).sort();
+  const days = useResource(`${tiled} ${isDisconnected}`, loadDays, DAYS_REFRESH_MS).data?.pins;
+  const content = ({ item, isRemoved, tile, series }: PinView) => {
+    if (tile !== undefined) {
+      const day = days?.find((pin) => pin.tile?.row.id === item.device)?.tile?.day;
+      return <DeviceTile row={tile.row} day={day} alerts={view.alerts} site={site} isReadOnly={isReadOnly} />;
+    }
+    if (series === undefined || item.kind === 'tile')
+      return (
+        <div class="card" data-stale>
+          <Empty title={describeItem(item)}>{isRemoved ? 'This device was removed.' : 'This device is unknown.'}</Empty>
+        </div>
+      );
+    const { device, metric } = item;
+    const { kind = 'gauge', unit, state } = series;
+    const label = `${series.name}: ${series.label ?? metricLabel(metric)}`;
+    const isStale = isDisconnected || state !== 'online';
+    const value = isStale ? undefined : series.value;
+    return (
+      <div class="card" data-stale={isStale}>
+        {item.kind === 'bars' ? (
+          <DailyBars device={device} metric={metric} unit={unit} label={label} />
+        ) : (
+          <MetricChart
+            device={device}
+            metric={metric}
+            kind={kind}
+            range={DAY}
+            unit={unit}
+            label={label}
+            value={value}
+          />
+        )}
+      </div>
+    );
+  };
+  return (
+    <ol class="board">
+      {view.pins.map((pin, position) => (
+        <li key={JSON.stringify(pin.item)} data-kind={pin.item.kind}>
+          {content(pin)}
+          {controls?.(pin, position)}
+        </li>
+      ))}
+    </ol>
+  );
+}

@@ -1,0 +1,129 @@
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Board } from '../../../../../core/protocol/boards.ts';
+import type { BoardView, PinView } from '../../../model/boards.ts';
+import { api, gateway, queryString } from '../../api.ts';
+import { Card, Empty, ErrorMessage, FormDialog, Loaded, Page, TextField } from '../../components/index.ts';
+import { useAction, useApi } from '../../hooks.ts';
+import { navigate, useUrl } from '../../router.ts';
+import { useIsOperator } from '../../session.ts';
+import { BoardGrid, REFRESH_MS } from './grid.tsx';
+import { LinksDialog } from './links.tsx';
+import { describeItem } from './pin-button.tsx';
+
+interface Boards {
+  boards: Board[];
+  view?: BoardView;
+}
+
+const HOW_TO_PIN = 'Operators pin tiles on the home page, and charts and daily bars on the page of a device.';
+
+export function BoardsPage() {
+  const id = useUrl().pathname.split('/')[2] ?? '';
+  const resource = useApi<Boards>(`/api/boards${queryString({ id })}`, REFRESH_MS);
+  const { boards = [], view } = resource.data ?? {};
+  const board = boards.find((each) => each.id === id);
+  const first = id === '' ? boards[0] : undefined;
+  useLayoutEffect(() => first && navigate(`/boards/${first.id}`, { replace: true }), [first?.id]);
+  const [dialog, setDialog] = useState<string>();
+  const [name, setName] = useState('');
+  const [isArranging, setArranging] = useState(false);
+  const [said, say] = useState('');
+  const action = useAction();
+  const close = (): void => setDialog(undefined);
+  const post = (path: string, body: object) => gateway(`/boards/${id}${path}`, { body }).finally(resource.reload);
+
+  // The browser drops the focus when its element moves or is removed.
+  const focused = useRef<Element | null>(null);
+  useLayoutEffect(() => {
+    if (focused.current === null || document.activeElement !== document.body) return;
+    (focused.current.isConnected ? (focused.current as HTMLElement) : document.querySelector('h1'))?.focus();
+  }, [JSON.stringify(view?.pins.map(({ item }) => item))]);
+
+  const controls = ({ item }: PinView, at: number) => {
+    const button = (label: string, position?: number) => {
+      const isPossible = position === undefined || view?.pins[position] !== undefined;
+      const change = async (): Promise<void> => {
+        focused.current = document.activeElement;
+        await post(position === undefined ? '/unpin' : '/move', { item, position });
+        say(`${describeItem(item)} is ${position === undefined ? 'unpinned' : `now number ${position + 1}`}`);
+      };
+      return (
+        <button
+          type="button"
+          class="quiet"
+          aria-disabled={!isPossible}
+          onClick={() => isPossible && action.run(change)}
+        >
+          {label}
+          <span class="visually-hidden"> {describeItem(item)}</span>
+        </button>
+      );
+    };
+    return (
+      <div class="actions">
+        {button('Earlier', at - 1)}
+        {button('Later', at + 1)}
+        {button('Unpin')}
+      </div>
+    );
+  };
+  const open = (label: string): void => {
+    setName(board?.name ?? '');
+    setDialog(label);
+  };
+  const actions = useIsOperator() && board && (
+    <>
+      <button type="button" class="quiet" aria-pressed={isArranging} onClick={() => setArranging(!isArranging)}>
+        Arrange
+      </button>
+      {['Links', 'Rename', 'Delete'].map((label) => (
+        <button key={label} type="button" class="quiet" onClick={() => open(label)}>
+          {label}
+        </button>
+      ))}
+    </>
+  );
+  const loadDays = async () => (await api<Boards>(`/api/boards${queryString({ id, days: true })}`)).view;
+  const remove = () => gateway(`/boards/${id}`, { method: 'DELETE' }).then(() => navigate('/boards'));
+  const empty = board ? 'Nothing is pinned to this board.' : id ? 'This board does not exist.' : 'No boards yet.';
+  const hint = board?.links.length ? 'Shared by link: whatever is pinned here needs no login' : undefined;
+  return (
+    <Page title={board?.name ?? 'Boards'} hint={hint} actions={actions}>
+      {boards.some((each) => each !== board) && (
+        <nav class="tabs" aria-label="Boards">
+          {boards.map((each) => (
+            <a key={each.id} href={`/boards/${each.id}`} aria-current={each === board ? 'page' : undefined}>
+              {each.name}
+            </a>
+          ))}
+        </nav>
+      )}
+      <ErrorMessage error={action.error} />
+      <Loaded resource={resource}>
+        {() =>
+          view?.pins.length ? (
+            <BoardGrid key={id} view={view} loadDays={loadDays} controls={isArranging ? controls : undefined} />
+          ) : (
+            <Card>
+              <Empty title={empty}>{HOW_TO_PIN}</Empty>
+            </Card>
+          )
+        }
+      </Loaded>
+      <p class="visually-hidden" role="status">
+        {said}
+      </p>
+      {board && dialog === 'Links' && <LinksDialog board={board} onDone={resource.reload} onClose={close} />}
+      {dialog === 'Rename' && (
+        <FormDialog title="Rename the board" submitLabel="Rename" onSubmit={() => post('', { name })} onClose={close}>
+          <TextField label="Board name" value={name} onInput={setName} required maxLength={100} />
+        </FormDialog>
+      )}
+      {dialog === 'Delete' && (
+        <FormDialog title={`Delete ${name}?`} submitLabel="Delete" isDanger onSubmit={remove} onClose={close}>
+          <p>Its links stop working. No readings are deleted.</p>
+        </FormDialog>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,64 @@
+import { useState } from 'preact/hooks';
+import type { Board } from '../../../../../core/protocol/boards.ts';
+import { WALL_PATH } from '../../../model/boards.ts';
+import { gateway } from '../../api.ts';
+import { CodeBlock, Dialog, ErrorMessage, TextField, Time } from '../../components/index.ts';
+import { useAction } from '../../hooks.ts';
+
+export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: () => void; onClose: () => void }) {
+  const [name, setName] = useState('');
+  const [url, setUrl] = useState<string>();
+  const action = useAction();
+  const route = `/boards/${board.id}/links`;
+  const create = (event: Event): void => {
+    event.preventDefault();
+    action.run(async () => {
+      const { secret } = await gateway<{ secret: string }>(route, { body: { name } }).finally(onDone);
+      setUrl(`${location.origin}${WALL_PATH}#${secret}`);
+      setName('');
+    });
+  };
+  const revoke = (hash: string, form: HTMLFormElement | null): void =>
+    action.run(async () => {
+      await gateway(`${route}/${hash}`, { method: 'DELETE' }).finally(onDone);
+      setUrl(undefined);
+      form?.querySelector('input')?.focus();
+    });
+  return (
+    <Dialog title={`Links to ${board.name}`} onClose={onClose}>
+      <form class="form" onSubmit={create}>
+        <p>Anyone with a link sees this board, without a login, until you revoke the link.</p>
+        {board.links.map(({ hash, name, by, createdAtMs }) => (
+          <p key={hash} class="board-link">
+            <span>
+              <b>{name}</b> by {by}, <Time atMs={createdAtMs} />
+            </span>
+            <button type="button" class="quiet danger" onClick={(event) => revoke(hash, event.currentTarget.form)}>
+              Revoke<span class="visually-hidden"> {name}</span>
+            </button>
+          </p>
+        ))}
+        <TextField
+          label="Name of a new link"
+          placeholder="Tablet in the hall"
+          value={name}
+          onInput={setName}
+          required
+        />
+        <div role="status">
+          {url && <CodeBlock text={url} label="the link" />}
+          {url && <p class="hint">Shown only once. Any node's address that the tablet can reach works in it.</p>}
+        </div>
+        <ErrorMessage error={action.error} />
+        <div class="actions">
+          <button type="button" class="quiet" onClick={onClose}>
+            Close
+          </button>
+          <button type="submit" class="primary" aria-disabled={action.isBusy}>
+            Create link
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
