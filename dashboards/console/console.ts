@@ -9,6 +9,7 @@ import { listenError, type Service } from '../../core/process/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { brokerUrlFor, secureApp, trustConfigured } from '../../core/tls/index.ts';
 import type { ConsoleConfig } from './config.ts';
+import { BoardFeed } from './feed/boards.ts';
 import { BrokerFeed } from './feed/brokers.ts';
 import { Conflator } from './feed/conflator.ts';
 import { Demand } from './feed/demand.ts';
@@ -21,6 +22,7 @@ import { StoreReader } from './feed/store.ts';
 import { Tiles } from './feed/tiles.ts';
 import { TopicWatches } from './feed/topic-watches.ts';
 import { Trends } from './feed/trends.ts';
+import { boardRoutes } from './http/boards.ts';
 import { Login } from './http/login.ts';
 import { consoleServer } from './http/server.ts';
 import { Sessions } from './http/sessions.ts';
@@ -119,6 +121,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
       },
     };
   });
+  const boards = new BoardFeed(gateways, clock);
   const { app, streams } = consoleServer({
     site,
     names: namesOf(listen),
@@ -128,6 +131,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     demand,
     trends,
     gateways,
+    boards,
     login,
     sessions,
     clock,
@@ -136,6 +140,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   app.get('/api/gateways', async () => config.gateways.map(({ http }) => http));
   void app.register(tileRoutes(tiles, demand));
   void app.register(topicRoutes(topics));
+  void app.register(boardRoutes({ boards, devices: model.devices, tiles, demand, trends, clock }));
   secureApp(app, tls, log);
   try {
     await app.listen({ host: listen.host, port: listen.port });

@@ -5,14 +5,17 @@ import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { BoardFeed } from '../feed/boards.ts';
 import type { Demand } from '../feed/demand.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { Poller } from '../feed/poller.ts';
 import type { StoreReader } from '../feed/store.ts';
 import type { Trends } from '../feed/trends.ts';
+import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import { type ApiFault, DEVICE_SORTS, type DeviceList, type DeviceView, type MeshSnapshot } from '../model/types.ts';
 import { type Asset, loadAssets, loadScript, PAGE_ROUTES } from './assets.ts';
+import { admitLink } from './boards.ts';
 import { checked } from './checked.ts';
 import { forwardRoutes } from './forward.ts';
 import { historyRoutes } from './history.ts';
@@ -26,8 +29,8 @@ const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
 
-/** The login page, its assets and the health check need no login. */
-const OPEN_PATHS: readonly string[] = ['/health', '/login', '/style.css', '/icon.svg'];
+/** The login page, the empty page of a board's link, their assets and the health check need no login. */
+const OPEN_PATHS: readonly string[] = ['/health', '/login', '/style.css', '/icon.svg', WALL_PATH, '/wall.js'];
 
 export const listQuery = z.object({
   query: z.string().max(100).default(''),
@@ -43,6 +46,7 @@ export const streamQuery = listQuery.extend({ device: deviceName.optional() });
 export const loginForm = z.object({ username: z.string().max(64), password: z.string().max(256) });
 
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
+  COORDINATION_UNAVAILABLE: 503,
   AUTH_REQUIRED: 401,
   AUTH_FAILED: 401,
   AUTH_THROTTLED: 429,
@@ -64,6 +68,7 @@ export interface ConsoleServerOptions {
   demand: Pick<Demand, 'use'>;
   trends: Pick<Trends, 'load'>;
   gateways: Pick<GatewayClient, 'send'>;
+  boards: Pick<BoardFeed, 'ofLink'>;
   login: Login;
   sessions: Sessions;
   clock: Clock;
@@ -99,6 +104,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
       throw new LatticeError('REFUSED_FOR_SAFETY', 'Cross-origin requests are not allowed.');
     }
     if (OPEN_PATHS.includes(pathOf(request))) return;
+    if (request.headers[LINK_HEADER] !== undefined) return admitLink(options.boards, request);
     const token = z.object({ token: z.string() }).safeParse(request.query);
     if (PAGE_ROUTES.some((route) => route === request.routeOptions.url) && token.success) {
       if (!login.isToken(token.data.token)) {
@@ -149,7 +155,11 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   for (const route of PAGE_ROUTES) {
     app.get(route, async (_request, reply) => sendHtml(reply, (assets.get('/index.html') as Asset).body));
   }
-  app.get('/app.js', async (request, reply) => sendAsset(request, reply, await loadScript()));
+  app.get(WALL_PATH, async (_request, reply) =>
+    sendHtml(reply, (assets.get('/index.html') as Asset).body.replace('/app.js', '/wall.js')),
+  );
+  for (const path of ['/app.js', '/wall.js'])
+    app.get(path, async (request, reply) => sendAsset(request, reply, await loadScript()));
   for (const [path, asset] of assets) {
     if (!path.endsWith('.html')) app.get(path, async (request, reply) => sendAsset(request, reply, asset));
   }

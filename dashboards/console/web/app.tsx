@@ -7,6 +7,7 @@ import { count } from './format.ts';
 import { startLive, useIsDisconnected, useOverview } from './live.ts';
 import { AlertsPage } from './pages/alerts/index.tsx';
 import { AutomationsPage } from './pages/automations/index.tsx';
+import { BoardsPage } from './pages/boards/index.tsx';
 import { ClusterPage } from './pages/cluster/index.tsx';
 import { DevicesPage } from './pages/devices/index.tsx';
 import { ExplorePage } from './pages/explore/index.tsx';
@@ -19,6 +20,7 @@ import { loadSession, useSession } from './session.ts';
 /** Each page also handles the URLs below its path. The server lists the same paths in http/assets.ts. */
 const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
   { path: '/', label: 'Home', View: HomePage },
+  { path: '/boards', label: 'Boards', View: BoardsPage },
   { path: '/devices', label: 'Devices', View: DevicesPage },
   { path: '/explore', label: 'Explore', View: ExplorePage },
   { path: '/topics', label: 'Topics', View: TopicsPage },

@@ -4,6 +4,7 @@ import type { MetricAlerts } from '../../../core/operations/alerts.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
+import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
 import { consumptionQuery, historyQuery, metricQuery } from '../../../dashboards/console/http/history.ts';
 import { listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import { tilesQuery } from '../../../dashboards/console/http/tiles.ts';
@@ -150,6 +151,13 @@ const CONSOLE: Api = {
         isSampled: z.boolean(),
         isConnected: z.boolean(),
       }),
+    },
+    'GET /api/boards': { summary: 'The boards, also without a quorum.', query: boardsQuery, response: z.object({}) },
+    'GET /api/wall': {
+      summary:
+        "The board of the link whose secret is in `x-board-link`. That header replaces a login here and for the board's charts.",
+      query: wallQuery,
+      response: z.object({}),
     },
     'GET /api/gateways': { summary: 'Gateway URLs, for `lattice login`.', response: z.array(z.string()) },
     'GET /login': { summary: 'The login page.', access: 'public', response: html },

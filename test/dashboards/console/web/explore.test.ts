@@ -9,6 +9,8 @@ describe('the view in the URL', () => {
       devices: ['a', 'b'],
       metrics: ['co2'],
       faults: [],
+      isChosen: true,
+      isCompared: false,
       range: { spanMs: 86_400_000_000 },
       preset: '1000d',
     });

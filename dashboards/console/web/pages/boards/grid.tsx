@@ -5,8 +5,8 @@ import { Empty } from '../../components/index.ts';
 import { metricLabel } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { useIsDisconnected, useOverview } from '../../live.ts';
+import { describeItem } from '../explore/pin-button.tsx';
 import { DeviceTile } from '../home/tile.tsx';
-import { describeItem } from './pin-button.tsx';
 
 /** Boards poll, so that wall tablets take none of the console's event streams. */
 export const REFRESH_MS = 3_000;

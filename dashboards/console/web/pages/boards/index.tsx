@@ -6,9 +6,9 @@ import { Card, Empty, ErrorMessage, FormDialog, Loaded, Page, TextField } from '
 import { useAction, useApi } from '../../hooks.ts';
 import { navigate, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { describeItem } from '../explore/pin-button.tsx';
 import { BoardGrid, REFRESH_MS } from './grid.tsx';
 import { LinksDialog } from './links.tsx';
-import { describeItem } from './pin-button.tsx';
 
 interface Boards {
   boards: Board[];

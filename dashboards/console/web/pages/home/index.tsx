@@ -6,8 +6,8 @@ import { Card, Empty, Page, Pager } from '../../components/index.ts';
 import { useDebounced, useResource, useWidth } from '../../hooks.ts';
 import { useDevices, useOverview } from '../../live.ts';
 import { navigate, useUrl } from '../../router.ts';
-import { PinButton } from '../boards/pin-button.tsx';
 import { useDeviceSearch } from '../devices/search.tsx';
+import { PinButton } from '../explore/pin-button.tsx';
 import { Attention, FirstDevice, OVERVIEW_URL } from '../overview/index.tsx';
 import { DeviceTile } from './tile.tsx';
 
