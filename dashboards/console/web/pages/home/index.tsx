@@ -76,10 +76,13 @@ export function HomePage() {
 
 /** Loads the days of the devices shown in one request, and again when one of them gets another main metric. */
 function useDays(shown: [id: string, metric: string | undefined][]): Map<string, DeviceDay | undefined> {
-  const key = useDebounced(JSON.stringify(shown));
+  const current = JSON.stringify(shown);
+  const settled = useDebounced(current);
+  // The first load does not wait for the debounce.
+  const key = settled === '[]' ? current : settled;
   const path = `/api/tiles${queryString({ ids: shown.map(([id]) => id).join(',') })}`;
   const load = (signal: AbortSignal): Promise<TileData[]> => api(path, { signal });
-  const { data } = useResource(shown.length === 0 || key === '[]' ? undefined : key, load, DAYS_REFRESH_MS);
+  const { data } = useResource(shown.length === 0 ? undefined : key, load, DAYS_REFRESH_MS);
   // Keeps the previous figures while the next load, so that the tiles do not jump.
   const last = useRef(data);
   last.current = data ?? last.current;
