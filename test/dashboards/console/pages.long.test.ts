@@ -272,6 +272,8 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await press(button('Remove rule'));
     await page.getByText('No rules yet').waitFor();
 
+    await visit('/');
+    await page.locator('#attention', { hasText: 'Rejected readings need review' }).waitFor();
     await visit('/cluster/dead-letters');
     await press(button('Replay'));
     await page.getByText('0 stored. 1 rejected again').waitFor();

@@ -103,7 +103,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
                   </b>
                 ),
             )}
-            total {total(periods)} · per {name}, {timeZone}
+            total {total(periods)} since {dates.format(periods[0]?.[0])} · per {name}, {timeZone}
           </li>
           {previous && (
             <li>

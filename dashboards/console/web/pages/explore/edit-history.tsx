@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { gateway } from '../../api.ts';
 import { reloadCharts } from '../../chart/index.ts';
 import { Card, Dialog, ErrorMessage, SelectField, TextField } from '../../components/index.ts';
+import { dateAndTime } from '../../format.ts';
 import { useAction, useApi } from '../../hooks.ts';
 import { navigate } from '../../router.ts';
 
@@ -128,7 +129,7 @@ function EditDialog(
       if (result.device !== undefined) navigate(`/devices/${encodeURIComponent(result.device)}`);
     });
   };
-  const time = (ms = 0): string => new Date(ms).toLocaleString();
+  const time = (ms = 0): string => dateAndTime(ms);
   return (
     <Dialog title={props.title} onClose={onClose}>
       <form class="form" onSubmit={submit}>
