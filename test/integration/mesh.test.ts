@@ -349,7 +349,7 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
       await page.getByRole('heading', { name: 'Delivery' }).waitFor();
       await lattice('pub', 'mesh/v1/home/sloppy/state', '{}', '--data', mesh.dataDir);
       await page.getByText('sloppy: 1 rejected. The reading has no metrics.').waitFor();
-      await page.getByText('Rejected readings need review').waitFor();
+      await page.locator('#account').getByText('Rejected readings need review').waitFor();
       await lattice('dead-letter', 'discard', '--all', '--data', mesh.dataDir);
       await page.getByText('Every reading is accounted for').waitFor();
       await page.getByText('broker-2', { exact: true }).first().waitFor();
