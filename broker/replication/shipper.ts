@@ -61,7 +61,7 @@ const RETRY_TICKS = 4;
 /** Sends the journal to one holder. */
 export class Shipper {
   readonly #options: ShipperOptions;
-  /** Whether the peer should have a copy. If not, it is told to delete the one it has. */
+  /** Whether the peer should have a copy. If not, the origin requests deletion of its copy. */
   isWanted = false;
   /** The holder's last response. */
   ack: Ack | undefined;
