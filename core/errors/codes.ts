@@ -674,6 +674,10 @@ export const ERROR_CODES = {
     what: "The shim's buffer is full; readings were dropped and counted.",
     remedy: 'Restore the broker connection, or raise buffer.bytesMax.',
   },
+  SERIAL_UNAVAILABLE: {
+    what: 'A serial port could not be opened, or was unplugged.',
+    remedy: 'Check the cable, the path (`ls /dev/serial/by-id`), and that the user is in the group dialout.',
+  },
   SOCKET_INPUT: {
     what: "A local program sent an invalid reading to the shim's socket.",
     remedy: 'Send InfluxDB line protocol or one JSON object per line.',

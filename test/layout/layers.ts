@@ -7,7 +7,7 @@ import { type Import, siblingsOf } from './imports.ts';
 const LAYERS: Record<string, readonly (readonly string[])[]> = {
   core: [
     ['bytes', 'collections', 'errors', 'random', 'webhooks'],
-    ['expression', 'files'],
+    ['expression', 'files', 'serial'],
     ['command', 'config', 'protocol', 'time'],
     ['auth', 'clock-sync', 'data-files', 'process', 'wal'],
     ['encryption', 'net'],
