@@ -149,6 +149,7 @@ export {
   metricSettingSchema,
 } from './metric-settings.ts';
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
+export { DECLARE_KEY, type Declared } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';

@@ -14,7 +14,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['tls'],
     ['accounts', 'gateway-client', 'store-client'],
     ['device', 'history', 'line-protocol'],
-    ['inputs'],
+    ['inputs', 'polling'],
     ['local-mesh', 'trace'],
     ['operations'],
   ],

@@ -4,7 +4,7 @@ import { fieldName } from './names.ts';
 import { UNIT_SUFFIX } from './stated-units.ts';
 import { timeKeyRank } from './timestamps.ts';
 import { type FieldRole, type NormalReading, PAYLOAD_LIMITS, type Sample } from './types.ts';
-import { convertUnit } from './units.ts';
+import { converterOf, convertUnit } from './units.ts';
 import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
 /** Field names that are reserved, because the store gives them another type or meaning. */
@@ -120,10 +120,14 @@ export class Fields {
   #addValue(path: Path, value: MetricValue | null, ownUnit?: string): void {
     const name = path.isReserved ? fieldName(`${path.name}.value`) : path.name;
     const unit = ownUnit ?? this.#declared.units?.[path.raw];
-    if (typeof value === 'number' && typeof unit === 'string' && unit !== '')
-      this.#addQuantity(path, name, value, unit);
+    const hasUnit = typeof unit === 'string' && unit !== '';
+    // A null must name the field that holds the values, or that field would keep its last one.
+    const isState = typeof value === 'boolean' || (value === null && this.#declared.roles?.[path.raw] === 'state');
+    if (typeof value === 'number' && hasUnit) this.#addQuantity(path, name, value, unit);
+    else if (value === null && hasUnit && metricOf(name) !== undefined && converterOf(name, unit) === undefined)
+      this.#set(path, fieldName(`${name} (${unit})`), null);
     // Store a boolean under a numeric metric as `NAME.state`, so that a switch called `power` does not count as 1 W.
-    else this.#set(path, typeof value === 'boolean' && path.isNumeric ? fieldName(`${name}.state`) : name, value);
+    else this.#set(path, isState && path.isNumeric ? fieldName(`${name}.state`) : name, value);
   }
 
   #addQuantity(path: Path, name: string, value: number, unit: string): void {

@@ -73,9 +73,10 @@ function setUnixMs(reading: NormalReading, tsMs: number, quality: TimeQuality | 
 }
 
 /** Converts a JSON object from a Lattice topic to a reading. Throws READING_SCHEMA, READING_STAMP_FUTURE. */
-export function normaliseObject(json: Json, context: TimeContext, { units, issues }: Sample = {}): NormalReading {
+export function normaliseObject(json: Json, context: TimeContext, stated: Sample = {}): NormalReading {
   const reading = emptyReading();
-  for (const { field, reason } of issues ?? []) addIssue(reading, field, reason);
+  if (stated.timing !== undefined) reading.timing = stated.timing;
+  for (const { field, reason } of stated.issues ?? []) addIssue(reading, field, reason);
   const { ts, seq, boot, tq, ...values } = json;
   const quality = takeHeader(reading, { seq, boot, tq });
   if (isUnixMs(ts)) setUnixMs(reading, ts, quality, context.nowMs);
@@ -84,7 +85,7 @@ export function normaliseObject(json: Json, context: TimeContext, { units, issue
     if (key === 'time') values[key] = undefined;
     if (key !== undefined) reading.timeQuality = quality ?? 'est';
   }
-  const fields = new Fields(reading, { units });
+  const fields = new Fields(reading, stated);
   fields.addAll(values, true);
   if (fields.count === 0) throw noMetrics(reading);
   return reading;

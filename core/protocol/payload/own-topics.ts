@@ -1,5 +1,6 @@
 import { LatticeError } from '../../errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
+import { readDeclared } from './declared.ts';
 import { foldNamedValues, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePairs } from './pairs.ts';
@@ -146,7 +147,7 @@ function decodeParts(
   return parts.map((part) => {
     const toPayload = (): string => statePayload(part.json, part.units);
     try {
-      const stated = (part.units ?? part.issues) ? undefined : readStatedUnits(part.json);
+      const stated = (part.units ?? part.issues) ? undefined : (readDeclared(part.json) ?? readStatedUnits(part.json));
       const reading = normaliseObject(stated?.values ?? part.json, context, stated ?? part);
       if (issues.length > 0) reading.issues = [...issues.splice(0), ...(reading.issues ?? [])];
       if (part.sharesTime || times.has(reading.tsMs)) reading.isKeyedByTime = false;

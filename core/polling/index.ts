@@ -1,0 +1,3 @@
+export type { Connection, Endpoint, Point, Poll, Poller } from './descriptor.ts';
+export { stateEncoder } from './message.ts';
+export { type Job, type ScheduledJob, Scheduler } from './scheduler.ts';
