@@ -3,6 +3,7 @@ import { accountSchema, derivedPassword, previousSiteKeysSchema } from '../core/
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
+import { outputOf } from '../core/store-client/index.ts';
 import { tlsSchema } from '../core/tls/index.ts';
 import { adminConfigSchema } from './admin/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
@@ -148,7 +149,7 @@ export function otherSitesOf({ agreement }: GatewayConfig): readonly { site: str
 /** An embedded primary store without credentials gets the gateway's machine account. */
 export function withStoreAccount(config: GatewayConfig): GatewayConfig {
   const { id, siteKey, store } = config;
-  if (store.driver !== 'embedded' || (store.username ?? store.token ?? new URL(store.url).username) !== '')
+  if (!outputOf(store).isEmbedded || (store.username ?? store.token ?? new URL(store.url).username) !== '')
     return config;
   return { ...config, store: { ...store, username: id, password: derivedPassword(siteKey, 'gateway', id) } };
 }

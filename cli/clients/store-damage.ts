@@ -1,6 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { HttpClient, readStoreDamage } from '../../core/store-client/index.ts';
+import { HttpClient, outputOf, readStoreDamage } from '../../core/store-client/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 
 const READ_TIMEOUT_MS = 5_000;
@@ -32,7 +32,7 @@ export function eachStore<T>(
   work: (http: HttpClient, at: number) => Promise<T>,
 ): Promise<T[]> {
   return Promise.all(
-    (store.driver === undefined ? stores : []).map(({ url }, at) => {
+    (outputOf(store).isEmbedded ? stores : []).map(({ url }, at) => {
       const http = new HttpClient({ url, username, password, timeoutMs }, { clock: systemClock });
       return work(http, at).finally(() => http.close());
     }),

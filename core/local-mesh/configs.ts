@@ -4,7 +4,7 @@ import { type Account, consoleCredentials, derivedPassword, storeCredentials } f
 import { makePrivateDirectory, writeProtectedFile } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback, tlsUrl } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
-import type { StoreConfig } from '../store-client/index.ts';
+import { outputOf, type StoreConfig } from '../store-client/index.ts';
 import { siteCaFile, type TlsConfig } from '../tls/index.ts';
 import { siteDirOf } from './certificates.ts';
 import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './layout.ts';
@@ -84,7 +84,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
             .map((peer) => ({ id: peer.id, host: peer.remoteHost ?? LOOPBACK, port: peer.linkPort })),
         },
         time: { servers: layout.gateways.map((gateway) => addressOf(layout, gateway)) },
-        ...(external?.driver === 'victoriametrics' && { ingest: { distinctTimes: true } }),
+        ...(external && outputOf(external).mergesBursts && { ingest: { distinctTimes: true } }),
       },
     }),
   );

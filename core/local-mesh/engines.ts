@@ -1,4 +1,4 @@
-import { type StoreConfig, storeTargetSchema } from '../store-client/index.ts';
+import { outputOf, type StoreConfig, storeTargetSchema } from '../store-client/index.ts';
 import type { SettingsFile } from './settings.ts';
 
 /** The external engines of a site; none by default. */
@@ -21,9 +21,13 @@ export function siteEngines({ sections, engines = {} }: Omit<SettingsFile, 'file
   const target = storeTargetSchema.safeParse(over(engines.store?.target, store)).data;
   const etcd = over(engines.etcd && { driver: 'etcd', ...engines.etcd }, agreement);
   return {
-    store: target?.driver === 'embedded' ? undefined : target,
+    store: target && outputOf(target).isEmbedded ? undefined : target,
     etcd: etcd.driver === 'etcd' ? etcd : undefined,
-    keepsEmbedded: Array.isArray(copies) && copies.some((copy) => (copy?.driver ?? 'embedded') === 'embedded'),
+    keepsEmbedded:
+      storeTargetSchema
+        .array()
+        .safeParse(copies)
+        .data?.some((copy) => outputOf(copy).isEmbedded) ?? false,
   };
 }
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { bracketed, hostOf, isLoopback, isWildcard, tlsUrl } from '../net/index.ts';
+import { outputOf } from '../store-client/index.ts';
 import { type Endpoints, endpointsSchema } from './endpoints.ts';
 
 const { brokers, gateways, store, stores } = endpointsSchema.shape;
@@ -61,7 +62,7 @@ export function remoteEndpoints(
     ],
     store: {
       ...store,
-      url: urlFor(store.url, store.driver === undefined),
+      url: urlFor(store.url, outputOf(store).isEmbedded === true),
       ...(store.queryUrl !== undefined && { queryUrl: urlFor(store.queryUrl, false) }),
       pid: 0,
     },

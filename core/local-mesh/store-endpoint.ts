@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type StoreConfig, withoutLogin } from '../store-client/index.ts';
+import { DRIVERS, outputOf, type StoreConfig, withoutLogin } from '../store-client/index.ts';
 
 /** A site's store address. It has no credentials, because every reader can fetch it. */
 export const storeEndpointSchema = z.object({
@@ -7,7 +7,7 @@ export const storeEndpointSchema = z.object({
   /** The database, or the bucket of InfluxDB 2 and 3. */
   db: z.string(),
   /** Absent for the embedded store, the only one that accepts the site's accounts. */
-  driver: z.enum(['influx', 'victoriametrics', 'line-protocol']).optional(),
+  driver: z.enum(DRIVERS).optional(),
   /** Where queries go, if not to `url`. */
   queryUrl: z.string().optional(),
   /** Set for InfluxDB 2 and 3, which have no retention policies for rollups. */
@@ -20,7 +20,7 @@ export function storeEndpointOf({ driver, url, queryUrl, database, bucket, org }
   return {
     url: withoutLogin(url),
     db: bucket ?? database,
-    ...(driver !== 'embedded' && { driver }),
+    ...(!outputOf({ driver }).isEmbedded && { driver }),
     ...(queryUrl !== undefined && { queryUrl: withoutLogin(queryUrl) }),
     ...(bucket !== undefined && { bucket }),
     ...(org !== undefined && { org }),
@@ -29,6 +29,5 @@ export function storeEndpointOf({ driver, url, queryUrl, database, bucket, org }
 
 /** For messages, as in "VictoriaMetrics at http://host:8428". */
 export function storeTitle({ driver, url }: Pick<StoreEndpoint, 'driver' | 'url'>): string {
-  const names = { influx: 'InfluxDB', victoriametrics: 'VictoriaMetrics', 'line-protocol': 'the database' };
-  return `${driver === undefined ? 'the embedded store' : names[driver]} at ${url}`;
+  return `${outputOf({ driver }).title} at ${url}`;
 }

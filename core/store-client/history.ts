@@ -1,5 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../protocol/index.ts';
+import { outputOf } from './descriptors.ts';
 import { InfluxQlReader } from './influxql-reader.ts';
 import { MetricsQlReader } from './metricsql-reader.ts';
 import type { Bucket, EngineReader, MetricRange, ReadTarget } from './reader.ts';
@@ -7,12 +8,11 @@ import { type StoreDeps, withoutLogin } from './target.ts';
 
 /** Throws QUERY_UNSUPPORTED for a write-only store. */
 export function createReader(target: ReadTarget, deps: StoreDeps): EngineReader {
-  if (target.driver === 'line-protocol')
-    throw new LatticeError(
-      'QUERY_UNSUPPORTED',
-      `Lattice cannot query ${withoutLogin(target.url)}: its driver is line-protocol.`,
-    );
-  return target.driver === 'victoriametrics' ? new MetricsQlReader(target, deps) : new InfluxQlReader(target, deps);
+  const { language } = outputOf(target);
+  if (language !== undefined)
+    return new { influxql: InfluxQlReader, metricsql: MetricsQlReader }[language](target, deps);
+  const detail = `Lattice cannot query ${withoutLogin(target.url)}: its driver is ${target.driver}.`;
+  throw new LatticeError('QUERY_UNSUPPORTED', detail);
 }
 
 /** The mean of each of `readBuckets`, as [start in epoch ms, value]. */

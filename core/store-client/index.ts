@@ -1,6 +1,7 @@
 export { type StoreCount, storeCountSchema, storeProbesSchema } from './answers.ts';
 export { readStoreDamage, storeDamageSchema } from './damage.ts';
 export { withDeadline } from './deadline.ts';
+export { DRIVERS, type Driver, type OutputDescriptor, outputOf, type StoreTask } from './descriptors.ts';
 export {
   escapeMeasurement,
   escapeName,

@@ -1,5 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
 import type { RollupLevel } from '../protocol/index.ts';
+import { outputOf } from './descriptors.ts';
 import type { Answer, HttpTarget } from './http-client.ts';
 import type { Series } from './query.ts';
 import type { StoreConfig } from './target.ts';
@@ -58,8 +59,8 @@ export interface EngineReader {
 }
 
 /** Whether rollups are in retention policies of their own. Otherwise they are in `rollupMeasurement`. */
-export function hasPolicies({ driver, bucket }: Pick<StoreConfig, 'driver' | 'bucket'>): boolean {
-  return driver === 'embedded' || (driver === 'influx' && bucket === undefined);
+export function hasPolicies(store: Parameters<typeof outputOf>[0]): boolean {
+  return outputOf(store).hasRollups === true;
 }
 
 export const rollupMeasurement = (level: RollupLevel): string => `rollup_${level}`;

@@ -1,12 +1,13 @@
 import { z } from 'zod';
 import { basicAuthHeader } from '../auth/index.ts';
 import type { Clock } from '../time/index.ts';
+import { DRIVERS, outputOf } from './descriptors.ts';
 import { storeGroupSchema } from './placement.ts';
 
 export const storeTargetSchema = z
   .strictObject({
     driver: z
-      .enum(['embedded', 'influx', 'victoriametrics', 'line-protocol'])
+      .enum(DRIVERS)
       .default('embedded')
       .describe('Store type. `influx` is InfluxDB 1, 2 or 3; `line-protocol` is write-only.'),
     url: z.url({ protocol: /^https?$/ }).describe('Base URL of the store; may include a path.'),
@@ -31,7 +32,7 @@ export const storeTargetSchema = z
       .describe('More VictoriaMetrics `/metrics` URLs to watch for restarts and limits: each vmstorage and vminsert.'),
     timeoutMs: z.int().min(1).default(10_000).describe('Timeout of a request, including its response.'),
   })
-  .refine(({ driver, bucket }) => bucket === undefined || driver === 'influx', {
+  .refine(({ driver, bucket }) => bucket === undefined || outputOf({ driver }).withBucket !== undefined, {
     path: ['bucket'],
     message: 'needs `driver: influx`',
   })

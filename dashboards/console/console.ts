@@ -6,6 +6,7 @@ import { Authenticator, ownLogin } from '../../core/auth/index.ts';
 import { useEncryption } from '../../core/encryption/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
+import { outputOf } from '../../core/store-client/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { brokerUrlFor, secureApp, trustConfigured } from '../../core/tls/index.ts';
 import type { ConsoleConfig } from './config.ts';
@@ -53,7 +54,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
 
   const store = new StoreReader({
     // Sends the console's own password only to the embedded store; an external store must not see it.
-    ...(config.store.driver === 'embedded' && { username: 'console', password }),
+    ...(outputOf(config.store).isEmbedded && { username: 'console', password }),
     ...config.store,
     urls: [config.store.url, ...config.store.others],
   });

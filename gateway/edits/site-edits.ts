@@ -2,7 +2,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { hasCondition, matchesPattern, timeRangeOf } from '../../core/history/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
 import { ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
-import { type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
+import { outputOf, type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
 import { nearNames } from '../admin/index.ts';
 import type { Deletion, EditLog, Move } from './log.ts';
 import type { DeviceNames } from './names.ts';
@@ -91,7 +91,7 @@ export class SiteEdits {
         : 'is deleted whole';
       notes.push(`Where raw readings have expired, a rollup ${lost}. One that the time range only cuts stays.`);
     }
-    if (config.store.driver === 'influx' && (request.from ?? request.to) !== undefined)
+    if (outputOf(config.store).deletes === 'readings' && (request.from ?? request.to) !== undefined)
       notes.push(
         'Afterwards, run `lattice jobs run rollups`: InfluxDB does not correct the rollups that the range cuts.',
       );

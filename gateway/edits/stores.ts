@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, isWholeReading, matchesPattern } from '../../core/history/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import { hasPolicies, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
+import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from '../outputs/index.ts';
 import type { Deletion, Edit } from './log.ts';
 import { type MoveOptions, moveHistory } from './move-history.ts';
@@ -11,12 +11,9 @@ type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'> & { limitMsOf: (
 
 /** Why an engine cannot apply an edit; undefined if it can. */
 export function limitOf(config: StoreConfig, edit: Omit<Deletion, 'id'> | { kind: 'rename' | 'merge' }) {
-  const task = edit.kind === 'delete' ? 'delete readings' : 'move history';
-  if (config.driver === 'line-protocol') return `Lattice cannot ${task} in a write-only store`;
-  if (config.driver === 'victoriametrics')
-    return `Lattice cannot ${task} in VictoriaMetrics, which deletes only whole series (/api/v1/admin/tsdb/delete_series)`;
-  if (!hasPolicies(config)) return `Lattice cannot ${task} in InfluxDB 2 or 3; InfluxDB 2 has \`influx delete\``;
-  const isPartial = config.driver === 'influx' && edit.kind === 'delete' && !isWholeReading(edit);
+  const { deletes, noEdits } = outputOf(config);
+  if (!deletes) return `Lattice cannot ${edit.kind === 'delete' ? 'delete readings' : 'move history'} in ${noEdits}`;
+  const isPartial = deletes === 'readings' && edit.kind === 'delete' && !isWholeReading(edit);
   return isPartial ? 'InfluxDB 1.x deletes only whole readings, by device and time' : undefined;
 }
 
@@ -40,7 +37,7 @@ export class EditedStore {
 
   /** Resolves with whether the store holds writes that another member has missed. Rejects if it is unreachable. */
   async probe(signal: AbortSignal): Promise<boolean> {
-    if (this.config.driver !== 'embedded') return this.client.ping(signal).then(() => false);
+    if (!outputOf(this.config).isEmbedded) return this.client.ping(signal).then(() => false);
     return (await this.client.erase({ site: '', fromMs: 0, toMs: 0, atMs: 0 }, signal)).hasHints;
   }
 
@@ -61,8 +58,8 @@ export class EditedStore {
     for (const [at, device] of devices.entries()) {
       const toMs = Math.min(edit.toMs, limitMsOf(device));
       if (toMs <= edit.fromMs) continue;
-      if (this.config.driver !== 'embedded') await this.#deleteInInflux({ ...edit, toMs }, device, work);
-      for (let startMs: number | undefined; this.config.driver === 'embedded'; ) {
+      if (!outputOf(this.config).isEmbedded) await this.#deleteInInflux({ ...edit, toMs }, device, work);
+      for (let startMs: number | undefined; outputOf(this.config).isEmbedded; ) {
         startMs = (await client.erase({ ...erasure, toMs, site, device, startMs }, signal)).nextMs;
         const reached = startMs === undefined ? '' : `, at ${new Date(startMs).toISOString().slice(0, 10)}`;
         onProgress(`device ${at + 1} of ${devices.length}${reached}`);

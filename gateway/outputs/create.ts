@@ -1,4 +1,4 @@
-import { hasPolicies, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
+import { type Driver, hasPolicies, outputOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import { GroupClient, memberClients } from './group-client.ts';
 import { InfluxBucket, InfluxStore } from './influx/index.ts';
@@ -7,22 +7,18 @@ import type { RepairSide } from './repair/index.ts';
 import type { FencedStore, TimeSeriesStore } from './types.ts';
 import { VictoriaStore } from './victoria/index.ts';
 
+const WRITERS: Record<Driver, (config: StoreConfig, deps: StoreDeps) => TimeSeriesStore> = {
+  embedded: (config, deps) =>
+    config.group === undefined ? new EmbeddedStoreClient(config, deps) : new GroupClient(config, config.group, deps),
+  influx: (config, deps) =>
+    config.bucket === undefined ? new InfluxStore(config, deps) : new InfluxBucket(config, config.bucket, deps),
+  victoriametrics: (config, deps) => new VictoriaStore(config, deps),
+  'line-protocol': (config, deps) => new LineProtocolStore(config, deps),
+};
+
 /** Does not connect until the first call. */
 export function createStore(config: StoreConfig, deps: StoreDeps): TimeSeriesStore {
-  switch (config.driver) {
-    case 'embedded':
-      return config.group === undefined
-        ? new EmbeddedStoreClient(config, deps)
-        : new GroupClient(config, config.group, deps);
-    case 'influx':
-      return config.bucket === undefined
-        ? new InfluxStore(config, deps)
-        : new InfluxBucket(config, config.bucket, deps);
-    case 'victoriametrics':
-      return new VictoriaStore(config, deps);
-    case 'line-protocol':
-      return new LineProtocolStore(config, deps);
-  }
+  return WRITERS[config.driver](config, deps);
 }
 
 /** The replication targets: the store itself, or each member of its group. */
@@ -32,9 +28,7 @@ export function copyTargets(config: StoreConfig, store: TimeSeriesStore, deps: S
 
 /** A client for repair; undefined if the engine does not support it. `member` selects one store of a group. */
 export function repairSide(config: StoreConfig, deps: StoreDeps, member?: string): RepairSide | undefined {
-  // Excludes InfluxDB 2 and 3 buckets, since repair needs to create databases and retention policies.
-  const isAsked = config.driver === 'embedded' || (config.driver === 'influx' && config.bucket === undefined);
-  return isAsked ? new EmbeddedStoreClient(config, deps, member) : undefined;
+  return hasPolicies(config) ? new EmbeddedStoreClient(config, deps, member) : undefined;
 }
 
 /** Undefined if the store does not check fencing tokens. */
@@ -44,7 +38,7 @@ export function asFencedStore(store: TimeSeriesStore): FencedStore | undefined {
 
 /** A rollup client for InfluxDB 1.x, which ignores fencing tokens. That is safe: a deposed leader computes the same rollups. */
 export function influxRollupStore(config: StoreConfig, deps: StoreDeps): FencedStore | undefined {
-  return config.driver === 'influx' && config.bucket === undefined ? new EmbeddedStoreClient(config, deps) : undefined;
+  return hasPolicies(config) && !outputOf(config).isEmbedded ? new EmbeddedStoreClient(config, deps) : undefined;
 }
 
 export type RollupMember = Pick<EmbeddedStoreClient, 'query' | 'rollUp' | 'close'>;

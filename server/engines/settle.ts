@@ -15,7 +15,7 @@ import {
   storeEndpointOf,
   storeTitle,
 } from '../../core/local-mesh/index.ts';
-import { hasPolicies } from '../../core/store-client/index.ts';
+import { hasPolicies, outputOf } from '../../core/store-client/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { chooseEtcd } from './etcd-choice.ts';
 import type { EngineOptions } from './options.ts';
@@ -81,9 +81,8 @@ export async function adoptEngines(dataDir: string, settings: SettingsFile, keep
   }
   const wantsRetention = keepDays !== undefined || settings.sections['gateway']?.['retention'] !== undefined;
   if (now !== undefined && store !== undefined && wantsRetention && !hasPolicies(store)) {
-    const how =
-      store.driver === 'victoriametrics' ? 'its -retentionPeriod flag' : 'the retention of its bucket or table';
-    notes.push(`${keepDays ? '--keep-days' : 'gateway.retention'} has no effect on ${storeTitle(now)}: set ${how}.`);
+    const how = outputOf(store).advice?.retention?.replace('Set', 'set') ?? 'set the retention of its table';
+    notes.push(`${keepDays ? '--keep-days' : 'gateway.retention'} has no effect on ${storeTitle(now)}: ${how}.`);
   }
   return notes;
 }

@@ -3,12 +3,13 @@ import { LatticeError } from '../../core/errors/index.ts';
 import {
   createReader,
   HttpClient,
+  outputOf,
   type StoreConfig,
   storeTargetSchema,
   unreachableAt,
 } from '../../core/store-client/index.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
-import type { EngineOptions } from './options.ts';
+import { type EngineOptions, STORE_DRIVERS } from './options.ts';
 import { type Login, loginIn, parseEngineUrl } from './urls.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -35,10 +36,6 @@ export async function chooseStore(
     options.storeQueryUrl === undefined
       ? known?.queryUrl
       : parseEngineUrl('--store-query-url', options.storeQueryUrl, 'http://vmselect:8481/select/0/prometheus').url;
-  if (CLUSTER_PATH.test(url) && queryUrl === undefined && options.storeDriver !== 'line-protocol') {
-    const detail = `${url} takes only writes. Add --store-query-url, such as http://vmselect:8481/select/0/prometheus.`;
-    throw new LatticeError('USAGE', detail);
-  }
   const driver =
     options.storeDriver ??
     driverOf(known) ??
@@ -56,6 +53,10 @@ export async function chooseStore(
     ...(queryUrl !== undefined && { queryUrl }),
     ...(hasBucket && { bucket: name, ...(org !== undefined && { org }) }),
   });
+  if (CLUSTER_PATH.test(url) && queryUrl === undefined && outputOf(target).language) {
+    const detail = `${url} takes only writes. Add --store-query-url, such as http://vmselect:8481/select/0/prometheus.`;
+    throw new LatticeError('USAGE', detail);
+  }
   if (!isDeepStrictEqual(target, known)) await tryStore(target).catch(explained(url, credentials));
   return target;
 }
@@ -65,8 +66,8 @@ function credentialsOf({ username, password = '', token }: Partial<StoreConfig> 
 }
 
 function driverOf(target: StoreConfig | undefined): Driver | undefined {
-  if (target === undefined || target.driver === 'embedded') return undefined;
-  return target.bucket === undefined ? target.driver : 'influx2';
+  if (target === undefined || target.bucket !== undefined) return target && 'influx2';
+  return STORE_DRIVERS.find((driver) => driver === target.driver);
 }
 
 /** Detects the kind of database at a URL. Probes for VictoriaMetrics first, since it also answers InfluxDB's ping. */
@@ -94,7 +95,7 @@ async function detect(store: Pick<StoreConfig, 'url' | 'username' | 'password' |
 async function tryStore(target: StoreConfig): Promise<void> {
   const { createStore } = await import('../../gateway/outputs/index.ts');
   const store = createStore(target, { clock });
-  const reader = target.driver === 'line-protocol' ? undefined : createReader(target, { clock });
+  const reader = outputOf(target).language && createReader(target, { clock });
   try {
     const nowMs = Math.round(clock.wallMs());
     const [measurement, tags] = ['lattice_probe', { site: 'setup', device: 'setup' }];

@@ -6,6 +6,7 @@ import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/inde
 import { keyFor, readKeyFile } from '../../../core/files/index.ts';
 import { openAtGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
@@ -35,7 +36,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   const given = options.encryptionKeyFile === undefined ? undefined : readKeyFile(options.encryptionKeyFile);
   const endpoints = loadEndpoints(resolve(options.data));
   const key = options.unencrypted ? undefined : (given ?? keyFor(options.data));
-  const external = endpoints.store.driver === undefined ? undefined : endpoints.store;
+  const external = outputOf(endpoints.store).isEmbedded ? undefined : endpoints.store;
   const missing = new Set(external ? [] : await awaitQueuedReadings(() => statusesOf(endpoints), systemClock));
   const summary = new Summary();
   const write = async (store?: StoreRemote): Promise<void> => {

@@ -59,7 +59,7 @@ export function jobsTable({ leader, jobs }: JobsView): string {
 }
 
 function engineJobs({ store }: Endpoints): ('rollups' | 'retention')[] {
-  return hasPolicies({ driver: store.driver ?? 'embedded', bucket: store.bucket }) ? [] : ['rollups', 'retention'];
+  return hasPolicies(store) ? [] : ['rollups', 'retention'];
 }
 
 function readJobs(endpoints: Endpoints): Promise<JobsView> {

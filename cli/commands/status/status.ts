@@ -18,7 +18,7 @@ import {
   meshFilter,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
-import { COUNT_DELETED, type Series } from '../../../core/store-client/index.ts';
+import { COUNT_DELETED, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
@@ -105,13 +105,14 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const { unread = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
   if (unread.length + omitted > 0) parts.inputs = { unread, omitted };
   const { pid: _pid, ...store } = endpoints.store;
-  if (store.driver !== undefined) parts.externalStore = store;
-  if (store.driver === 'line-protocol') return parts;
+  const { isEmbedded, language, acksFromMemory } = outputOf(store);
+  if (!isEmbedded) parts.externalStore = store;
+  if (language === undefined) return parts;
   const storeLacksAcknowledged = acknowledgedStoreGap(dataDir);
-  const deadlineMs = systemClock.monotonicMs() + (store.driver === 'victoriametrics' ? SEARCHABLE_AFTER_MS : 0);
+  const deadlineMs = systemClock.monotonicMs() + (acksFromMemory ? SEARCHABLE_AFTER_MS : 0);
   for (;;) {
     // Queries the store after the gateways, so that it holds at least the readings that they count as stored.
-    const answer = await (store.driver === undefined ? askStore(endpoints) : askExternalStore(endpoints, parts));
+    const answer = await (isEmbedded ? askStore(endpoints) : askExternalStore(endpoints, parts));
     // Checks for damage after the count, since the count's scan may have discovered some.
     const [problems, queriesRefused] = await Promise.all([storeDamage(endpoints), refusedQueries(endpoints)]);
     parts.storeProblems = problems;
@@ -353,8 +354,9 @@ function brokerState({ journalFault, problems = [], isDraining }: BrokerHealth):
 function lackOf({ gateways, externalStore, storeProblems }: MeshStatus): string {
   if (storeProblems?.length) return 'a file is damaged, see below';
   if (externalStore !== undefined) {
-    const bursts =
-      externalStore.driver === 'victoriametrics' ? ' Readings of a device in the same millisecond count as one.' : '';
+    const bursts = outputOf(externalStore).mergesBursts
+      ? ' Readings of a device in the same millisecond count as one.'
+      : '';
     return `if they predate the switch to it, run \`lattice store migrate\`.${bursts} To accept the loss: lattice gap ack store`;
   }
   const wasAway = gateways.some(({ stores = [] }) => stores.some(({ missed }) => missed > 0));

@@ -5,6 +5,7 @@ import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, loadSettings, storeTitle } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { bucketStart, systemClock as clock } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Measurement, openEngine, type RetentionPolicy } from '../../../store/engine/index.ts';
@@ -27,7 +28,7 @@ interface Counts {
 export async function storeMigrate({ data, json }: { data: string; json: boolean }): Promise<number> {
   const dataDir = resolve(data);
   const endpoints = loadEndpoints(dataDir);
-  if (endpoints.store.driver === undefined)
+  if (outputOf(endpoints.store).isEmbedded)
     throw new LatticeError('USAGE', 'The site uses the embedded store. Restart it with --store URL first.');
   const config = externalTarget(dataDir, endpoints);
   const folders = storeFolders(dataDir);

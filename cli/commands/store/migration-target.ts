@@ -3,6 +3,7 @@ import {
   createReader,
   hasPolicies,
   MetricsQlReader,
+  outputOf,
   rollupMeasurement,
   type StoreConfig,
 } from '../../../core/store-client/index.ts';
@@ -84,7 +85,7 @@ function withPolicies(config: StoreConfig): MigrationTarget {
 /** The target for engines without retention policies, which get each rollup level as a separate measurement. */
 function withoutPolicies(config: StoreConfig): MigrationTarget {
   const store = createStore(config, { clock });
-  const reader = config.driver === 'line-protocol' ? undefined : createReader(config, { clock });
+  const reader = outputOf(config).language && createReader(config, { clock });
   return {
     async open({ name, isDefault }) {
       const level = ROLLUP_LEVELS.find((each) => each === name);

@@ -6,11 +6,11 @@ import { pino } from 'pino';
 import { loadConfig } from '../../../core/config/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { type StoreConfig, streamRequest } from '../../../core/store-client/index.ts';
+import { outputOf, type StoreConfig, type StoreTask, streamRequest } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { isContext } from '../../clients/contexts.ts';
-import { externalStoreError, externalTarget, type StoreTask } from '../../clients/external-store.ts';
+import { externalStoreError, externalTarget } from '../../clients/external-store.ts';
 
 const PING_TIMEOUT_MS = 10_000;
 const BAD_REQUEST = 400;
@@ -78,12 +78,12 @@ export async function withStores<T>(
   work: (stores: Stores) => Promise<T>,
 ): Promise<T> {
   const endpoints = loadEndpoints(dataDir);
-  const { driver, bucket } = endpoints.store;
-  if (driver === 'influx' && bucket === undefined && (task === 'import' || task === 'repair')) {
+  const { isEmbedded, hasRollups } = outputOf(endpoints.store);
+  if (!isEmbedded && hasRollups && (task === 'import' || task === 'repair')) {
     const { url, database, username, password, token } = externalTarget(dataDir, endpoints);
     return work([new StoreRemote(url, database, { username, password, token })]);
   }
-  if (driver !== undefined) throw externalStoreError(endpoints.store, task);
+  if (!isEmbedded) throw externalStoreError(endpoints.store, task);
   const { store, stores = [{ id: 'store', url: store.url }] } = endpoints;
   const remotes = stores.map(({ id, url }) => new StoreRemote(url, store.db, endpoints, id));
   const running = await Promise.all(remotes.map(isRunning));

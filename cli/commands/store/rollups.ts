@@ -3,7 +3,7 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
-import { policyDurationMs, quoteIdentifier, type Series } from '../../../core/store-client/index.ts';
+import { outputOf, policyDurationMs, quoteIdentifier, type Series } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import type { StoreRemote } from './remote.ts';
 
@@ -17,7 +17,7 @@ const DAY_MS = 86_400_000;
  */
 export async function startExternalRollups(dataDir: string): Promise<void> {
   const endpoints = loadEndpoints(dataDir);
-  if (endpoints.store.driver === undefined) return;
+  if (outputOf(endpoints.store).isEmbedded) return;
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     // Asks every gateway, since only the leader accepts the job.
     const codes = await Promise.all(

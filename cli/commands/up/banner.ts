@@ -1,6 +1,7 @@
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 
 /** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
 export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)): string {
@@ -13,10 +14,10 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
     const own = hostOf(url);
     return nodes === undefined || isLoopback(own) || own === endpoints.listen ? withHost(url, host) : url;
   };
-  const storeLine =
-    store.driver === undefined
-      ? `${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})`
-      : `${storeTitle(store)}   (database ${store.db}${store.queryUrl ? `, queried at ${store.queryUrl}` : ''})`;
+  const { isEmbedded } = outputOf(store);
+  const storeLine = isEmbedded
+    ? `${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})`
+    : `${storeTitle(store)}   (database ${store.db}${store.queryUrl ? `, queried at ${store.queryUrl}` : ''})`;
   return `
   Lattice is running${nodes ? ` as ${nodes[0]?.name}` : ''}.
 
@@ -27,7 +28,7 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
   TLS          ${tlsLines(endpoints, host, command).join('\n               ')}
   Username     ${username}
   Password     ${password}
-  Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for ${store.driver ? 'the console and MQTT' : 'Grafana and other dashboards'})
+  Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for ${isEmbedded ? 'Grafana and other dashboards' : 'the console and MQTT'})
   Data         ${dataDir}   (logs ${nodes ? 'go to standard error' : 'are in logs/'})
   Network      ${networkLines(all, command).join('\n               ')}
 

@@ -7,6 +7,7 @@ import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { automationRequestSchema } from '../../../core/protocol/automations.ts';
 import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import {
   DEMO_DEVICES,
   DEMO_PLUGS,
@@ -69,9 +70,10 @@ export function prepareDemo(data: string, model: Greenhouse, nowMs: number): Pro
     for (const device of NAMES)
       await retried(() => callSite({ data }, DEVICES.label, { params: { site, device }, body: DEMO_DEVICES[device] }));
     const lines = historyLines(site, model.history(nowMs - HISTORY_MS, nowMs));
-    const { url, db, driver } = endpoints.store;
+    const { url, db } = endpoints.store;
     // An external database is the user's own, and gets no invented history.
-    if (driver === undefined) await new StoreRemote(url, db, endpoints).write(lines, { db, precision: 'ms' });
+    if (outputOf(endpoints.store).isEmbedded)
+      await new StoreRemote(url, db, endpoints).write(lines, { db, precision: 'ms' });
     for (const name of [NEEDS_AUTOMATION, IS_SET_UP]) await writeFileAtomic(join(data, name), '');
     return NAMES;
   });

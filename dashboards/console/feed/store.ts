@@ -6,6 +6,7 @@ import {
   type ImportedDevice,
   importedDevices,
   type MetricRange,
+  outputOf,
   type ReadTarget,
   readBuckets,
   readStoreDamage,
@@ -41,7 +42,7 @@ export class StoreReader {
 
   constructor({ urls, driver = 'embedded', ...options }: StoreReaderOptions) {
     this.#stores = urls.map((address) => {
-      const url = driver === 'embedded' ? new URL(address).origin : address;
+      const url = outputOf({ driver }).isEmbedded ? new URL(address).origin : address;
       const target = { ...options, driver, url, timeoutMs: QUERY_TIMEOUT_MS };
       return { target, ping: new HttpClient({ ...target, timeoutMs: PING_TIMEOUT_MS }, { clock }) };
     });
@@ -108,7 +109,7 @@ export class StoreReader {
 
   /** Describes data lost to damaged files in the embedded stores. */
   async damage(signal: AbortSignal): Promise<string[]> {
-    const embedded = this.#stores.filter(({ target }) => target.driver === 'embedded');
+    const embedded = this.#stores.filter(({ target }) => outputOf(target).isEmbedded);
     return (await Promise.all(embedded.map(({ ping }) => readStoreDamage(ping, signal)))).flat();
   }
 

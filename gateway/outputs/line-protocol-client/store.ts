@@ -1,7 +1,13 @@
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { type Answer, HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
+import {
+  type Answer,
+  HttpClient,
+  outputOf,
+  type StoreConfig,
+  type StoreDeps,
+} from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
@@ -20,14 +26,14 @@ const LOOKS_MAX = 4;
  */
 export class LineProtocolStore implements TimeSeriesStore {
   readonly name: string;
-  readonly #driver: StoreConfig['driver'];
+  readonly #canExport: boolean;
   readonly #database: string;
   readonly #http: HttpClient;
   readonly #clock: Clock;
 
   constructor(config: StoreConfig, deps: StoreDeps) {
     this.name = `${config.driver} ${addressOf(config.url)}/${config.database}`;
-    this.#driver = config.driver;
+    this.#canExport = outputOf(config).language === 'metricsql';
     this.#database = config.database;
     this.#http = new HttpClient(config, deps);
     this.#clock = deps.clock;
@@ -54,7 +60,7 @@ export class LineProtocolStore implements TimeSeriesStore {
 
   /** Tests deduplication through VictoriaMetrics' export API. Its cluster's insert nodes and the other engines cannot be tested. */
   async probe(signal?: AbortSignal): Promise<Rewrites> {
-    if (this.#driver !== 'victoriametrics') return 'unknown';
+    if (!this.#canExport) return 'unknown';
     const twice = probePoints(this.#clock);
     if (!(await writeTwice(this, twice, signal))) return 'unknown';
     let kept = 0;
