@@ -7,7 +7,7 @@ import { isTlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
-import { BACKFILL_ORDERS } from './spans.ts';
+import { BACKFILL_ORDERS } from '../core/device/uplink/index.ts';
 
 const MIB = 1024 * 1024;
 

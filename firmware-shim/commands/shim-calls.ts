@@ -3,14 +3,13 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Logger } from 'pino';
-import { builtInMethods, CallServer } from '../../core/device/calls/index.ts';
+import { builtInMethods, CallLog, CallServer } from '../../core/device/calls/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import type { DeviceMeta, DeviceReply, Values } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import { GpioOutputs } from '../gpio/index.ts';
 import type { SensorFs } from '../sensor-fs.ts';
-import { CallLog } from './call-log.ts';
 
 export interface ShimCallsDeps {
   clock: Clock;

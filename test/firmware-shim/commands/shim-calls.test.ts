@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { systemClock } from '../../../core/time/index.ts';
-import { CallLog } from '../../../firmware-shim/commands/call-log.ts';
+import { CallLog } from '../../../core/device/calls/call-log.ts';
 import { LogRing } from '../../../firmware-shim/commands/index.ts';
 import { type Shim, shimConfigSchema, startShim } from '../../../firmware-shim/index.ts';
 import { eventually } from '../../support/eventually.ts';

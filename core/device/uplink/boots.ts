@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
-import { errnoOf, LatticeError, messageOf } from '../core/errors/index.ts';
-import { writeFileAtomic } from '../core/files/index.ts';
-import { type Random, randomDigits } from '../core/random/index.ts';
-import type { DurableLog } from '../core/wal/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
+import { writeFileAtomic } from '../../files/index.ts';
+import { type Random, randomDigits } from '../../random/index.ts';
+import type { DurableLog } from '../../wal/index.ts';
 
 interface Boot {
   id: string;

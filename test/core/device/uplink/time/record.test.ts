@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseReading } from '../../../core/protocol/index.ts';
+import { parseReading } from '../../../../../core/protocol/index.ts';
 import {
   encodeRecord,
   lastRecordOf,
@@ -7,7 +7,7 @@ import {
   momentOf,
   restamped,
   withProvisionalTime,
-} from '../../../firmware-shim/time/record.ts';
+} from '../../../../../core/device/uplink/time/record.ts';
 
 const T = 1_763_800_000_000;
 const moment = { osBoot: 'a1b2c3d4e5f6', monotonicMs: 8_123.45678 };

@@ -6,7 +6,7 @@ import {
   type TimeLine,
   withCurrentBoot,
   withLine,
-} from '../../../firmware-shim/time/time-lines.ts';
+} from '../../../../../core/device/uplink/time/time-lines.ts';
 
 const T = 1_763_800_000_000;
 const lineAt = (atMs: number, shownMs: number, changes: Partial<TimeLine> = {}): TimeLine => ({

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { checkJsonVersion, type FormatCheck, unknownJsonKind } from '../core/files/index.ts';
-import { checkLogFormat } from '../core/wal/index.ts';
+import { checkJsonVersion, type FormatCheck, unknownJsonKind } from '../../files/index.ts';
+import { checkLogFormat } from '../../wal/index.ts';
 
 const JSON_FILES = [
   'settings.json',

@@ -1,16 +1,15 @@
 import { join } from 'node:path';
-import type { Logger } from 'pino';
-import { derivedPassword } from '../core/auth/index.ts';
-import { siteArtifactKey } from '../core/device/artifacts/index.ts';
-import { DeviceLogin, type SavedLogin, savedLoginSchema } from '../core/device/link/index.ts';
-import { errnoOf, messageOf } from '../core/errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
-import type { ShimConfig } from './config.ts';
+import { derivedPassword } from '../../auth/index.ts';
+import { siteArtifactKey } from '../artifacts/index.ts';
+import { DeviceLogin, type SavedLogin, savedLoginSchema } from '../link/index.ts';
+import { errnoOf, messageOf } from '../../errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
+import type { UplinkConfig, UplinkLog } from './config.ts';
 
 /** The configured login, or its replacement after a site key rotation. */
 export async function openShimLogin(
-  config: Pick<ShimConfig, 'device' | 'username' | 'password' | 'siteKey' | 'updates' | 'dataDir'>,
-  log: Logger,
+  config: Pick<UplinkConfig, 'device' | 'username' | 'password' | 'siteKey' | 'updates' | 'dataDir'>,
+  log: UplinkLog,
 ): Promise<DeviceLogin> {
   const { device, username, password, siteKey, updates } = config;
   const path = join(config.dataDir, 'login.json');

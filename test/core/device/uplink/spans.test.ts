@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../core/random/index.ts';
-import { type Span, Spans } from '../../firmware-shim/spans.ts';
-import { SEED } from '../support/seed.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { type Span, Spans } from '../../../../core/device/uplink/spans.ts';
+import { SEED } from '../../../support/seed.ts';
 
 const END = 200;
 

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
-import { errnoOf, LatticeError, messageOf } from '../core/errors/index.ts';
-import { writeFileAtomic } from '../core/files/index.ts';
-import type { Clock, Timer } from '../core/time/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
+import { writeFileAtomic } from '../../files/index.ts';
+import type { Clock, Timer } from '../../time/index.ts';
 import { type Span, Spans } from './spans.ts';
 
 /** How often the unpublished positions are saved: rarely, to limit SD card wear. A stale file only costs a check after a crash. */

@@ -1,5 +1,5 @@
-import type { Values } from '../core/protocol/index.ts';
-import type { DurableLog } from '../core/wal/index.ts';
+import type { Values } from '../../protocol/index.ts';
+import type { DurableLog } from '../../wal/index.ts';
 import type { LiveReadings } from './live-readings.ts';
 import { encodeRecord, type Timestamps } from './time/index.ts';
 

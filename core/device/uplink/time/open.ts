@@ -1,14 +1,12 @@
 import { join } from 'node:path';
-import type { Logger } from 'pino';
-import { type FollowedClock, logNote, MqttTime, UdpTime } from '../../core/clock-sync/mesh-clock/index.ts';
-import type { FollowerNote } from '../../core/clock-sync/mesh-time/index.ts';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { READING_LIMITS, type TopicKind } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
-import type { ShimConfig } from '../config.ts';
-import type { SensorFs } from '../sensor-fs.ts';
+import { type FollowedClock, logNote, MqttTime, UdpTime } from '../../../clock-sync/mesh-clock/index.ts';
+import type { FollowerNote } from '../../../clock-sync/mesh-time/index.ts';
+import { codeOf, messageOf } from '../../../errors/index.ts';
+import { READING_LIMITS, type TopicKind } from '../../../protocol/index.ts';
+import type { Random } from '../../../random/index.ts';
+import type { Clock, Timer } from '../../../time/index.ts';
+import type { DurableLog } from '../../../wal/index.ts';
+import type { UplinkConfig, UplinkLog } from '../config.ts';
 import { readOsBoots, writeOsBoots } from './os-boots-file.ts';
 import { lastRecordOf } from './record.ts';
 import { type LastRecord, withCurrentBoot } from './time-lines.ts';
@@ -25,11 +23,11 @@ export interface ShimTime {
 }
 
 export interface ShimTimeDeps {
-  fs: SensorFs;
+  osBootId: string | undefined;
   readings: Pick<DurableLog, 'read' | 'durablePosition'>;
   clock: Clock;
   random: Random;
-  log: Logger;
+  log: UplinkLog;
   account: { username?: string | undefined; password?: string | undefined };
   /** Publishes to the device's `time` topic. */
   publish: (payload: string) => void;
@@ -41,19 +39,18 @@ interface TimeTransport {
   heard(payload: Uint8Array): void;
 }
 
-const BOOT_ID_FILE = 'proc/sys/kernel/random/boot_id';
 const BOOT_ID_LENGTH = 12;
 const LOOK_BACK = 64;
 const LOOK_BACK_BYTES = LOOK_BACK * READING_LIMITS.payloadBytesMax;
 
 /** Loads the saved clock state and sets up time sync. Rejects with DISK_FAILED. */
 export async function openShimTime(
-  config: Pick<ShimConfig, 'time' | 'dataDir' | 'device'>,
+  config: Pick<UplinkConfig, 'time' | 'dataDir' | 'device'>,
   deps: ShimTimeDeps,
 ): Promise<ShimTime> {
   const { clock, log } = deps;
   const path = join(config.dataDir, 'time-lines');
-  const osBoot = await osBootIdOf(deps.fs, deps.random);
+  const osBoot = osBootIdOf(deps.osBootId, deps.random);
   const last = await lastRecord(deps.readings);
   const osBoots = withCurrentBoot(await readOsBoots(path), osBoot, last);
   // A write error is only logged, so that a full disk does not block startup; the next clock sync rewrites the file.
@@ -103,7 +100,7 @@ export async function openShimTime(
 }
 
 function transportOf(
-  { time, device }: Pick<ShimConfig, 'time' | 'device'>,
+  { time, device }: Pick<UplinkConfig, 'time' | 'device'>,
   { clock, random, account, publish }: ShimTimeDeps,
   onNote: (note: FollowerNote) => void,
 ): TimeTransport | undefined {
@@ -133,9 +130,9 @@ function transportOf(
   }
 }
 
-/** The kernel's boot id, shortened. Without one, each run of the shim counts as a boot. */
-async function osBootIdOf(fs: SensorFs, random: Random): Promise<string> {
-  const id = (await fs.read(BOOT_ID_FILE))?.toLowerCase().replaceAll('-', '').slice(0, BOOT_ID_LENGTH);
+/** The kernel's boot id, shortened. Without one, each run counts as a boot. */
+function osBootIdOf(osBootId: string | undefined, random: Random): string {
+  const id = osBootId?.toLowerCase().replaceAll('-', '').slice(0, BOOT_ID_LENGTH);
   if (id !== undefined && /^[0-9a-f]{12}$/.test(id)) return id;
   return random
     .below(2 ** 32)

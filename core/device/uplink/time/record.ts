@@ -1,4 +1,4 @@
-import { encodeReading, READING_LIMITS, type TimeQuality, type Values } from '../../core/protocol/index.ts';
+import { encodeReading, READING_LIMITS, type TimeQuality, type Values } from '../../../protocol/index.ts';
 import type { LastRecord } from './time-lines.ts';
 
 /*

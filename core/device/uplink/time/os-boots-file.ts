@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { writeFileAtomic } from '../../core/files/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../../errors/index.ts';
+import { writeFileAtomic } from '../../../files/index.ts';
 import { type OsBoot, osBootsSchema } from './time-lines.ts';
 
 /** Reads the machine's boot history; empty if the file is missing or damaged. Rejects with DISK_FAILED. */

@@ -1,4 +1,4 @@
-import { encodeSenml, type ReadingJson } from '../core/protocol/index.ts';
+import { encodeSenml, type ReadingJson } from '../../protocol/index.ts';
 import type { Span } from './spans.ts';
 
 export interface Item {
