@@ -1,5 +1,5 @@
 import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { build, type Plugin } from 'rolldown';
 import { fingerprint, MANIFEST } from '../bin/launcher/entry.js';
 import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
@@ -31,7 +31,7 @@ const folders = [...new Set(globSync('*/**/*.ts', { exclude: NOT_SOURCE }).map((
 const sources = globSync(['lattice.ts', 'package{,-lock}.json', ...folders.map((folder) => `${folder}/**`)]);
 const fingerprints = Object.fromEntries(sources.map((path) => [path, fingerprint(path)]));
 const entries = globSync(['lattice.ts', '*/index.ts', 'core/*/index.ts', 'core/{clock-sync,device,net}/*/index.ts'], {
-  exclude: NOT_SOURCE,
+  exclude: [...NOT_SOURCE, 'library'],
 });
 
 rmSync('dist', { recursive: true, force: true });
@@ -51,6 +51,22 @@ const { output } = await build({
     // Silences deprecation warnings (mqtt's url.parse), which Node.js hides under node_modules but not in a checkout's bundle.
     intro: ({ isEntry, name }) => (isEntry && !name.endsWith('index') ? 'process.noDeprecation ||= true;' : ''),
   },
+});
+// The library is one file of its own, since the chunks above mix device code with server code.
+await build({
+  input: './library/index.ts',
+  platform: 'node',
+  external: EXTERNAL,
+  logLevel: 'silent',
+  plugins: [oneByteSource()],
+  transform: {
+    target: 'node20',
+    inject: {
+      'Promise.withResolvers': [resolve('library/node20.ts'), 'withResolvers'],
+      'process.getBuiltinModule': [resolve('library/node20.ts'), 'getBuiltinModule'],
+    },
+  },
+  output: { file: 'dist/library/index.js', codeSplitting: false, comments: false },
 });
 writeFileSync('dist/shim.mjs', await bundleShim());
 cpSync('node_modules/etcd3/proto', 'dist/etcd-proto', { recursive: true });

@@ -9,7 +9,7 @@ export interface Import {
   to: string;
 }
 
-const SOURCES = '{broker,cli,core,dashboards,device-sim,firmware-shim,gateway,server,store}/**/*.{ts,tsx}';
+const SOURCES = '{broker,cli,core,dashboards,device-sim,firmware-shim,gateway,library,server,store}/**/*.{ts,tsx}';
 const RELATIVE_IMPORT = /\b(?:from|import)[\s(]+'(\.[^']*)'/g;
 
 /** The relative imports of one file: static, type-only, dynamic and re-exports. */

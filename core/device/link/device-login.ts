@@ -43,9 +43,14 @@ export class DeviceLogin {
     this.#saved = { replaces, passwords, releaseKeys: saved?.releaseKeys ?? {} };
   }
 
+  /** The passwords to try in turn. */
+  get passwords(): (string | undefined)[] {
+    return [...new Set([...this.#saved.passwords, this.#options.password])];
+  }
+
   get password(): string | undefined {
-    const candidates = [...new Set([...this.#saved.passwords, this.#options.password])];
-    return candidates[this.#refusals % candidates.length];
+    const { passwords } = this;
+    return passwords[this.#refusals % passwords.length];
   }
 
   get releaseKeys(): string[] {

@@ -12,33 +12,32 @@ export interface DeviceTls {
   key?: string | undefined;
 }
 
-/** Parses each file, because Node ignores a CA that is not PEM. Throws CONFIG_UNREADABLE and CONFIG_INVALID. */
-export function readDeviceTls({ caFile, certFile, keyFile }: TlsFiles): DeviceTls {
+/** Reads what is not `given`. Parses each part, because Node ignores a CA that is not PEM. Throws CONFIG_UNREADABLE and CONFIG_INVALID. */
+export function readDeviceTls({ caFile, certFile, keyFile }: TlsFiles, given: DeviceTls = {}): DeviceTls {
   const certificateOf = (pem: string): X509Certificate => new X509Certificate(pem);
-  const ca = readPem(caFile, 'certificate', certificateOf);
-  const cert = readPem(certFile, 'certificate', certificateOf);
-  const key = readPem(keyFile, 'private key without a passphrase', createPrivateKey);
+  const ca = readPem(given.ca, caFile, 'certificate', certificateOf);
+  const cert = readPem(given.cert, certFile, 'certificate', certificateOf);
+  const key = readPem(given.key, keyFile, 'private key without a passphrase', createPrivateKey);
   if ((cert === undefined) !== (key === undefined)) {
     throw new LatticeError('CONFIG_INVALID', 'A client certificate and its key must be given together.');
   }
   if (cert !== undefined && key !== undefined && !certificateOf(cert).checkPrivateKey(createPrivateKey(key))) {
-    throw new LatticeError('CONFIG_INVALID', `${keyFile} is not the key of the certificate in ${certFile}.`);
+    throw new LatticeError('CONFIG_INVALID', `${keyFile ?? 'The key'} is not the key of the certificate${certFile ? ` in ${certFile}` : ''}.`);
   }
   return { ca, cert, key };
 }
 
-function readPem(file: string | undefined, expected: string, parse: (pem: string) => unknown): string | undefined {
-  if (file === undefined) return undefined;
-  let pem: string;
+function readPem(given: string | undefined, file: string | undefined, expected: string, parse: (pem: string) => unknown): string | undefined {
+  let pem = given;
   try {
-    pem = readFileSync(file, 'utf8');
+    if (file !== undefined) pem ??= readFileSync(file, 'utf8');
   } catch (cause) {
     throw new LatticeError('CONFIG_UNREADABLE', `${file}: ${messageOf(cause)}.`, { cause });
   }
   try {
-    parse(pem);
+    if (pem !== undefined) parse(pem);
   } catch (cause) {
-    throw new LatticeError('CONFIG_INVALID', `${file} does not contain a PEM ${expected}.`, { cause });
+    throw new LatticeError('CONFIG_INVALID', `${given === undefined ? file : 'A TLS option'} does not contain a PEM ${expected}.`, { cause });
   }
   return pem;
 }

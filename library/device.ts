@@ -1,0 +1,153 @@
+import { homedir, hostname } from 'node:os';
+import { join, resolve } from 'node:path';
+import { z } from 'zod';
+import { builtInMethods, CallLog, CallServer, method } from '../core/device/calls/index.ts';
+import { ShadowClient } from '../core/device/link/index.ts';
+import { openUplink, SettingsFile, type Uplink, type UplinkConfig, type UplinkLog } from '../core/device/uplink/index.ts';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
+import { machineBoot } from '../core/files/index.ts';
+import type { DeviceMeta } from '../core/protocol/index.ts';
+import { systemRandom } from '../core/random/index.ts';
+import { systemClock as clock, waitAtMost } from '../core/time/index.ts';
+import { VERSION } from '../core/version.ts';
+import type { Counts, Device, DeviceOptions, Settings } from './api.d.ts';
+import { ConnectionState } from './connection.ts';
+import { checkOptions, DEVICE_OPTIONS, invalid } from './options.ts';
+import { checkReading } from './reading.ts';
+
+const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
+const TIME_WAIT_MS = 10_000;
+/** Exceeds the wait for time sync, so that a program that records one reading and closes gets it sent. */
+const CLOSE_TIMEOUT_MS = 15_000;
+/** How long `close` waits for running methods, one of which may be its caller. */
+const METHODS_TIMEOUT_MS = 2_000;
+
+export async function connect<S extends Settings = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>> {
+  const { brokers, tls } = checkOptions(options, DEVICE_OPTIONS);
+  const config = configOf(options, brokers);
+  const { site, device: name, dataDir } = config;
+  const state = new ConnectionState();
+  const warn = (error: unknown): void => state.emit('warning', coded(error));
+  const meta: DeviceMeta = { name, manufacturer: 'lattice-mesh', model: 'Node.js', software: VERSION, source: 'sensor' };
+  const uplink: Uplink = await openUplink(config, {
+    clock,
+    random: systemRandom(),
+    log: logTo(warn),
+    tls,
+    meta,
+    osBootId: await machineBoot(),
+    order: () => 'oldest-first',
+    events: {
+      up(broker) {
+        shadow.linkUp();
+        state.online(broker);
+      },
+      down: (error) => state.offline(error),
+      refused: (error) => state.offline(error),
+      heard(kind, payload) {
+        if (closing !== undefined) return;
+        if (kind === 'cmd') void calls.take(payload);
+        else shadow.heard(kind, payload);
+      },
+    },
+  }).catch((error: unknown) => Promise.reject(coded(error, 'DISK_FAILED')));
+  const records = await CallLog.open(join(dataDir, 'calls'), clock).catch(async (error: unknown) => {
+    await uplink.stop(0);
+    throw coded(error, 'DISK_FAILED');
+  });
+  const defaults = options.settings ?? ({} as S);
+  const settings = await SettingsFile.open<S>({
+    path: join(dataDir, 'settings.json'),
+    schemas: Object.fromEntries(Object.entries(defaults).map(([key, value]) => [key, sameType(value)])),
+    defaults,
+    accept: options.onSettings,
+    onDamaged: (reason) => warn(invalid(`The saved settings are ignored: ${reason}`)),
+  });
+  const shadow = new ShadowClient({
+    state: () => settings.current,
+    apply: (desired) => settings.apply(desired),
+    publish: (...message) => uplink.link.publish(...message),
+    onFault: warn,
+  });
+  const methods = builtInMethods({ identify: () => ({ ...meta, host: hostname() }) });
+  for (const [key, run] of Object.entries(options.methods ?? {}))
+    methods[key] = method(z.record(z.string(), z.unknown()), run, { hasEffect: true });
+  const calls = new CallServer({ methods, records, clock, nowMs: () => uplink.timestamps.nowMs(), answer: uplink.answer });
+
+  let lastWrite: Promise<unknown> = Promise.resolve();
+  let closing: Promise<Counts> | undefined;
+  const counts = (): Counts => ({ ...uplink.counts(), buffered: uplink.buffered });
+  const stop = async (timeoutMs: number): Promise<Counts> => {
+    await waitAtMost(clock, METHODS_TIMEOUT_MS, Promise.all([shadow.stop(), calls.stop()]));
+    await lastWrite;
+    await uplink.stop(timeoutMs).finally(() => records.close());
+    state.isOnline = false;
+    return counts();
+  };
+  const device = {
+    site,
+    name,
+    dataDir,
+    get settings() {
+      return settings.current;
+    },
+    counts,
+    async record(given: unknown, time?: unknown): Promise<void> {
+      if (closing !== undefined)
+        throw new LatticeError('USAGE', `${name} is closed.`, { remedy: 'Call connect() again.' });
+      const { values, tsMs } = checkReading(given, time, uplink.timestamps.latestMs());
+      const written = uplink.recorder.record(values, tsMs);
+      lastWrite = written.catch(() => {});
+      await written;
+    },
+    close({ timeoutMs = CLOSE_TIMEOUT_MS } = {}): Promise<Counts> {
+      closing ??= stop(timeoutMs);
+      return closing;
+    },
+  };
+  uplink.start();
+  return state.first(device, brokers.length * uplink.account.passwords.length);
+}
+
+function configOf<S extends Settings>(options: DeviceOptions<S>, brokers: string[]): UplinkConfig {
+  const { username, password, topic = '', bufferBytesMax = BUFFER_BYTES_MAX } = options;
+  const [, , topicSite, topicDevice] = topic.split('/');
+  const { site = topicSite, device = topicDevice ?? username } = options;
+  if (site === undefined || !DEVICE_OPTIONS.device.safeParse(device).success || device === undefined)
+    throw invalid('topic: is required, such as mesh/v1/home/greenhouse/state, or else site and device.');
+  // systemd sets STATE_DIRECTORY for a service with StateDirectory=, which may have no home folder.
+  const { STATE_DIRECTORY, XDG_STATE_HOME } = process.env;
+  const stateDir = (): string => STATE_DIRECTORY?.split(':')[0] || XDG_STATE_HOME || join(homedir(), '.local/state');
+  return {
+    site,
+    device,
+    brokers,
+    username,
+    password,
+    dataDir: resolve(options.dataDir ?? join(stateDir(), 'lattice/devices', site, device)),
+    buffer: { bytesMax: bufferBytesMax, wear: 'normal' },
+    time: { mode: options.time === 'system' ? 'system' : 'mqtt', servers: [], waitMsMax: TIME_WAIT_MS },
+    windowMax: 64,
+  };
+}
+
+function sameType(value: unknown): z.ZodType {
+  if (typeof value === 'number') return z.number();
+  if (typeof value === 'boolean') return z.boolean();
+  if (typeof value === 'string') return z.string();
+  if (Array.isArray(value)) return z.array(value.length > 0 ? z.union(value.map(sameType)) : z.json());
+  if (value === null) return z.json();
+  return z.looseObject(Object.fromEntries(Object.entries(value as object).map(([key, each]) => [key, sameType(each)])));
+}
+
+function coded(error: unknown, otherwise: ErrorCode = 'INTERNAL'): LatticeError {
+  if (error instanceof LatticeError) return error;
+  return new LatticeError(codeOf(error) === 'INTERNAL' ? otherwise : codeOf(error), messageOf(error), { cause: error });
+}
+
+/** Makes warnings of the errors that the shim would log. */
+function logTo(warn: (error: unknown) => void): UplinkLog {
+  const error = ({ code = 'DISK_FAILED', ...cause }: { code?: ErrorCode }, message: string): void =>
+    warn(new LatticeError(code, message, { cause }));
+  return { info() {}, warn() {}, error };
+}

@@ -1,0 +1,3 @@
+export { LatticeError } from '../core/errors/index.ts';
+export { connect } from './device.ts';
+export { subscribe } from './subscribe.ts';
