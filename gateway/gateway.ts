@@ -39,6 +39,7 @@ import {
   exportRoutes,
   inputRoutes,
   metricRoutes,
+  prometheusRoutes,
   storeRoutes,
 } from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
@@ -401,6 +402,8 @@ class Gateway {
     const { site, inputs } = this.#config;
     adminRoutes(api, admin);
     automationRoutes(api, this.#config, this.#automations?.service);
+    const directory = this.#alerts?.engine.directory;
+    prometheusRoutes(api, { site, clock: this.#site.meshClock, state: this.#fleet.state, registry, directory });
     storeRoutes(api, this.#config, this.#deps.clock);
     exportRoutes(api, {
       site,

@@ -23,6 +23,16 @@ export const GATEWAY = {
     response: gatewayStatusSchema,
   }),
   metrics: operation('GET /metrics', 'Prometheus metrics.', { responseType: 'text/plain' }),
+  readingMetrics: operation('GET /metrics/readings', "The site's latest values, for Prometheus.", {
+    responseType: 'text/plain; version=0.0.4; charset=utf-8',
+    query: z.strictObject({
+      maxAgeS: z.coerce
+        .number()
+        .positive()
+        .optional()
+        .describe('Leave out older values. Default: from how often each is reported.'),
+    }),
+  }),
   query: operation('GET /query', 'Query fleet statistics, such as `p95(temperature) by site last 10m`.', {
     console: true,
     query: z.object({ q: z.string() }),

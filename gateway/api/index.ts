@@ -12,3 +12,4 @@ export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';
 export { storeRoutes } from './store.ts';
 export { fillHlcMetrics } from './time-metrics.ts';
+export { prometheusRoutes } from './readings-metrics.ts';

@@ -1,5 +1,5 @@
 import type { Value } from '../../core/expression/index.ts';
-import type { DeviceRow } from '../series/index.ts';
+import { type DeviceRow, nextIntervalMs, staleAfterMs } from '../series/index.ts';
 
 /** A metric's latest value (null if unavailable), its timestamp and receive time, and its reporting interval (0 if not known yet). */
 export type Sample = [value: number | string | null, tsMs: number, seenMs: number, intervalMs: number];
@@ -18,13 +18,6 @@ export interface Moment {
   isLive: boolean;
 }
 
-/** By default a sample is stale after this many reporting intervals, within the limits of AGE_MS. */
-const INTERVALS = 3;
-const AGE_MS = { min: 120_000, unknown: 75 * 60_000, max: 3 * 3_600_000 };
-/** The interval is the longest recent gap between readings, since some sensors report in bursts. Each reading shrinks it by this. */
-const DECAY = 0.9;
-/** A shorter gap is between parts of one report. */
-const GAP_MS_MIN = 1_000;
 /** A sample may be this much newer than the reading that uses it, since clocks differ and shards are read independently. */
 const AHEAD_MS_MAX = 5_000;
 
@@ -51,8 +44,7 @@ export class Samples {
     // An older reading replaces a sample only in a replay, after the clock was set back, or if the sample is a seed.
     const mayGoBack = seenMs < lastSeenMs ? own === undefined || isLive : own === undefined && knownMs === 0;
     if (tsMs < lastMs && !mayGoBack) return;
-    const gapMs = Math.min(tsMs - lastMs, AGE_MS.max);
-    const intervalMs = gapMs < GAP_MS_MIN ? knownMs : Math.round(Math.max(gapMs, knownMs * DECAY));
+    const intervalMs = nextIntervalMs(knownMs, tsMs - lastMs);
     let device = this.#own.get(row.key);
     if (device?.row !== row) {
       device = { row, samples: new Map(), unsaved: new Set() };
@@ -106,7 +98,5 @@ export class Samples {
 }
 
 function fresh([value, , , intervalMs]: Sample, ageMs: number, maxAgeMs: number | undefined): Value {
-  const usualMs =
-    intervalMs === 0 ? AGE_MS.unknown : Math.min(Math.max(INTERVALS * intervalMs, AGE_MS.min), AGE_MS.max);
-  return ageMs <= (maxAgeMs ?? usualMs) ? (value ?? undefined) : undefined;
+  return ageMs <= (maxAgeMs ?? staleAfterMs(intervalMs)) ? (value ?? undefined) : undefined;
 }

@@ -10,13 +10,15 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
-import type { DeviceEntry } from '../registry/index.ts';
+import type { DeviceEntry, LiveDevice } from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
+import { type Freshness, freshnessOf, isUnchanged } from './freshness.ts';
 import type { LastValues } from './last-values.ts';
 import {
   ADDRESS_LEAF,
   AVAILABILITY_LEAF,
   DEVICES,
+  FRESHNESS_LEAF,
   INPUT_LEAF,
   ISSUES_LEAF,
   LABEL_PREFIX,
@@ -81,6 +83,27 @@ export class SharedDevices {
   get(site: string, device: string): DeviceEntry | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
     return doc && entryOf(doc, this.#settings);
+  }
+
+  /** A device's newest entry, and when its numbers go stale. Unlike `entries`, it causes no write. */
+  latest(site: string, device: string, own: LiveDevice | undefined): (DeviceEntry & { freshness: Freshness | undefined }) | undefined {
+    const doc = this.#state.doc(DEVICES, `${site}/${device}`);
+    const isOwnNewer = own?.wasSeenAfter(((doc && seenMsOf(doc)) ?? 0) + 1) === true;
+    const entry = isOwnNewer ? this.complete(own.entry()) : this.get(site, device);
+    return entry && { ...entry, freshness: isOwnNewer ? this.freshness(own) : freshnessIn(doc) };
+  }
+
+  /** The saved freshness, updated with the device's unsaved readings; the same array if they change nothing. */
+  freshness(own: LiveDevice): Freshness {
+    const doc = this.#state.doc(DEVICES, own.row.key);
+    const freshness = freshnessIn(doc);
+    if (own.hasSavedFreshness && freshness !== undefined && isUnchanged(own, freshness)) return freshness;
+    const numbers: string[] = [];
+    for (const { leaf, value } of doc?.leaves() ?? []) {
+      const metric = typeof value === 'number' ? metricOf(leaf) : undefined;
+      if (metric !== undefined) numbers.push(metric);
+    }
+    return freshnessOf(own, { numbers, seenMs: doc && seenMsOf(doc), freshness });
   }
 
   /** The unit that the device states for a metric that is not in the built-in table. */
@@ -172,6 +195,11 @@ function nameOf({ key }: Doc): { site: string; device: string } {
 function seenMsOf(doc: Doc): number | undefined {
   const seenMs = doc.leaf(SEEN_LEAF)?.value;
   return typeof seenMs === 'number' ? seenMs : undefined;
+}
+
+function freshnessIn(doc: Doc | undefined): Freshness | undefined {
+  const value = doc?.leaf(FRESHNESS_LEAF)?.value;
+  return Array.isArray(value) ? (value as Freshness) : undefined;
 }
 
 function metaOf(value: unknown): DeviceMeta | undefined {

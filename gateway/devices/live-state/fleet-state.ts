@@ -19,6 +19,7 @@ import {
   ADDRESS_LEAF,
   AVAILABILITY_LEAF,
   DEVICES,
+  FRESHNESS_LEAF,
   INPUT_LEAF,
   META_LEAF,
   metricLeaf,
@@ -88,6 +89,11 @@ export class FleetState {
       isAlone: () => options.otherSites.length === 0 && this.#members.every((member) => member === options.name),
       write: (key, leaf, value) => {
         if (this.#get(key, leaf) !== value) shared.write({ collection: DEVICES, key, leaf }, value);
+      },
+      beforeWrite: (device) => {
+        const [{ key }, freshness] = [device.row, this.devices.freshness(device) as StateValue];
+        if (freshness !== this.#get(key, FRESHNESS_LEAF)) this.#set(key, FRESHNESS_LEAF, freshness);
+        device.hasSavedFreshness = true;
       },
       // Restores the record of which input (firmware type) the device uses, in case another gateway removed the device while it
       // still reports to this one.

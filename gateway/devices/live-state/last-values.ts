@@ -15,6 +15,8 @@ export interface LastValuesOptions {
   isAlone: () => boolean;
   /** Writes one field (`leaf`) of a device's CRDT document, whose `key` is `site/device`. */
   write: (key: string, leaf: string, value: MetricValue | null | undefined) => void;
+  /** Called while the CRDT state still has the device's previous last-seen time. */
+  beforeWrite?: (device: LiveDevice) => void;
   onWritten?: (device: LiveDevice) => void;
   onFlushed?: () => void;
   onRefused: (error: unknown) => void;
@@ -80,12 +82,13 @@ export class LastValues {
   }
 
   #write(devices: readonly LiveDevice[]): void {
-    const { clock, write, onWritten, onRefused, onFlushed } = this.#options;
+    const { clock, write, beforeWrite, onWritten, onRefused, onFlushed } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const device of devices) {
       const { key } = device.row;
       device.savedMs = nowMs;
       try {
+        beforeWrite?.(device);
         device.takeUnsaved((name, value) => {
           write(key, metricLeaf(name), value);
           if (device.hasRawValues) write(key, RAW_PREFIX + name, device.rawValue(name));

@@ -7,6 +7,8 @@ export const META_LEAF = '=meta';
 export const AVAILABILITY_LEAF = '=availability';
 /** The receive time of the last reading, in epoch ms. */
 export const SEEN_LEAF = '=seen';
+/** When the device's numbers go stale; see freshness.ts. */
+export const FRESHNESS_LEAF = '=fresh';
 export const INPUT_LEAF = '=input';
 /** Where the device takes switch commands. */
 export const ADDRESS_LEAF = '=address';

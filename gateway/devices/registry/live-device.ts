@@ -7,7 +7,7 @@ import type {
   MetricValue,
   Values,
 } from '../../../core/protocol/index.ts';
-import { Column, type DeviceRow, liveValue, type ReadingBatch, Shape } from '../../series/index.ts';
+import { Column, type DeviceRow, liveValue, nextIntervalMs, type ReadingBatch, Shape } from '../../series/index.ts';
 
 /** A snapshot of what is known of a device. */
 export interface DeviceEntry {
@@ -70,6 +70,8 @@ export class LiveDevice {
   queues = 0;
   /** When its values were last written to the CRDT state, by the monotonic clock. */
   savedMs = Number.NEGATIVE_INFINITY;
+  /** Whether this process has written when its numbers go stale. */
+  hasSavedFreshness = false;
   tsMs = Number.NaN;
   // Uses -Infinity instead of undefined, since V8 updates a field that is always a number without allocating.
   #seenMs = Number.NEGATIVE_INFINITY;
@@ -77,6 +79,8 @@ export class LiveDevice {
   #names: readonly string[] = [];
   #bits: number[] = [];
   #numbers: number[] = [];
+  /** Two numbers for each slot: when its number last arrived (NaN if not in this process), and its reporting interval. */
+  #arrivals: number[] = [];
   #others: (string | boolean)[] | undefined;
   /** The raw value by slot, or NaN if the latest value is unchanged. Undefined until a reading has a raw value. */
   #raws: number[] | undefined;
@@ -90,7 +94,10 @@ export class LiveDevice {
     return this.#seenMs === Number.NEGATIVE_INFINITY ? undefined : this.#seenMs;
   }
 
+  /** Moves the metrics' own receive times by as much. */
   set lastSeenMs(seenMs: number | undefined) {
+    const byMs = (seenMs ?? Number.NaN) - this.#seenMs;
+    this.#arrivals = this.#arrivals.map((each, at) => (at % 2 === 0 ? each + byMs : each));
     this.#seenMs = seenMs ?? Number.NEGATIVE_INFINITY;
   }
 
@@ -107,12 +114,15 @@ export class LiveDevice {
     const slots = SLOTS.get(shape) ?? this.#addSlots(shape);
     const bits = this.#bits;
     const numbers = this.#numbers;
+    const arrivals = this.#arrivals;
     const at = batch.valueAt[index] as number;
     let change = 0;
     this.#seenMs = seenMs;
     this.tsMs = batch.tsMs[index] as number;
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
+      arrivals[2 * slot + 1] = nextIntervalMs(arrivals[2 * slot + 1]!, seenMs - arrivals[2 * slot]!);
+      arrivals[2 * slot] = seenMs;
       if (shape.kinds[field] !== 'number' || ((bits[slot] as number) | UNSAVED) !== NEW_NUMBER) {
         change |= this.#set(slot, liveValue(batch, index, field), UNSAVED);
         continue;
@@ -125,6 +135,15 @@ export class LiveDevice {
     if (shape.unavailable !== undefined) for (const name of shape.unavailable) change |= this.#setUnavailable(name);
     if (shape.rawOf !== undefined || this.#raws !== undefined) this.#setRaws(shape, slots, batch.values, at);
     return change;
+  }
+
+  /** Visits the available numbers that this process has received. An interval of 0 is not known yet. */
+  forEachArrival(visit: (metric: string, seenMs: number, intervalMs: number) => void): void {
+    for (let slot = 0; slot < this.#names.length; slot++) {
+      const seenMs = this.#arrivals[2 * slot] as number;
+      if (((this.#bits[slot] as number) & (NUMBER | UNAVAILABLE)) === NUMBER && Number.isFinite(seenMs))
+        visit(this.#names[slot] as string, seenMs, this.#arrivals[2 * slot + 1] as number);
+    }
   }
 
   get hasRawValues(): boolean {
@@ -287,5 +306,6 @@ export class LiveDevice {
     this.#names = this.#names.concat(names);
     this.#bits = this.#bits.concat(names.map(() => 0));
     this.#numbers = this.#numbers.concat(names.map(() => Number.NaN));
+    this.#arrivals = this.#arrivals.concat(names.flatMap(() => [Number.NaN, 0]));
   }
 }

@@ -11,6 +11,7 @@ const RIGHTS = `
 GET /health public
 GET /status reader console
 GET /metrics reader
+GET /metrics/readings reader
 GET /query reader console
 GET /time reader console
 POST /time/set operator time.set

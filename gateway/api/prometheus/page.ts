@@ -1,0 +1,81 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { DeviceLabel } from '../../../core/protocol/index.ts';
+import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { type Family, familyOf } from './names.ts';
+
+export interface PageSource {
+  /** Read lazily, a few devices in each turn of the event loop. */
+  devices: Iterable<DeviceEntry & DeviceLabel & { freshness: Freshness | undefined }>;
+  nowMs: number;
+  /** Replaces the limit on a value's age that follows from its reporting interval. */
+  maxAgeMs?: number | undefined;
+}
+
+type Header = Pick<Family, 'name' | 'type' | 'help'>;
+
+const SERIES_PER_TURN = 1_000;
+const gauge = (name: string, help: string): Header => ({ name: `lattice_device_${name}`, type: 'gauge', help });
+const LAST_SEEN = gauge('last_seen_timestamp_seconds', "When the device's last reading arrived");
+const ONLINE = gauge('online', '1 while the device reports that it is online');
+const INFO = gauge('info', "The device's display name, manufacturer and model");
+
+/**
+ * The latest values in Prometheus' text format 0.0.4, in chunks. prom-client would build the page in one turn of the event loop.
+ * Samples have no timestamp, so that Prometheus marks a series as stale as soon as it is left out.
+ */
+export async function readingsPage({ devices, nowMs, maxAgeMs }: PageSource): Promise<Buffer[]> {
+  const families = new Map<string, Family>();
+  const page = new Map<string, { chunks: Buffer[]; text: string }>();
+  let series = 0;
+  const add = ({ name, type, help }: Header, labels: string, value: number): void => {
+    const part = page.get(name) ?? { chunks: [], text: `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n` };
+    page.set(name, part);
+    if (Number.isFinite(value)) part.text += `${name}{${labels.slice(1)}} ${value}\n`;
+    series++;
+    if (part.text.length < 65_536) return;
+    part.chunks.push(Buffer.from(part.text));
+    part.text = '';
+  };
+  for (const entry of devices) {
+    const { site, device, location, label, meta, metrics, lastSeenMs, availability, freshness } = entry;
+    const own = labelsOf({ site, device, location });
+    add(INFO, own + labelsOf({ name: label, manufacturer: meta?.manufacturer, model: meta?.model }), 1);
+    if (availability !== undefined) add(ONLINE, own, Number(availability === 'online'));
+    if (lastSeenMs !== undefined) add(LAST_SEEN, own, Math.round(lastSeenMs) / 1_000);
+    // A state may be sent only when it changes, so it lasts as long as the device's slowest number would.
+    const limits = Object.keys(metrics).map((metric) => ageLimitOf(freshness, metric)[0]);
+    for (const [metric, value] of Object.entries(metrics)) {
+      const [limitMs, seenMs = lastSeenMs] =
+        typeof value === 'number' ? ageLimitOf(freshness, metric) : [Math.max(...limits)];
+      if (value === null || seenMs === undefined || nowMs - seenMs > (maxAgeMs ?? limitMs)) continue;
+      const numeric = ownValue(entry.roles, metric) === 'counter' ? 'counter' : 'gauge';
+      const kind = typeof value === 'number' ? numeric : typeof value === 'string' ? 'text' : 'boolean';
+      const unit = ownValue(entry.units, metric);
+      const key = JSON.stringify([metric, kind, unit]);
+      const family = families.get(key) ?? familyOf(metric, kind, unit);
+      families.set(key, family);
+      const labels = own + labelsOf({ metric, unit: family.unit, value: kind === 'text' ? String(value) : undefined });
+      add(family, labels, kind === 'text' ? 1 : family.convert(Number(value)));
+    }
+    if (series < SERIES_PER_TURN) continue;
+    series = 0;
+    await nextTurn();
+  }
+  const sorted = [...page].sort(([one], [other]) => (one < other ? -1 : 1));
+  return sorted.flatMap(([, { chunks, text }]) => [...chunks, Buffer.from(text)]);
+}
+
+function ownValue<T>(byMetric: Record<string, T> | undefined, metric: string): T | undefined {
+  return byMetric !== undefined && Object.hasOwn(byMetric, metric) ? byMetric[metric] : undefined;
+}
+
+/** Each label with a leading comma. An empty one is left out, which means the same to Prometheus. */
+function labelsOf(labels: Record<string, string | undefined>): string {
+  let text = '';
+  for (const [name, value] of Object.entries(labels)) {
+    // The format has JSON's escapes for a backslash, a quote and a line feed, and none for other control characters.
+    if (value) text += `,${name}=${JSON.stringify(value.replace(/(?!\n)[\p{Cc}\p{Cs}]/gu, '\ufffd'))}`;
+  }
+  return text;
+}
