@@ -2,12 +2,12 @@ import { hostname } from 'node:os';
 import { z } from 'zod';
 import { timeServerSchema } from '../core/clock-sync/mesh-clock/index.ts';
 import { artifactNameSchema, hashSchema } from '../core/device/artifacts/index.ts';
+import { BACKFILL_ORDERS } from '../core/device/uplink/index.ts';
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
-import { BACKFILL_ORDERS } from '../core/device/uplink/index.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import type { Recorder } from '../core/device/uplink/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
 import type { Values } from '../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../core/time/index.ts';
 import type { ShimConfig } from './config.ts';
 import { GpioInputs } from './gpio/index.ts';
-import type { Recorder } from '../core/device/uplink/index.ts';
 import { Reporting } from './reporting.ts';
 import type { SensorFs } from './sensor-fs.ts';
 import { SensorNames } from './sensor-names.ts';

@@ -122,7 +122,9 @@ export interface Subscription extends Connection, AsyncIterable<Reading> {
  * Starts a device. If no broker is reachable, it resolves within five seconds all the same, and buffers readings until one is.
  * Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID, DATA_LOCKED or a DISK_ code.
  */
-export declare function connect<S extends Settings = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>>;
+export declare function connect<S extends Settings = Record<never, never>>(
+  options: DeviceOptions<S>,
+): Promise<Device<S>>;
 
 /** Subscribes to the site's readings. Resolves and rejects as `connect` does, and reconnects by itself. */
 export declare function subscribe(options: SubscribeOptions): Promise<Subscription>;

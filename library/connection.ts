@@ -44,7 +44,10 @@ export class ConnectionState {
   }
 
   /** Returns the client once it is online or all `attempts` have failed. Closes it and rejects if it was refused. */
-  async first<Client extends { close(): Promise<unknown> }>(client: Client, attempts: number): Promise<Client & Connection> {
+  async first<Client extends { close(): Promise<unknown> }>(
+    client: Client,
+    attempts: number,
+  ): Promise<Client & Connection> {
     this.#attemptsLeft = attempts;
     await waitAtMost(systemClock, FIRST_ATTEMPT_MS, this.#attempted.promise);
     const fatal = this.#fatal;

@@ -3,7 +3,13 @@ import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { builtInMethods, CallLog, CallServer, method } from '../core/device/calls/index.ts';
 import { ShadowClient } from '../core/device/link/index.ts';
-import { openUplink, SettingsFile, type Uplink, type UplinkConfig, type UplinkLog } from '../core/device/uplink/index.ts';
+import {
+  openUplink,
+  SettingsFile,
+  type Uplink,
+  type UplinkConfig,
+  type UplinkLog,
+} from '../core/device/uplink/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
 import { machineBoot } from '../core/files/index.ts';
 import type { DeviceMeta } from '../core/protocol/index.ts';
@@ -22,13 +28,21 @@ const CLOSE_TIMEOUT_MS = 15_000;
 /** How long `close` waits for running methods, one of which may be its caller. */
 const METHODS_TIMEOUT_MS = 2_000;
 
-export async function connect<S extends Settings = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>> {
+export async function connect<S extends Settings = Record<never, never>>(
+  options: DeviceOptions<S>,
+): Promise<Device<S>> {
   const { brokers, tls } = checkOptions(options, DEVICE_OPTIONS);
   const config = configOf(options, brokers);
   const { site, device: name, dataDir } = config;
   const state = new ConnectionState();
   const warn = (error: unknown): void => state.emit('warning', coded(error));
-  const meta: DeviceMeta = { name, manufacturer: 'lattice-mesh', model: 'Node.js', software: VERSION, source: 'sensor' };
+  const meta: DeviceMeta = {
+    name,
+    manufacturer: 'lattice-mesh',
+    model: 'Node.js',
+    software: VERSION,
+    source: 'sensor',
+  };
   const uplink: Uplink = await openUplink(config, {
     clock,
     random: systemRandom(),
@@ -72,7 +86,13 @@ export async function connect<S extends Settings = Record<never, never>>(options
   const methods = builtInMethods({ identify: () => ({ ...meta, host: hostname() }) });
   for (const [key, run] of Object.entries(options.methods ?? {}))
     methods[key] = method(z.record(z.string(), z.unknown()), run, { hasEffect: true });
-  const calls = new CallServer({ methods, records, clock, nowMs: () => uplink.timestamps.nowMs(), answer: uplink.answer });
+  const calls = new CallServer({
+    methods,
+    records,
+    clock,
+    nowMs: () => uplink.timestamps.nowMs(),
+    answer: uplink.answer,
+  });
 
   let lastWrite: Promise<unknown> = Promise.resolve();
   let closing: Promise<Counts> | undefined;

@@ -5,7 +5,11 @@ import type { Reading } from './api.d.ts';
 const HEADER = ['ts', 'seq', 'boot', 'tq'];
 
 /** Refuses here what the site would refuse later, when the caller could no longer be told. Throws a READING_ code. */
-export function checkReading(values: unknown, time: unknown, nowMs: number): { values: Values; tsMs: number | undefined } {
+export function checkReading(
+  values: unknown,
+  time: unknown,
+  nowMs: number,
+): { values: Values; tsMs: number | undefined } {
   const refuse = (reason: string): LatticeError => new LatticeError('READING_SCHEMA', reason);
   if (!isObject(values)) throw refuse('A reading is an object, such as { temperature: 21.5 }.');
   for (const [name, value] of Object.entries(values)) {

@@ -1,10 +1,10 @@
 import { Readable } from 'node:stream';
+import type { FastifyInstance } from 'fastify';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import type { AlertService } from '../alerts/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { DeviceRegistry } from '../devices/registry/index.ts';
-import type { FastifyInstance } from 'fastify';
 import { router } from './router.ts';
 
 export interface PrometheusApi {
@@ -19,7 +19,10 @@ export interface PrometheusApi {
 /** Without a quorum, a scrape does not wait longer for the labels, and uses this node's copy. */
 const LABELS_TIMEOUT_MS = 2_000;
 
-export function prometheusRoutes(app: FastifyInstance, { site, clock, state, registry, directory }: PrometheusApi): void {
+export function prometheusRoutes(
+  app: FastifyInstance,
+  { site, clock, state, registry, directory }: PrometheusApi,
+): void {
   function* devices() {
     for (const [device] of [...(state?.devices.lastSeen(site) ?? [])]) {
       const entry = state?.devices.latest(site, device, registry.find(site, device));

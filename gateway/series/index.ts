@@ -1,5 +1,5 @@
 export { FLAGS, liveValue, NONE, ReadingBatch } from './batch.ts';
 export { decodedFields, interned, Reshape, type Stage } from './reshape.ts';
 export { Column, DeviceRow, SeriesRow, Shape, type StoredFields } from './rows.ts';
-export { SeriesTable } from './table.ts';
 export { nextIntervalMs, staleAfterMs } from './staleness.ts';
+export { SeriesTable } from './table.ts';

@@ -1,7 +1,7 @@
-import type { CallRecords } from './records.ts';
 import { type DeviceReply, deviceReplySchema } from '../../protocol/index.ts';
 import type { Clock } from '../../time/index.ts';
 import { openLog, type SegmentedLog } from '../../wal/index.ts';
+import type { CallRecords } from './records.ts';
 
 /** Enough for thousands of replies; the oldest are dropped. */
 const BYTES_MAX = 1024 * 1024;

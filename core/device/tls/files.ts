@@ -22,12 +22,20 @@ export function readDeviceTls({ caFile, certFile, keyFile }: TlsFiles, given: De
     throw new LatticeError('CONFIG_INVALID', 'A client certificate and its key must be given together.');
   }
   if (cert !== undefined && key !== undefined && !certificateOf(cert).checkPrivateKey(createPrivateKey(key))) {
-    throw new LatticeError('CONFIG_INVALID', `${keyFile ?? 'The key'} is not the key of the certificate${certFile ? ` in ${certFile}` : ''}.`);
+    throw new LatticeError(
+      'CONFIG_INVALID',
+      `${keyFile ?? 'The key'} is not the key of the certificate${certFile ? ` in ${certFile}` : ''}.`,
+    );
   }
   return { ca, cert, key };
 }
 
-function readPem(given: string | undefined, file: string | undefined, expected: string, parse: (pem: string) => unknown): string | undefined {
+function readPem(
+  given: string | undefined,
+  file: string | undefined,
+  expected: string,
+  parse: (pem: string) => unknown,
+): string | undefined {
   let pem = given;
   try {
     if (file !== undefined) pem ??= readFileSync(file, 'utf8');
@@ -37,7 +45,11 @@ function readPem(given: string | undefined, file: string | undefined, expected: 
   try {
     if (pem !== undefined) parse(pem);
   } catch (cause) {
-    throw new LatticeError('CONFIG_INVALID', `${given === undefined ? file : 'A TLS option'} does not contain a PEM ${expected}.`, { cause });
+    throw new LatticeError(
+      'CONFIG_INVALID',
+      `${given === undefined ? file : 'A TLS option'} does not contain a PEM ${expected}.`,
+      { cause },
+    );
   }
   return pem;
 }

@@ -1,3 +1,5 @@
+import type { TimeServer } from '../../clock-sync/mesh-clock/index.ts';
+
 /** The part of a device's configuration that its uplink needs; firmware-shim/config.ts describes each key. */
 export interface UplinkConfig {
   site: string;
@@ -9,7 +11,7 @@ export interface UplinkConfig {
   updates?: { keys: readonly string[] } | undefined;
   dataDir: string;
   buffer: { bytesMax: number; wear: 'normal' | 'low' };
-  time: { mode: 'mqtt' | 'udp' | 'system'; servers: readonly string[]; waitMsMax: number };
+  time: { mode: 'mqtt' | 'udp' | 'system'; servers: readonly TimeServer[]; waitMsMax: number };
   windowMax: number;
 }
 

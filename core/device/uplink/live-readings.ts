@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import type { Link } from '../link/index.ts';
 import { errnoOf, LatticeError } from '../../errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../time/index.ts';
+import type { Link } from '../link/index.ts';
 import { messageFor } from './packs.ts';
 import type { Timestamps } from './time/index.ts';
 

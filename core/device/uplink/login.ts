@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { derivedPassword } from '../../auth/index.ts';
-import { siteArtifactKey } from '../artifacts/index.ts';
-import { DeviceLogin, type SavedLogin, savedLoginSchema } from '../link/index.ts';
 import { errnoOf, messageOf } from '../../errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
+import { siteArtifactKey } from '../artifacts/index.ts';
+import { DeviceLogin, type SavedLogin, savedLoginSchema } from '../link/index.ts';
 import type { UplinkConfig, UplinkLog } from './config.ts';
 
 /** The configured login, or its replacement after a site key rotation. */
@@ -30,7 +30,7 @@ export async function openShimLogin(
         log.error({ path, reason: messageOf(error) }, 'could not save the new credentials; keeping the old ones');
         throw error;
       });
-      log.info('the site key was rotated; saved the new credentials');
+      log.info({}, 'the site key was rotated; saved the new credentials');
     },
   });
 }

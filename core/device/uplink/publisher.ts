@@ -1,8 +1,8 @@
-import type { Link } from '../link/index.ts';
 import { LatticeError } from '../../errors/index.ts';
 import type { Gap } from '../../protocol/index.ts';
 import type { Clock } from '../../time/index.ts';
 import type { DurableLog, LogCursor } from '../../wal/index.ts';
+import type { Link } from '../link/index.ts';
 import type { Boots } from './boots.ts';
 import { type Item, Packer } from './packs.ts';
 import type { Published } from './published.ts';

@@ -75,7 +75,7 @@ export function familyOf(metric: string, kind: 'gauge' | 'counter' | 'boolean' |
   };
 }
 
-function baseUnitOf(unit: string): Pick<Family, 'convert'> & { suffix: string } | undefined {
+function baseUnitOf(unit: string): (Pick<Family, 'convert'> & { suffix: string }) | undefined {
   // Fifteen digits hide the multiplication's rounding error.
   const scaled = (value: number, factor: number): number =>
     factor === 1 ? value : Number((value * factor).toPrecision(15));
@@ -91,7 +91,10 @@ function baseUnitOf(unit: string): Pick<Family, 'convert'> & { suffix: string } 
 function wordsOf(metric: string): string {
   const plain = metric.normalize('NFKD').replace(/\p{M}/gu, '');
   const words: string[] = [];
-  for (let word of plain.replace(/(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase().match(/[a-z0-9]+/g) ?? ['value']) {
+  for (let word of plain
+    .replace(/(?<=[a-z])(?=[A-Z])/g, '_')
+    .toLowerCase()
+    .match(/[a-z0-9]+/g) ?? ['value']) {
     while (FORBIDDEN.test(word)) word = (words.pop() ?? 'value') + word;
     words.push(word);
   }

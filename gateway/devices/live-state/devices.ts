@@ -86,7 +86,11 @@ export class SharedDevices {
   }
 
   /** A device's newest entry, and when its numbers go stale. Unlike `entries`, it causes no write. */
-  latest(site: string, device: string, own: LiveDevice | undefined): (DeviceEntry & { freshness: Freshness | undefined }) | undefined {
+  latest(
+    site: string,
+    device: string,
+    own: LiveDevice | undefined,
+  ): (DeviceEntry & { freshness: Freshness | undefined }) | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
     const isOwnNewer = own?.wasSeenAfter(((doc && seenMsOf(doc)) ?? 0) + 1) === true;
     const entry = isOwnNewer ? this.complete(own.entry()) : this.get(site, device);

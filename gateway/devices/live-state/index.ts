@@ -1,5 +1,5 @@
 export { stateConfigSchema } from './config.ts';
 export { FleetState } from './fleet-state.ts';
+export { ageLimitOf, type Freshness } from './freshness.ts';
 export { SharedStore } from './shared-store.ts';
 export { SiteLink } from './site-link.ts';
-export { ageLimitOf, type Freshness } from './freshness.ts';

@@ -2,8 +2,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { LiveReadings } from '../../../../core/device/uplink/live-readings.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 let folder: string;

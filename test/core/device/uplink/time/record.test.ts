@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { parseReading } from '../../../../../core/protocol/index.ts';
 import {
   encodeRecord,
   lastRecordOf,
@@ -8,6 +7,7 @@ import {
   restamped,
   withProvisionalTime,
 } from '../../../../../core/device/uplink/time/record.ts';
+import { parseReading } from '../../../../../core/protocol/index.ts';
 
 const T = 1_763_800_000_000;
 const moment = { osBoot: 'a1b2c3d4e5f6', monotonicMs: 8_123.45678 };

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { FollowedClock } from '../../../../../core/clock-sync/mesh-clock/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
 import { encodeRecord } from '../../../../../core/device/uplink/time/record.ts';
 import { type LastRecord, withCurrentBoot } from '../../../../../core/device/uplink/time/time-lines.ts';
 import { Timestamps } from '../../../../../core/device/uplink/time/timestamps.ts';
+import { seededRandom } from '../../../../../core/random/index.ts';
+import { VirtualClock } from '../../../../../core/time/index.ts';
 
 const T = 1_763_800_000_000;
 const LIFE = 'a1b2c3d4e5f6';
