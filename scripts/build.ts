@@ -61,10 +61,7 @@ await build({
   plugins: [oneByteSource()],
   transform: {
     target: 'node20',
-    inject: {
-      'Promise.withResolvers': [resolve('library/node20.ts'), 'withResolvers'],
-      'process.getBuiltinModule': [resolve('library/node20.ts'), 'getBuiltinModule'],
-    },
+    inject: { 'Promise.withResolvers': [resolve('library/with-resolvers.ts'), 'withResolvers'] },
   },
   output: { file: 'dist/library/index.js', codeSplitting: false, comments: false },
 });
