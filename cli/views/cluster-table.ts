@@ -27,7 +27,8 @@ export function consensusText(statuses: readonly ConsensusStatus[]): string | un
   return [
     `Cluster (${driver})  ${who}, term ${term}, revision ${count(revision)}`,
     table(['MEMBER', 'ROLE', 'STATE', 'RTT', 'LOG', 'ADDRESS'], rows),
-    ...roomLine(members, leader),
+    // With an external engine, the quorum does not depend on the gateways.
+    ...(driver === 'raft' ? roomLine(members, leader) : []),
     ...found.map(
       ({ name, address, by }) =>
         `Found ${name} at ${address} (${by}), not a member: lattice gateway add ${name} ${address}`,
@@ -77,6 +78,7 @@ export function consensusWarnings(
         `${id} is out of the cluster: ${reason}. To rejoin: lattice gateway remove ${id}, restart it, lattice gateway add ${id} HOST:PORT`,
       ];
     }
+    if (agreement?.reason !== undefined) return [`${id} cannot use ${agreement.driver}: ${agreement.reason}`];
     if (agreement?.role === 'waiting')
       return [
         `${id} is waiting for the cluster to bootstrap. To join an existing cluster: lattice gateway add ${id} HOST:PORT`,

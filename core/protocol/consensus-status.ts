@@ -5,7 +5,7 @@ import { foundGatewaySchema, memberStateSchema } from './membership-status.ts';
 export const consensusStatusSchema = z.object({
   driver: z.enum(['raft', 'etcd']),
   role: z.enum(['leader', 'follower', 'candidate', 'learner', 'waiting', 'failed', 'client']),
-  /** Set when the role is `failed`. */
+  /** Why the role is `failed`, or why a `client` cannot use the external engine. */
   reason: z.string().optional(),
   leader: z.string().optional(),
   term: z.number(),

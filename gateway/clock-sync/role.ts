@@ -60,7 +60,7 @@ export class RoleWatch {
   }
 
   async #poll(): Promise<void> {
-    // While etcd is unreachable, report no leader and keep the rest unchanged.
+    // Without a status, report no leader and keep the rest unchanged.
     const status = await this.#agreement.status().catch(() => undefined);
     if (this.#isStopped) return;
     const isMaster = this.#token !== undefined;

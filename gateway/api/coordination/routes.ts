@@ -47,8 +47,8 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     };
 
     route(SITE.consensus, async () => {
-      const [status, { compactedRevision }] = await Promise.all([agreement.status(), coordinator.status()]);
-      return { ...seen(status), compactedRevision };
+      const history = coordinator.status({ timeoutMs: 1_000 }).catch(() => undefined);
+      return { ...seen(await agreement.status()), compactedRevision: (await history)?.compactedRevision };
     });
     route(SITE.range, ({ query: { key, prefix, from, to, ...options } }, { headers }) =>
       coordinator.range(rangeOf({ key, prefix, from, to }), { ...callOptions(headers), ...options }),

@@ -57,6 +57,8 @@ export async function* watchLines(
 }
 
 async function checkLed(coordinator: Coordinator): Promise<void> {
-  const { leader } = await coordinator.status();
-  if (leader === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'This gateway has no known leader.');
+  // An external engine need not name its leader; its status rejects if there is none.
+  const { driver, leader } = await coordinator.status();
+  if (driver === 'raft' && leader === undefined)
+    throw new LatticeError('COORDINATION_UNAVAILABLE', 'This gateway has no known leader.');
 }

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
@@ -23,6 +23,7 @@ export class EtcdConsensus implements Consensus {
   readonly #leadership = new Leadership();
   readonly #stopped = new AbortController();
   #campaigning: Promise<void> = Promise.resolve();
+  #latest = { term: 0, revision: 0 };
 
   constructor(
     coordinator: Coordinator,
@@ -51,19 +52,22 @@ export class EtcdConsensus implements Consensus {
     return this.transport.address;
   }
 
+  /** Never rejects: the gateways' members and addresses are reported even while the engine is unusable. */
   async status(): Promise<ConsensusStatus> {
     const { name: own, members } = this.#options;
     const options = { timeoutMs: STATUS_TIMEOUT_MS };
-    const [status, leader] = await Promise.all([
-      this.coordinator.status(),
-      new Election(ELECTION).leader(this.coordinator, options).catch(() => undefined),
+    const [engine, election] = await Promise.allSettled([
+      this.coordinator.status(options),
+      new Election(ELECTION).leader(this.coordinator, options),
     ]);
+    if (engine.status === 'fulfilled') this.#latest = { term: engine.value.term, revision: engine.value.revision };
+    const leader = election.status === 'fulfilled' ? election.value?.value : undefined;
     return {
-      driver: 'etcd',
-      role: leader?.value === own ? 'leader' : 'client',
-      ...(leader === undefined ? {} : { leader: leader.value }),
-      term: status.term,
-      revision: status.revision,
+      driver: this.driver,
+      role: leader === own ? 'leader' : 'client',
+      ...(election.status === 'rejected' && { reason: messageOf(election.reason) }),
+      ...(leader === undefined ? {} : { leader }),
+      ...this.#latest,
       members: members.map((name) => {
         const address = this.#addresses.of(name);
         return {

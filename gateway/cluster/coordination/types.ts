@@ -101,7 +101,7 @@ export interface ReadOptions extends CallOptions {
 
 export interface CoordinatorStatus {
   driver: string;
-  /** The leader's name, as far as this member knows it. */
+  /** The leader's name, as far as this member knows it. An external engine may have a leader without disclosing it. */
   leader?: string;
   term: number;
   revision: number;
@@ -142,6 +142,7 @@ export interface Coordinator {
    * compaction at or below it. Rejects with REVISION_IN_FUTURE for a revision not yet reached.
    */
   compact(revision: number, options?: CallOptions): Promise<void>;
-  status(): Promise<CoordinatorStatus>;
+  /** Built-in Raft responds from its own state. A driver for an external engine rejects if that has no quorum. */
+  status(options?: CallOptions): Promise<CoordinatorStatus>;
   close(): Promise<void>;
 }

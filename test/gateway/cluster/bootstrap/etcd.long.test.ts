@@ -1,11 +1,13 @@
 import { pino } from 'pino';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { consensusText, consensusWarnings } from '../../../../cli/views/cluster-table.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { membershipConfigSchema, openMembership } from '../../../../gateway/cluster/membership/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
+import { protect, strictEtcd, USER } from '../coordination/etcd-access.ts';
 import { startEtcd } from '../coordination/etcd-server.ts';
 import { open, SITE_KEY } from './open.ts';
 
@@ -29,6 +31,41 @@ describeWithPeers('gateways coordinated by etcd', ['etcd'], () => {
     expect(Math.max(...[...tokens.values()].map((each) => each ?? 0))).toBeGreaterThan(token);
     await other.stop();
     await etcd.stop();
+  });
+
+  it('report their members with the documented user, whatever etcd withholds, and while it is down', async () => {
+    const etcd = await startEtcd(() => ['--bcrypt-cost', '4']);
+    onTestFinished(() => etcd.stop());
+    await protect(etcd.url);
+    const strict = await strictEtcd(etcd.url);
+    const start = async (name: string, url: string, login = USER): Promise<Consensus> => {
+      const gateway = await open(name, { driver: 'etcd', endpoints: [url], ...login }, ['g1', 'g2']);
+      onTestFinished(() => gateway.stop());
+      return gateway;
+    };
+    const gateways = [await start('g1', strict.url), await start('g2', etcd.url)];
+    const members = ['g1', 'g2'].map((name) => ({ name, address: expect.stringMatching(/^127.0.0.1:\d+$/) }));
+    for (const gateway of gateways) {
+      await expect.poll(() => gateway.status()).toMatchObject({ leader: expect.stringMatching(/^g[12]$/), members });
+      const { revision } = await gateway.coordinator.put('a', '1');
+      await expect.poll(async () => (await gateway.status()).revision).toBeGreaterThanOrEqual(revision);
+      expect((await gateway.status()).term).toBeGreaterThan(0);
+    }
+    const denials = strict.denied.length;
+    expect(await gateways[0]?.coordinator.status()).toMatchObject({ driver: 'etcd', members: [] });
+    expect(strict.denied).toHaveLength(denials);
+
+    const refused = await start('g3', etcd.url, { ...USER, password: 'wrong' });
+    await expect
+      .poll(async () => consensusWarnings([{ id: 'g3', agreement: await refused.status() }]))
+      .toEqual([expect.stringMatching(/^g3 cannot use etcd: .*authentication failed/)]);
+
+    await gateways[0]?.stop();
+    await etcd.kill();
+    const down = await (gateways[1] as Consensus).status();
+    expect(down).toMatchObject({ role: 'client', reason: expect.any(String), members });
+    expect(consensusText([down])).toContain('NO LEADER');
+    expect(consensusText([down])).not.toContain('voters online');
   });
 
   it('discover each other through etcd alone, also when one returns on another port', async () => {

@@ -1,5 +1,5 @@
 import type { Etcd3, ILeaseKeepAliveRequest, ILeaseKeepAliveResponse, IRequestStream } from 'etcd3';
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import type {
   CallOptions,
   Coordinator,
@@ -24,6 +24,8 @@ export class EtcdCoordinator implements Coordinator {
   readonly #keys: KeySpace;
   readonly #deps: CallerDeps;
   readonly #caller: Caller;
+  /** The optional details that this user may not read. */
+  readonly #denied = new Set<string>();
 
   constructor(client: Etcd3, keys: KeySpace, deps: CallerDeps) {
     this.#client = client;
@@ -135,24 +137,38 @@ export class EtcdCoordinator implements Coordinator {
     await this.#caller.write('compact', options, (deadline) => this.#client.kv.compact({ revision }, { deadline }));
   }
 
-  async status(): Promise<CoordinatorStatus> {
-    const { status, list } = await this.#caller.read('status', {}, async (deadline) => ({
-      status: await this.#client.maintenance.status({ deadline }),
-      list: await this.#client.cluster.memberList({}, { deadline }),
-    }));
-    const leader = list.members.find((member) => member.ID === status.leader);
+  /** The term and revision come from a read within the prefix. The members and their leader are omitted if etcd withholds them. */
+  async status(options: CallOptions = {}): Promise<CoordinatorStatus> {
+    const { kv, maintenance, cluster } = this.#client;
+    const request = { key: this.#keys.key(' '), count_only: true };
+    const [{ header }, status, list] = await Promise.all([
+      this.#caller.read('status', options, (deadline) => kv.range(request, { deadline })),
+      this.#detail('leader', options, (deadline) => maintenance.status({ deadline })),
+      this.#detail('members', options, (deadline) => cluster.memberList({}, { deadline })),
+    ]);
+    const members = list?.members ?? [];
+    const leader = members.find((member) => member.ID === status?.leader);
     return {
       driver: 'etcd',
       ...(leader === undefined ? {} : { leader: leader.name }),
-      term: Number(status.raftTerm),
-      revision: Number(status.header.revision),
-      members: list.members.map(({ name, isLearner }) => ({ name, role: isLearner ? 'learner' : 'voter' })),
+      term: Number(header.raft_term),
+      revision: Number(header.revision),
+      members: members.map(({ name, isLearner }) => ({ name, role: isLearner ? 'learner' : 'voter' })),
     };
   }
 
   async close(): Promise<void> {
     this.#caller.close();
     this.#client.close();
+  }
+
+  /** Never rejects. Some releases reserve these calls for the root role (see docs/etcd.md), so a denied one is not repeated. */
+  async #detail<T>(what: string, options: CallOptions, call: (deadline: number) => Promise<T>): Promise<T | undefined> {
+    if (this.#denied.has(what)) return undefined;
+    return this.#caller.read(what, options, call).catch((error: unknown) => {
+      if (messageOf(error).includes('permission denied')) this.#denied.add(what);
+      return undefined;
+    });
   }
 
   /** Uses a new stream per renewal. Renewals are rare, and this avoids having to distinguish a broken stream from a slow one. */

@@ -16,10 +16,8 @@ import { certificateFolder } from '../../../../support/certificates.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { freePort } from '../../../../support/free-port.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';
+import { protect, ROOT, USER } from '../etcd-access.ts';
 import { startEtcd } from '../etcd-server.ts';
-
-const USER = { username: 'lattice', password: 'secret' };
-const ROOT = { username: 'root', password: 'root secret' };
 
 async function open(endpoints: string[], changes: object = {}): Promise<Coordinator> {
   const config = etcdDriverSchema.parse({ driver: 'etcd', endpoints, ...changes });
@@ -32,19 +30,6 @@ async function etcdWith(flags: (url: string) => string[] = () => []): Promise<st
   const server = await startEtcd((url) => ['--bcrypt-cost', '4', ...flags(url)]);
   onTestFinished(() => server.stop());
   return server.url;
-}
-
-/** As docs/etcd.md sets it up: a user who may use only the prefix. */
-async function protect(url: string): Promise<void> {
-  const admin = new Etcd3({ hosts: url });
-  for (const { username, password } of [ROOT, USER]) {
-    await admin.auth.userAdd({ name: username, password });
-    await admin.auth.roleAdd({ name: username });
-    await admin.auth.userGrantRole({ user: username, role: username });
-  }
-  await admin.role(USER.username).grant({ permission: 'Readwrite', range: admin.range({ prefix: 'lattice/' }) });
-  await admin.auth.authEnable();
-  admin.close();
 }
 
 /** Makes every kind of call that a gateway makes. */
@@ -61,7 +46,7 @@ async function exercise(store: Coordinator): Promise<void> {
     break;
   }
   await store.revokeLease(lease.id);
-  expect(await store.status()).toMatchObject({ leader: 'one', revision: revision + 1 });
+  expect(await store.status()).toMatchObject({ revision: revision + 1 });
 }
 
 async function certificates(caKey: string, name: string) {
