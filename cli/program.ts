@@ -31,6 +31,7 @@ import { addKvCommands } from './commands/kv/command.ts';
 import { addLockCommand } from './commands/lock/command.ts';
 import { addLoginCommands } from './commands/login/command.ts';
 import { addMetricCommands } from './commands/metric/command.ts';
+import { addModbusCommands } from './commands/modbus/command.ts';
 import { addNodeCommands, addTokenCommands } from './commands/node/command.ts';
 import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
@@ -94,6 +95,7 @@ export function createProgram(entry: string): Command {
   addSimCommand(program);
   addFlashCommand(program, audited);
   addShimCommand(program);
+  addModbusCommands(program);
   addShadowCommands(program);
   addFleetCommands(program);
   addArtifactCommands(program);

@@ -39,6 +39,8 @@ const { output } = await build({
   input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])),
   platform: 'node',
   external: EXTERNAL,
+  // modbus-serial's optional native add-on; core/serial opens ports without it.
+  resolve: { alias: { serialport: false } },
   plugins: [sourceUrls(), etcdProtos(), lazyHttp(), withoutJsonSchemas(), oneByteSource(), checkRelocatable()],
   onLog(_level, { code, message }) {
     if (code === 'UNRESOLVED_IMPORT') throw new Error(message);

@@ -1,4 +1,4 @@
-import { parseDocument } from 'yaml';
+import { isNode, LineCounter, parseDocument } from 'yaml';
 import type { z } from 'zod';
 import { type ErrorCode, isNestedDeeper, LatticeError, messageOf, NESTING_MAX } from '../errors/index.ts';
 import { type MirrorOptions, readMirrored } from '../files/index.ts';
@@ -25,14 +25,16 @@ export function loadConfig<Schema extends z.ZodType>(
   return parseConfig(text, schema, file, code);
 }
 
-/** Like loadConfig, for text. `source` names it in error messages. */
+/** Like loadConfig, for text. `source` names it in error messages, and `withLines` adds line numbers to their paths. */
 export function parseConfig<Schema extends z.ZodType>(
   text: string,
   schema: Schema,
   source: string,
   code: ErrorCode = 'CONFIG_INVALID',
+  { withLines = false } = {},
 ): z.output<Schema> {
-  const document = parseDocument(text, { prettyErrors: true });
+  const lineCounter = new LineCounter();
+  const document = parseDocument(text, { prettyErrors: true, lineCounter });
   const invalid = (faults: string[]): LatticeError => new LatticeError(code, faultText(source, faults));
   if (document.errors.some((error) => error.code === 'RESOURCE_EXHAUSTION')) throw invalid([TOO_DEEP]);
   if (document.errors.length > 0) throw invalid(document.errors.map((error) => error.message));
@@ -46,7 +48,16 @@ export function parseConfig<Schema extends z.ZodType>(
   if (isNestedDeeper(value)) throw invalid([TOO_DEEP]);
   const result = schema.safeParse(value);
   if (result.success) return result.data;
-  throw invalid(result.error.issues.map((issue) => `${issue.path.map(String).join('.') || '(top)'}: ${issue.message}`));
+  const lineOf = (path: PropertyKey[]): string => {
+    const node = document.getIn(path, true);
+    if (isNode(node) && node.range) return `line ${lineCounter.linePos(node.range[0]).line}, `;
+    return path.length > 0 ? lineOf(path.slice(0, -1)) : '';
+  };
+  throw invalid(
+    result.error.issues.map(
+      ({ path, message }) => `${withLines ? lineOf(path) : ''}${path.map(String).join('.') || '(top)'}: ${message}`,
+    ),
+  );
 }
 
 function faultText(source: string, faults: string[]): string {

@@ -692,6 +692,10 @@ export const ERROR_CODES = {
     what: 'The device has no such output, or Lattice does not know how to switch its firmware.',
     remedy: 'Name the output as DEVICE:OUTPUT. For other firmware, use an automation that publishes its command.',
   },
+  MODBUS_FAILED: {
+    what: 'A Modbus device could not be reached, did not respond, or refused the request.',
+    remedy: 'Check the address, the unit id and the line settings with `lattice modbus read`; see docs/modbus.md.',
+  },
   DEVICE_OFFLINE: { what: 'The device is offline; the call was not sent.', remedy: 'Retry when it is back online.' },
   DEVICE_METHOD_UNKNOWN: { what: 'The device does not support that method.', remedy: 'Use one of the listed methods.' },
   DEVICE_ARGUMENTS_INVALID: {

@@ -8,7 +8,9 @@ export async function bundleShim(): Promise<string> {
   const built = prebuilt('shim.mjs');
   if (built !== undefined) return built;
   const { rolldown } = await import('rolldown');
-  const bundle = await rolldown({ input: ENTRY, platform: 'node', logLevel: 'silent' });
+  // Omits modbus-serial's optional native add-on; core/serial opens ports without it.
+  const resolve = { alias: { serialport: false as const } };
+  const bundle = await rolldown({ input: ENTRY, platform: 'node', resolve, logLevel: 'silent' });
   try {
     const { output } = await bundle.generate({ format: 'esm', minify: true, codeSplitting: false });
     const [chunk, ...others] = output;

@@ -13,7 +13,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['encryption', 'net'],
     ['tls'],
     ['accounts', 'gateway-client', 'store-client'],
-    ['device', 'history', 'line-protocol'],
+    ['device', 'history', 'line-protocol', 'modbus'],
     ['inputs', 'polling'],
     ['local-mesh', 'trace'],
     ['operations'],

@@ -1,0 +1,25 @@
+import { Document, isMap, isSeq } from 'yaml';
+import { table } from '../../../core/command/output.ts';
+import { EXIT } from '../../../core/errors/index.ts';
+import { loadMap, type RegisterMap, SHIPPED_MAPS } from '../../../core/modbus/index.ts';
+
+export function maps(name: string | undefined, { json }: { json: boolean }): number {
+  const list = Object.entries(SHIPPED_MAPS).map(([name, { description = '', registers }]) => ({
+    name,
+    description,
+    points: registers.length,
+  }));
+  const map = name === undefined ? undefined : loadMap(name);
+  const rows = list.map(({ name, points, description }) => [name, `${points}`, description]);
+  const text = map === undefined ? table(['MAP', 'POINTS', 'DEVICE'], rows) : yamlOf(map);
+  process.stdout.write(`${json ? JSON.stringify(map ?? list) : text}\n`);
+  return EXIT.ok;
+}
+
+/** One point on each line. */
+function yamlOf(map: RegisterMap): string {
+  const document = new Document(map);
+  const registers = document.get('registers');
+  for (const point of isSeq(registers) ? registers.items : []) if (isMap(point)) point.flow = true;
+  return document.toString({ lineWidth: 0 }).trimEnd();
+}
