@@ -179,7 +179,7 @@ function checkRelocatable(): Plugin {
 
 /** The name, version and license text of every package that one of the modules belongs to. */
 function licenses(moduleIds: readonly string[]): string {
-  const packages = new Set(moduleIds.flatMap((id) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
+  const packages = new Set(moduleIds.flatMap((id) => /^[^\0]*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
   const notices = [...packages].sort().map((cwd) => {
     const read = (file: string): string => readFileSync(join(cwd, file), 'utf8');
     const { name, version, license } = JSON.parse(read('package.json'));
