@@ -3,7 +3,7 @@ import { accountSchema, derivedPassword, previousSiteKeysSchema } from '../core/
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
-import { outputOf } from '../core/store-client/index.ts';
+import { mainStoreSchema, outputOf } from '../core/store-client/index.ts';
 import { tlsSchema } from '../core/tls/index.ts';
 import { adminConfigSchema } from './admin/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
@@ -62,7 +62,7 @@ export const gatewayConfigSchema = z.strictObject({
     .default([])
     .describe('Accounts whose decoded devices get no account prefix, and that can therefore write as any device.'),
   admin: adminConfigSchema.optional().describe('Remote administration with `lattice login`. Default: disabled.'),
-  store: storeTargetSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
+  store: mainStoreSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
   copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
   tls: tlsSchema,
   inputs: inputsSchema,

@@ -1,4 +1,4 @@
-import { outputOf, type StoreConfig, storeTargetSchema } from '../store-client/index.ts';
+import { mainStoreSchema, outputOf, type StoreConfig, storeTargetSchema } from '../store-client/index.ts';
 import type { SettingsFile } from './settings.ts';
 
 /** The external engines of a site; none by default. */
@@ -18,7 +18,7 @@ export function siteEngines({ sections, engines = {} }: Omit<SettingsFile, 'file
   const { store, agreement, copies } = sections['gateway'] ?? {};
   const over = (saved: object | undefined, section: unknown) =>
     Object(section).driver === undefined ? { ...saved, ...Object(section) } : section;
-  const target = storeTargetSchema.safeParse(over(engines.store?.target, store)).data;
+  const target = mainStoreSchema.safeParse(over(engines.store?.target, store)).data;
   const etcd = over(engines.etcd && { driver: 'etcd', ...engines.etcd }, agreement);
   return {
     store: target && outputOf(target).isEmbedded ? undefined : target,

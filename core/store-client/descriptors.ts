@@ -1,8 +1,14 @@
+import { parsePostgresUrl } from './postgres-url.ts';
+
 export type StoreTask = 'backup' | 'compact' | 'check' | 'export' | 'import' | 'repair' | 'rollups' | 'retention';
 
 /** What an output can do. Other files ask `outputOf` instead of comparing a driver's name. */
 export interface OutputDescriptor {
   title: string;
+  /** For an output that is not reached by HTTP: its URL schemes, which imply the driver, and a parser that returns text for a bad URL. */
+  url?: { scheme: RegExp; parse: (url: string) => object | string };
+  /** Why it cannot be a site's main store. */
+  onlyCopy?: string;
   /** Lattice's own store: it accepts the site's accounts, and the `store` commands maintain its files. */
   isEmbedded?: true;
   /** The language in which Lattice queries it; absent if it is write-only. */
@@ -17,6 +23,8 @@ export interface OutputDescriptor {
   deletes?: 'values' | 'readings';
   /** Completes "Lattice cannot delete readings in …". */
   noEdits?: string;
+  /** Set if edits go through the driver's `editor`. Completes "The copy follows …". */
+  editsItself?: string;
   /** How to do the tasks that Lattice leaves to the engine. */
   advice?: Partial<Record<StoreTask, string>>;
   /** The descriptor that applies instead when `bucket` is set. */
@@ -79,6 +87,14 @@ const OUTPUTS = {
     },
   },
   'line-protocol': { title: 'the database', noEdits: 'a write-only store' },
+  postgres: {
+    title: 'PostgreSQL',
+    url: { scheme: /^postgres(ql)?:/i, parse: parsePostgresUrl },
+    onlyCopy:
+      'PostgreSQL cannot be the main store, because the console, rollups and `status` cannot query it. List it under gateway.copies in settings.yaml (docs/postgresql.md).',
+    deletes: 'values',
+    editsItself: 'only if its role has SELECT, UPDATE and DELETE on the table',
+  },
 } satisfies Record<string, OutputDescriptor>;
 
 export type Driver = keyof typeof OUTPUTS;
@@ -88,4 +104,9 @@ export const DRIVERS = Object.keys(OUTPUTS) as [Driver, ...Driver[]];
 export function outputOf(store: { driver?: Driver | undefined; bucket?: string | undefined }): OutputDescriptor {
   const output: OutputDescriptor = OUTPUTS[store.driver ?? 'embedded'];
   return store.bucket === undefined ? output : (output.withBucket ?? output);
+}
+
+/** The driver that a URL's scheme implies; undefined for HTTP, which several drivers use. */
+export function driverAt(url: string): Driver | undefined {
+  return DRIVERS.find((driver) => outputOf({ driver }).url?.scheme.test(url.trim()));
 }

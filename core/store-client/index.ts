@@ -1,7 +1,7 @@
 export { type StoreCount, storeCountSchema, storeProbesSchema } from './answers.ts';
 export { readStoreDamage, storeDamageSchema } from './damage.ts';
 export { withDeadline } from './deadline.ts';
-export { DRIVERS, type Driver, type OutputDescriptor, outputOf, type StoreTask } from './descriptors.ts';
+export { DRIVERS, type Driver, driverAt, type OutputDescriptor, outputOf, type StoreTask } from './descriptors.ts';
 export {
   escapeMeasurement,
   escapeName,
@@ -28,6 +28,7 @@ export { type LocalRequest, type LocalResponse, LocalStore, localStoreAt } from 
 export { MetricsQlReader } from './metricsql-reader.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';
 export { PortSocket } from './port-socket.ts';
+export { type PostgresUrl, parsePostgresUrl } from './postgres-url.ts';
 export { queryOnce, resultSchema, type Series } from './query.ts';
 export {
   type Bucket,
@@ -46,5 +47,12 @@ export {
   rollupResponseSchema,
 } from './rollups.ts';
 export { ROW_HEAD, type RowDeclaration, type RowField, type RowWrite } from './rows.ts';
-export { authorizationOf, type StoreConfig, type StoreDeps, storeTargetSchema, withoutLogin } from './target.ts';
+export {
+  authorizationOf,
+  mainStoreSchema,
+  type StoreConfig,
+  type StoreDeps,
+  storeTargetSchema,
+  withoutLogin,
+} from './target.ts';
 export { readTexts, TEXTS_MAX } from './texts.ts';

@@ -16,6 +16,8 @@ export interface MoveOptions {
   onProgress: (text: string) => void;
 }
 
+export type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'> & { limitMsOf: (device: string) => number };
+
 /**
  * Copies a device's readings and rollups to another name, page by page, and then deletes them. It can be repeated after an
  * interruption. Rejects with the store's errors.

@@ -14,7 +14,7 @@ const RETRY_MS = 3_000;
 export interface EditRunnerOptions {
   site: string;
   log: EditLog;
-  stores: readonly Pick<EditedStore, 'config' | 'client' | 'probe' | 'apply'>[];
+  stores: readonly (Pick<EditedStore, 'config' | 'probe' | 'apply'> & { client: { name: string } })[];
   gateways: () => { name: string; isUp: boolean }[];
   /** Makes the label, settings and rules follow a move. Idempotent. */
   follow: (move: Move) => Promise<void>;

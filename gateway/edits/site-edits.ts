@@ -226,8 +226,9 @@ export class SiteEdits {
     const advice = edit.kind === 'delete' ? '' : ' `lattice device set --label` changes the name that is shown.';
     if (limit !== undefined) throw new LatticeError('STORE_EXTERNAL', `${limit}. Nothing was changed.${advice}`);
     return copies.flatMap((copy) => {
-      const ofCopy = limitOf(copy, edit);
-      return ofCopy === undefined ? [] : `The copy at ${withoutLogin(copy.url)} keeps its history as it is: ${ofCopy}.`;
+      const [ofCopy, { editsItself }] = [limitOf(copy, edit), outputOf(copy)];
+      const note = ofCopy ? `keeps its history as it is: ${ofCopy}` : editsItself && `follows ${editsItself}`;
+      return note === undefined ? [] : `The copy at ${withoutLogin(copy.url)} ${note}.`;
     });
   }
 }

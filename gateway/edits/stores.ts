@@ -3,11 +3,10 @@ import { ALL_TIME, isWholeReading, matchesPattern } from '../../core/history/ind
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from '../outputs/index.ts';
+import { EditedCopy } from './edited-copy.ts';
 import type { Deletion, Edit } from './log.ts';
-import { type MoveOptions, moveHistory } from './move-history.ts';
+import { moveHistory, type Work } from './move-history.ts';
 import { devicesIn, ofDevice, sourceOf } from './queries.ts';
-
-type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'> & { limitMsOf: (device: string) => number };
 
 /** Why an engine cannot apply an edit; undefined if it can. */
 export function limitOf(config: StoreConfig, edit: Omit<Deletion, 'id'> | { kind: 'rename' | 'merge' }) {
@@ -99,5 +98,5 @@ export function editedStores(
   const members = store.group?.members.map((_, at) => new EditedStore(store, deps, at)) ?? [
     new EditedStore(store, deps),
   ];
-  return [...members, ...copies.map((copy) => new EditedStore(copy, deps))];
+  return [...members, ...copies.map((copy) => new (outputOf(copy).editsItself ? EditedCopy : EditedStore)(copy, deps))];
 }

@@ -3,6 +3,7 @@ import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import { GroupClient, memberClients } from './group-client.ts';
 import { InfluxBucket, InfluxStore } from './influx/index.ts';
 import { LineProtocolStore } from './line-protocol-client/store.ts';
+import { PostgresStore } from './postgres/store.ts';
 import type { RepairSide } from './repair/index.ts';
 import type { FencedStore, TimeSeriesStore } from './types.ts';
 import { VictoriaStore } from './victoria/index.ts';
@@ -14,6 +15,7 @@ const WRITERS: Record<Driver, (config: StoreConfig, deps: StoreDeps) => TimeSeri
     config.bucket === undefined ? new InfluxStore(config, deps) : new InfluxBucket(config, config.bucket, deps),
   victoriametrics: (config, deps) => new VictoriaStore(config, deps),
   'line-protocol': (config, deps) => new LineProtocolStore(config, deps),
+  postgres: (config, deps) => new PostgresStore(config, deps),
 };
 
 /** Does not connect until the first call. */

@@ -22,6 +22,7 @@ export { repairPairs, type StorePair } from './repair-pairs.ts';
 export type {
   FencedStore,
   FlushState,
+  HistoryEditor,
   QuerySeries,
   Rewrites,
   TimeSeriesStore,

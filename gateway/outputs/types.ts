@@ -1,3 +1,4 @@
+import type { Erasure } from '../../core/history/index.ts';
 import type { FencingToken, Point } from '../../core/protocol/index.ts';
 import type { ReadingBatch } from '../series/index.ts';
 
@@ -36,9 +37,31 @@ export interface TimeSeriesStore {
 
   ensureDatabase(): Promise<void>;
 
+  /** For an output that edits its history without InfluxQL. Resolves with undefined if the account may only write. */
+  editor?(signal?: AbortSignal): Promise<HistoryEditor | undefined>;
+
   close(): Promise<void>;
   /** Whether a dead letter that was rejected for this reason must not be replayed, even though `write` might now accept it. */
   stillRejects?(reason: string): Promise<boolean>;
+}
+
+/** Each method is idempotent, and rejects as `write` does. */
+export interface HistoryEditor {
+  /** The devices with readings, in any site. */
+  devices(): Promise<string[]>;
+  /** Deletes the readings with exactly these timestamps, and resolves with how many there were. */
+  remove(series: { site: string; device: string; timesNs: readonly bigint[] }): Promise<number>;
+  erase(span: DeviceSpan, erasure: Erasure): Promise<void>;
+  move(span: DeviceSpan, to: string): Promise<void>;
+}
+
+export interface DeviceSpan {
+  site: string;
+  device: string;
+  fromMs: number;
+  /** Not included. */
+  toMs: number;
+  onProgress: (text: string) => void;
 }
 
 /** Determines when acknowledged writes are durable. Both checks reject as write() does. */

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
 import {
   createReader,
+  driverAt,
   HttpClient,
   outputOf,
   type StoreConfig,
@@ -27,6 +28,8 @@ export async function chooseStore(
   saved: StoreConfig | undefined,
   env: NodeJS.ProcessEnv,
 ): Promise<StoreConfig> {
+  const { onlyCopy } = outputOf({ driver: driverAt(options.store) });
+  if (onlyCopy !== undefined) throw new LatticeError('USAGE', onlyCopy);
   const { url, login } = parseEngineUrl('--store', options.store, 'http://localhost:8428, or `embedded`');
   const known = saved?.url === url ? saved : undefined;
   const token = env['LATTICE_STORE_TOKEN'];

@@ -17,12 +17,14 @@ export interface WrittenStore {
   open(changes: Partial<StoreConfig>): TimeSeriesStore;
   /** Whether the store supports queries. */
   isAsked: boolean;
+  /** Default: true. */
+  isHttp?: boolean;
   /** How the server handles a duplicate point. */
   rewrites: Rewrites;
 }
 
 /** The contract of every driver that gateways write to, with or without query support. Call it inside a suite. */
-export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenStore): void {
+export function writtenStoreTests({ config, open, isAsked, isHttp = true, rewrites }: WrittenStore): void {
   const nowNs = BigInt(Date.now()) * 1_000_000n;
   const point = (v: number): Point => ({
     measurement: 'written',
@@ -77,24 +79,25 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     await proxy.stop();
   });
 
-  test('a server error is STORE_UNREACHABLE and rejects no points', async () => {
-    let isIll = true;
-    const server = createServer((request, response) => {
-      request.resume();
-      response.writeHead(isIll ? 503 : 204, { 'x-influxdb-version': '1.8.10' }).end();
+  if (isHttp)
+    test('a server error is STORE_UNREACHABLE and rejects no points', async () => {
+      let isIll = true;
+      const server = createServer((request, response) => {
+        request.resume();
+        response.writeHead(isIll ? 503 : 204, { 'x-influxdb-version': '1.8.10' }).end();
+      });
+      server.listen(0, '127.0.0.1');
+      await once(server, 'listening');
+      const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+      const ill = open({ url, timeoutMs: 2_000 });
+      for (let attempt = 0; attempt < 5; attempt++) {
+        expect(codeOf(await ill.write([point(1)]).catch((error) => error))).toBe('STORE_UNREACHABLE');
+      }
+      isIll = false;
+      expect(await ill.write([point(1)])).toEqual({ rejected: [] });
+      server.closeAllConnections();
+      server.close();
     });
-    server.listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const ill = open({ url, timeoutMs: 2_000 });
-    for (let attempt = 0; attempt < 5; attempt++) {
-      expect(codeOf(await ill.write([point(1)]).catch((error) => error))).toBe('STORE_UNREACHABLE');
-    }
-    isIll = false;
-    expect(await ill.write([point(1)])).toEqual({ rejected: [] });
-    server.closeAllConnections();
-    server.close();
-  });
 
   test('an aborted call ends at once', async () => {
     const proxy = new FaultyProxy(config().url);

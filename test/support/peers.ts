@@ -12,6 +12,7 @@ const PEERS = {
   influxd: 'influxdb',
   influx: 'influxdb-client',
   'victoria-metrics': 'victoria-metrics',
+  '/usr/lib/postgresql': 'postgresql',
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
   curl: 'curl',

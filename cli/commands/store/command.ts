@@ -61,7 +61,7 @@ Example:
     )
     .action(run(async (options, folder) => (await import('./store.ts')).storeBackup(options, folder)));
   meshOptions(store.command('repair <url>'))
-    .description('backfill missing points from another store or InfluxDB')
+    .description('backfill missing points from or to another store, InfluxDB or PostgreSQL')
     .option('--db <name>', 'remote database (default: the local name)')
     .option('--give', 'copy from this mesh to the remote store instead', false)
     .option('--days <n>', 'only the last N days (default: all)', whole(1, 36_500))
@@ -70,11 +70,12 @@ Example:
       `
 Compares each device's data by day, then by hour, and copies windows that differ. It deletes nothing and is safe to
 interrupt and repeat. The mesh's own stores and outputs are repaired automatically (\`lattice jobs\`). Exit code 1 if
-points were rejected.
+points were rejected. PostgreSQL is not compared: --give sends it all readings, with the login in gateway.copies.
 
 Examples:
   $ lattice store repair http://admin:secret@old-server:8086 --db sensors
-  $ lattice store repair http://127.0.0.1:8087 --give --days 30`,
+  $ lattice store repair http://127.0.0.1:8087 --give --days 30
+  $ lattice store repair postgres://db.example/lattice --give`,
     )
     .action(run(async (options, url) => (await import('./repair.ts')).storeRepair(options, url)));
   meshOptions(store.command('migrate'))

@@ -2,15 +2,22 @@ import { resolve } from 'node:path';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadSettings } from '../../../core/local-mesh/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { driverAt, outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import {
+  createStore,
   type RepairCounts,
   type RepairSide,
   repair,
   repairSide,
   type StoreConfig,
   storeTargetSchema,
+  type TimeSeriesStore,
 } from '../../../gateway/outputs/index.ts';
+import { parseEngineUrl } from '../../../server/engines/urls.ts';
+import { isContext } from '../../clients/contexts.ts';
 import { withStores } from './remote.ts';
 import { startExternalRollups } from './rollups.ts';
 
@@ -28,26 +35,28 @@ const DAY_MS = 24 * HOUR_MS;
 
 /** Exit code 1 when points were refused. Rejects with USAGE, STORE_UNREACHABLE, STORE_AUTH. */
 export function storeRepair(options: StoreRepairOptions, url: string): Promise<number> {
-  const there = addressOf(url);
+  const copy = driverAt(url) && writeOnlyCopy(options, url);
+  const there = copy ? {} : addressOf(url);
   return withStores(resolve(options.data), 'repair', async ([store]) => {
     const own = sideOf({ ...store.account, url: store.url, database: store.database });
-    const other = sideOf({ ...there, database: options.db ?? store.database });
+    const other = copy ?? sideOf({ ...there, database: options.db ?? store.database });
     const nowMs = Math.floor(systemClock.wallMs());
     const fromMs = options.days === undefined ? 0 : nowMs - options.days * DAY_MS;
-    const [from, to] = options.give ? [own, other] : [other, own];
+    const [from, to] = options.give ? [own, other] : [other as RepairSide, own];
     try {
       const counts = await repair(from, to, {
         clock: systemClock,
         signal: new AbortController().signal,
         span: [fromMs, nowMs + HOUR_MS],
+        ...(copy && { isWanted: (_device, measurement) => measurement === MEASUREMENTS.reading }),
         onProgress: (now) => {
-          replaceLine(process.stderr, `${summaryOf(now)} …`);
+          replaceLine(process.stderr, `${summaryOf(now, !copy)} …`);
         },
       });
       replaceLine(process.stderr);
       if (!options.give && counts.copied > 0) await startExternalRollups(resolve(options.data));
       const { atMs: _atMs, ...result } = counts;
-      process.stdout.write(`${options.json ? JSON.stringify(result) : `${summaryOf(counts)}.`}\n`);
+      process.stdout.write(`${options.json ? JSON.stringify(result) : `${summaryOf(counts, !copy)}.`}\n`);
       return counts.refused === 0 ? EXIT.ok : EXIT.failed;
     } finally {
       await Promise.all([own.close(), other.close()]);
@@ -59,18 +68,26 @@ function sideOf(target: Partial<StoreConfig>): RepairSide {
   return repairSide(storeTargetSchema.parse({ ...target, timeoutMs: HOUR_MS }), { clock: systemClock }) as RepairSide;
 }
 
-function addressOf(text: string): { url: string; username?: string; password?: string } {
-  const url = URL.parse(text);
-  if (url === null || !/^https?:$/.test(url.protocol)) {
-    throw new LatticeError('USAGE', `${text} is not a URL such as http://name:password@host:8086.`);
-  }
-  const [username, password] = [url.username, url.password].map(decodeURIComponent) as [string, string];
-  url.username = '';
-  url.password = '';
-  return { url: url.href, ...(username === '' ? {} : { username, password }) };
+/** A URL without a login that names one of the site's copies gets that copy's login and TLS settings. */
+function writeOnlyCopy({ data, db, give }: StoreRepairOptions, url: string): TimeSeriesStore {
+  const { data: given, error } = storeTargetSchema.safeParse({ url, database: db });
+  if (given === undefined) throw new LatticeError('USAGE', `The URL ${error.issues[0]?.message}.`);
+  if (!give)
+    throw new LatticeError('USAGE', `Lattice cannot read from ${outputOf(given).title}. To fill it, add --give.`);
+  const open = (config: StoreConfig) => createStore({ ...config, timeoutMs: 60_000 }, { clock: systemClock });
+  const isBare = !/[@?]/.test(url) && !isContext(resolve(data));
+  const listed = isBare ? loadSettings(resolve(data)).sections['gateway']?.['copies'] : [];
+  const copies = storeTargetSchema.array().safeParse(listed).data ?? [];
+  return open(copies.find((copy) => open(copy).name === open(given).name) ?? given);
 }
 
-function summaryOf({ compared, differed, copied, refused }: RepairCounts): string {
+function addressOf(text: string): Pick<StoreConfig, 'url' | 'username' | 'password'> {
+  const { url, login } = parseEngineUrl('`store repair`', text, 'http://name:password@host:8086');
+  return { url, ...login };
+}
+
+function summaryOf({ compared, differed, copied, refused }: RepairCounts, isCompared: boolean): string {
   const refusals = refused === 0 ? '' : `, ${count(refused)} were rejected`;
-  return `${count(differed)} of ${count(compared)} windows differed, ${count(copied)} points copied${refusals}`;
+  const windows = isCompared ? `${count(differed)} of ${count(compared)} windows differed, ` : '';
+  return `${windows}${count(copied)} points copied${refusals}`;
 }

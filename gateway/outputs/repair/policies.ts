@@ -12,13 +12,16 @@ export interface RepairPolicy {
   keepMs: number;
 }
 
-/** Creates the database and policies that the target lacks. Existing ones are not altered. */
+/** Creates the database and policies that the target lacks. Existing ones are not altered. A write-only target gets only raw points. */
 export async function settlePolicies(
   from: RepairSide,
-  to: RepairSide,
+  to: RepairSide | undefined,
   { signal, isDefaultOnly = false }: { signal: AbortSignal; isDefaultOnly?: boolean },
 ): Promise<RepairPolicy[]> {
   const own = (await readPolicies(from, from.database, signal)).filter(({ isDefault }) => isDefault || !isDefaultOnly);
+  const keepMs = Number.POSITIVE_INFINITY;
+  if (to === undefined)
+    return own.filter(({ isDefault }) => isDefault).map((raw) => ({ ...raw, other: raw.name, keepMs }));
   const there = await policiesOrNone(to, signal);
   const settled: RepairPolicy[] = [];
   for (const { name, keepMs, isDefault } of own) {

@@ -1,7 +1,7 @@
 import type { FencingToken, Point } from '../../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import { bucketStart, type Clock, delay } from '../../../core/time/index.ts';
-import type { QuerySeries } from '../types.ts';
+import type { QuerySeries, TimeSeriesStore } from '../types.ts';
 import {
   cellOf,
   type Digests,
@@ -26,6 +26,9 @@ const FIELDS_PER_STATEMENT = 20;
 const POINTS_MAX = 20_000;
 /** Limit on the devices named in one query. If more devices differ, the query reads all devices. */
 const DEVICES_NAMED_MAX = 50;
+
+/** A write-only output cannot be compared, so it is sent every raw point. */
+type RepairTarget = RepairSide | Pick<TimeSeriesStore, 'write'>;
 
 export interface RepairOptions {
   fence?: FencingToken;
@@ -57,7 +60,7 @@ export interface RepairCounts {
  * Anti-entropy: compares per-device digests by day, then by hour, and copies the hours that differ. Runs at a 50% duty cycle to
  * leave room for live traffic. Rejects if a store is unreachable; copying is idempotent, so a rerun is safe.
  */
-export async function repair(from: RepairSide, to: RepairSide, options: RepairOptions): Promise<RepairCounts> {
+export async function repair(from: RepairSide, to: RepairTarget, options: RepairOptions): Promise<RepairCounts> {
   return new Repair(from, to, options).run();
 }
 
@@ -72,11 +75,11 @@ interface Lack {
 
 class Repair {
   readonly #from: RepairSide;
-  readonly #to: RepairSide;
+  readonly #to: RepairTarget;
   readonly #options: RepairOptions;
   readonly #counts: RepairCounts;
 
-  constructor(from: RepairSide, to: RepairSide, options: RepairOptions) {
+  constructor(from: RepairSide, to: RepairTarget, options: RepairOptions) {
     this.#from = from;
     this.#to = to;
     this.#options = options;
@@ -85,7 +88,7 @@ class Repair {
 
   async run(): Promise<RepairCounts> {
     const { clock, span } = this.#options;
-    const policies = await settlePolicies(this.#from, this.#to, this.#options);
+    const policies = await settlePolicies(this.#from, 'readExact' in this.#to ? this.#to : undefined, this.#options);
     for (const policy of policies) {
       // Skips data that is about to expire. Starts on a whole hour, so that the target does not roll up a partial hour.
       const oldestMs = Math.max(span[0], bucketStart(clock.wallMs() - policy.keepMs + DAY_MS, HOUR_MS));
@@ -150,7 +153,8 @@ class Repair {
     const found = new Map<number, Lack>();
     for (let start = 0; start < place.fields.length; start += FIELDS_PER_STATEMENT) {
       const fields = place.fields.slice(start, start + FIELDS_PER_STATEMENT);
-      const ask = async (side: RepairSide, policy: string): Promise<Digests> => {
+      const ask = async (side: RepairTarget, policy: string): Promise<Digests> => {
+        if (!('readExact' in side)) return new Map();
         const statement = digestStatement({ ...place, policy, fields }, stretch, windowMs);
         return digestsIn(await side.readExact(statement, signal), fields);
       };
@@ -186,7 +190,9 @@ class Repair {
         const series = await this.#from.readExact(statement, signal);
         const lacking = series.filter(({ tags }) => devices.has(groupOf(tags)));
         const written = lacking.flatMap((one) => pointsOf(place, one));
-        const { rejected } = await this.#to.writeTo(written, { signal, policy: place.other, fence });
+        const { rejected } = await ('writeTo' in this.#to
+          ? this.#to.writeTo(written, { signal, policy: place.other, fence })
+          : this.#to.write(written, signal));
         this.#counts.copied += written.length - rejected.length;
         this.#counts.refused += rejected.length;
         if (place.isDefault && onCopied) for (const { timeNs } of written) onCopied(Number(timeNs / 1_000_000n));

@@ -1,12 +1,12 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { type ClockEra, deviceKey, ReadingPoint, type StampedReading } from '../../../core/protocol/index.ts';
 import { type Clock, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
-import type { TimeSeriesStore } from '../../outputs/index.ts';
+import type { HistoryEditor, TimeSeriesStore } from '../../outputs/index.ts';
 import { type Deleter, removePoints } from './remove-points.ts';
 
 export interface RetimeTarget {
-  store: Pick<TimeSeriesStore, 'name' | 'write'>;
-  /** Undefined for a store that cannot delete points. */
+  store: Pick<TimeSeriesStore, 'name' | 'write' | 'editor'>;
+  /** Undefined for a store that cannot delete points by InfluxQL. */
   deleter: Deleter | undefined;
   isOwner: (reading: StampedReading) => boolean;
 }
@@ -57,12 +57,15 @@ export function shifted(reading: StampedReading, offsetMs: number): StampedReadi
 export async function move(batches: AsyncIterable<StampedReading[]>, options: MoveOptions): Promise<MoveResult> {
   const { target, offsetMs, staleOffsetsMs, writes, clock, signal, onTouched } = options;
   const { store, deleter, isOwner } = target;
+  const remove: HistoryEditor['remove'] | undefined = deleter
+    ? (series) => removePoints(deleter, series, clock.wallMs(), signal)
+    : (await store.editor?.(signal))?.remove;
   const result: MoveResult = { written: 0, removed: 0, remaining: 0, devices: new Set() };
   const stale = new Map<string, { site: string; device: string; timesNs: bigint[] }>();
   let points = 0;
   const removeStale = async (): Promise<void> => {
-    for (const series of deleter === undefined ? [] : stale.values()) {
-      const removed = await removePoints(deleter as Deleter, series, clock.wallMs(), signal);
+    for (const series of stale.values()) {
+      const removed = (await remove?.(series)) ?? 0;
       result.removed += removed;
       if (removed > 0) for (const timeNs of series.timesNs) onTouched(Number(timeNs / 1_000_000n));
     }
@@ -76,14 +79,14 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
     const { rejected } = moved.length === 0 ? { rejected: [] } : await store.write(moved, signal);
     for (const { reading } of moved) onTouched(reading.tsMs);
     result.written += moved.length - rejected.length;
-    const kept = new Set(deleter === undefined ? own : rejected.map(({ index }) => own[index] as StampedReading));
+    const kept = new Set(remove === undefined ? own : rejected.map(({ index }) => own[index] as StampedReading));
     result.remaining += kept.size;
     // Also deletes the old points of readings that this store does not own, since a store keeps its data when its store group's
     // membership changes.
     for (const reading of readings) {
       const { site, device } = reading;
       if (kept.has(reading)) result.devices.add(deviceKey(site, device));
-      else if (deleter !== undefined) {
+      else if (remove !== undefined) {
         const { timesNs } = getOrCreate(stale, deviceKey(site, device), () => ({ site, device, timesNs: [] }));
         for (const each of staleOffsetsMs) timesNs.push(new ReadingPoint(shifted(reading, each)).timeNs);
         points += staleOffsetsMs.length;
