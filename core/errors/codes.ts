@@ -371,7 +371,8 @@ export const ERROR_CODES = {
   },
   STORE_MISSES_READINGS: {
     what: 'The backlog for an offline store exceeded its share of the buffer; the dropped readings exist only in the other stores.',
-    remedy: 'The `repair` job backfills them from a queryable store. Raise buffer.bytesMax to cover longer outages.',
+    remedy:
+      'The `repair` job backfills a queryable store, and `lattice store repair URL --give` PostgreSQL. Raise buffer.bytesMax to cover longer outages.',
   },
   STORE_AUTH: {
     what: 'The store rejected the username or password.',
