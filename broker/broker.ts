@@ -44,6 +44,7 @@ import { BrokerBridgePort } from './wiring/bridge-port.ts';
 import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
 import { BrokerFederationPort } from './wiring/federation-port.ts';
 import { createFeed, type Feed } from './wiring/feed.ts';
+import { lazyHttpInput } from './wiring/http-input.ts';
 import { fireOrphanedWills, fireWill } from './wiring/orphaned-wills.ts';
 import type { BrokerReplication } from './wiring/replication.ts';
 
@@ -123,6 +124,7 @@ class RunningBroker implements Broker {
   readonly #directory: AccountDirectory;
   readonly #metrics: MetricsServer | undefined;
   readonly #timers: Timer[] = [];
+  readonly #httpServer: ReturnType<typeof lazyHttpInput>;
   readonly #port: BrokerFederationPort;
   readonly #stopped = new AbortController();
   #listeners: Listeners | undefined;
@@ -211,6 +213,20 @@ class RunningBroker implements Broker {
     const graceMs = this.#replication === undefined ? 0 : ADOPTION_MS_MAX;
     this.#lostSessions = new LostSessions({ config, store, port, cluster: this.#federation, clock, log, graceMs });
     this.#server = this.#createServer(authenticator, hotPath);
+    this.#httpServer = lazyHttpInput({
+      config,
+      authenticator,
+      store,
+      ingress,
+      intake: this.#feed.intake,
+      observer: this.#watch,
+      counters: this.#counters,
+      clock,
+      log,
+      onLogin: (identity) => this.#server.noteLogin(identity),
+      isDraining: () => this.#balancer.isDraining,
+      isStopping: () => this.#stopped.signal.aborted,
+    });
     const bridgePort = new BrokerBridgePort({
       brokerId: config.id,
       siteKey,
@@ -499,6 +515,7 @@ class RunningBroker implements Broker {
         log,
         serve: (stream, address, certificate) => this.#server.serve(stream, address, certificate),
         observer: this.#watch,
+        httpServer: this.#httpServer,
         onSocket: (socket) => this.#traffic.watch(socket),
         onRefused: () => {
           this.#counters.refused += 1;

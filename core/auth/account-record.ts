@@ -32,6 +32,8 @@ export const recordSchema = z.looseObject({
   removedIssue: z.int().optional(),
   certificate: z.string().optional(),
   acl: grantsSchema.optional(),
+  /** Set for a device that has an upload URL: the kind of sender. */
+  httpKind: z.string().optional(),
   /** Whether the account was imported from Mosquitto. */
   isImported: z.boolean().optional(),
   /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */

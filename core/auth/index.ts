@@ -53,4 +53,5 @@ export {
   previousSiteKeysSchema,
   type SiteKeyRing,
 } from './site-keys.ts';
+export { URL_TOKEN_ID_LENGTH, urlToken, urlTokenId } from './url-tokens.ts';
 export { viewerClientId, viewerOf } from './viewer.ts';

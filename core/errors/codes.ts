@@ -243,6 +243,10 @@ export const ERROR_CODES = {
     what: "The broker's disk cannot keep up; publishers are under backpressure.",
     remedy: 'Use a faster disk, or lower the message rate.',
   },
+  UPLOAD_THROTTLED: {
+    what: "A device's HTTP requests exceed its share of the gateways' capacity.",
+    remedy: 'Retry in a few seconds. If this recurs, send less, or check the gateways with `lattice status`.',
+  },
   JOURNAL_OLDER: {
     what: "The broker's journal lacks messages that it already sent to its peers. It started a new incarnation so that new messages are not discarded as duplicates.",
     remedy: 'This is expected after restoring a backup. Otherwise, find out why the data folder was rolled back.',

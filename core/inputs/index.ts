@@ -19,6 +19,14 @@ export type { Login, Switching } from './descriptor.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
 export { type DraftContext, draftRule } from './draft-rule.ts';
 export { type DecodeFault, type ExplainedDevice, type Explanation, explainMessage, inputNameOf } from './explain.ts';
+export {
+  HTTP_KIND_NAMES,
+  HTTP_KINDS,
+  type HttpKind,
+  type HttpKindName,
+  isHttpKind,
+  type Upload,
+} from './http/kinds.ts';
 export { createInputs, PAYLOAD_RULES } from './inputs.ts';
 export { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
 export { ruleOptions } from './rule-text.ts';

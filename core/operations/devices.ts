@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { CONVENTIONS } from '../inputs/index.ts';
+import { CONVENTIONS, HTTP_KIND_NAMES } from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';
 import { QUICK_READ } from './gateway.ts';
 
@@ -25,7 +25,12 @@ export const DEVICES = {
   add: operation('POST /devices/:site/:device', "Add a device, and return its login and its firmware's settings.", {
     ...ofAccount,
     audit: 'device.add',
-    body: kind,
+    body: z.strictObject({
+      kind: z
+        .enum([...CONVENTIONS, ...HTTP_KIND_NAMES])
+        .optional()
+        .describe("The firmware, or the sender of HTTP requests. Default: Lattice's own topics."),
+    }),
   }),
   remove: operation('DELETE /devices/:site/:device', "Revoke a device's access and clear its live state.", {
     ...ofAccount,

@@ -1,5 +1,13 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { type Convention, descriptorOf, type Login } from '../../core/inputs/index.ts';
+import {
+  type Convention,
+  descriptorOf,
+  HTTP_KINDS,
+  type HttpKind,
+  type HttpKindName,
+  isHttpKind,
+  type Login,
+} from '../../core/inputs/index.ts';
 import { hostPort } from '../../core/net/index.ts';
 
 /** Matches topic trees that many devices share, so that no device name may grant one of them whole. */
@@ -10,7 +18,11 @@ const SHARED_TREE =
  * The topic filters that a device with this firmware may use. Throws USAGE if its name would give it access to other devices'
  * topics.
  */
-export function kindGrants(kind: Convention, device: string): { publish: string[]; subscribe: string[] } {
+export function kindGrants(
+  kind: Convention | HttpKindName,
+  device: string,
+): { publish: string[]; subscribe: string[] } {
+  if (isHttpKind(kind)) return { publish: [...((HTTP_KINDS[kind] as HttpKind).publish ?? [])], subscribe: [] };
   const named = (filters: string[]): string[] => filters.map((filter) => filter.replace('%u', () => device));
   const { publish, subscribe } = descriptorOf(kind);
   const shared = named(publish.filter((filter) => filter.includes('%u'))).find((filter) => SHARED_TREE.test(filter));

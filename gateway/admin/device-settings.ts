@@ -4,8 +4,13 @@ import { hostOf, tlsUrl } from '../../core/net/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { kindSetup } from './device-kinds.ts';
 
+export type DeviceEndpoints = Pick<
+  SiteDescription,
+  'site' | 'ca' | 'tlsRequired' | 'brokers' | 'deviceHosts' | 'floatingAddress'
+>;
+
 export function deviceSettings(
-  endpoints: Pick<SiteDescription, 'site' | 'ca' | 'tlsRequired' | 'brokers' | 'deviceHosts' | 'floatingAddress'>,
+  endpoints: DeviceEndpoints,
   { device, password, kind }: { device: string; password: string; kind?: Convention | undefined },
 ) {
   const { site, ca, tlsRequired = false } = endpoints;

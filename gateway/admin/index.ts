@@ -7,6 +7,7 @@ export { kindGrants } from './device-kinds.ts';
 export { changeLabel, LABELS_PREFIX, labelIn, moveLabel, readLabels } from './device-labels.ts';
 export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
+export { httpSettings } from './http-settings.ts';
 export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
 export { writeLabelPoints } from './label-points.ts';

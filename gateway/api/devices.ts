@@ -10,11 +10,19 @@ import {
 } from '../../core/accounts/index.ts';
 import { type AccountDirectory, issuedPassword, mergeGrants } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Convention } from '../../core/inputs/index.ts';
+import { type Convention, type HttpKindName, isHttpKind } from '../../core/inputs/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { SIMULATOR } from '../../core/protocol/index.ts';
-import { callThroughBroker, changeLabel, deviceSettings, editDevices, kindGrants, readLabels } from '../admin/index.ts';
+import {
+  callThroughBroker,
+  changeLabel,
+  deviceSettings,
+  editDevices,
+  httpSettings,
+  kindGrants,
+  readLabels,
+} from '../admin/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { DeviceNames } from '../edits/index.ts';
 import type { AdminApi } from './admin.ts';
@@ -55,8 +63,12 @@ export function deviceRoutes(
     (request: FastifyRequest, more?: object): Audit =>
     (details, action) =>
       auditedRequest(api, request, { ...details, ...more }, action);
-  const credentials = (device: string, issue: number, kind: Convention | undefined): object => {
+  const credentials = (device: string, issue: number, kind: Convention | HttpKindName | undefined): object => {
     const password = issuedPassword(siteKey, device, issue);
+    if (isHttpKind(kind)) {
+      const upload = httpSettings(describe(), { device, password, kind });
+      return { ...upload, isLoopback: isLoopback(upload.host) };
+    }
     const { connection, setup, publishCommand } = deviceSettings(describe(), { device, password, kind });
     const { settings = publishCommand(), place = 'Publish a reading', notes = [] } = setup ?? {};
     return { ...connection, kind, settings, place, notes, isLoopback: isLoopback(connection.host) };
@@ -68,17 +80,19 @@ export function deviceRoutes(
       acl: mergeGrants(kind ? kindGrants(kind, device) : {}),
       audit: auditOf(request, kind && { kind }),
       ownName: names.ownName(device),
+      httpKind: isHttpKind(kind) ? kind : undefined,
     };
     const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));
     return credentials(device, issue, kind);
   });
   route(DEVICES.rotate, async ({ params, body }, request) => {
     const device = ownNameOf(params);
-    const { issue } = await editDevices(accountSite(), clock, (editor) => {
+    return editDevices(accountSite(), clock, async (editor) => {
       assertDevice(editor.directory, device);
-      return rotateDevice(editor, device, { audit: auditOf(request) });
+      const { httpKind } = editor.directory.records.get(device) ?? {};
+      const { issue } = await rotateDevice(editor, device, { audit: auditOf(request) });
+      return credentials(device, issue, isHttpKind(httpKind) ? httpKind : body.kind);
     });
-    return credentials(device, issue, body.kind);
   });
   route(DEVICES.remove, ({ params }, request) => {
     const device = ownNameOf(params);

@@ -12,6 +12,7 @@ import { freePorts } from '../support/free-port.ts';
 import { Consumer, publishMany, stateTopic } from './feed/consumer.ts';
 import { cleanup, connect, credentials, startBroker, type TestBroker } from './support/harness.ts';
 import { PacketClient, publishPacket } from './support/packet-client.ts';
+import { addUploader, exchange, getOf } from './support/uploads.ts';
 
 interface Site {
   brokers: TestBroker[];
@@ -122,11 +123,15 @@ describe('ack: replicated', () => {
     const mqtt5 = await PacketClient.open(b1.port);
     // The first message on a topic goes through Aedes, later ones take the fast path.
     for (const client of [...clients, mqtt5]) await client.publish(stateTopic(1), 'before');
+    const token = await addUploader(b1.port, 'logger');
+    expect(await exchange(b1.port, getOf(token))).toMatch(/^HTTP\/1.1 200/);
     for (const proxy of proxies) proxy.stall();
+    const upload = exchange(b1.port, getOf(token));
     for (const [at, client] of clients.entries()) client.send(publishPacket(stateTopic(1), 'during', kinds[at]));
     mqtt5.send(publishPacket(stateTopic(1), 'during'));
     for (const client of clients) await client.next('closed');
     expect(await mqtt5.next('disconnect')).toMatchObject({ reasonCode: 0x9c });
+    expect(await upload).toMatch(/^HTTP\/1.1 503.*BROKER_CUT_OFF/s);
     expect(b1.broker.unavailableReason()).toMatch(/cannot make a second copy: b2 is unreachable, b3 is unreachable/);
     await expect(connect(b1.port, credentials('device', 'd1'))).rejects.toThrow('Server unavailable');
     expect(await replicationOf(b1)).toMatchObject({ state: 'stopped', canAcknowledge: false, holders: [] });

@@ -24,7 +24,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['config', 'load-balancing', 'replication', 'session-migration'],
     ['feed'],
     ['mqtt'],
-    ['bridge', 'monitoring', 'session-failover'],
+    ['bridge', 'http-input', 'monitoring', 'session-failover'],
     ['wiring'],
   ],
   gateway: [

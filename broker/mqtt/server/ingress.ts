@@ -11,7 +11,7 @@ import {
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
-import type { FeedRecorder, FeedRelay, InputRules } from '../../feed/index.ts';
+import type { FeedRecorder, FeedRelay, InputRules, IntakeShare } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   fingerprintOf,
@@ -234,6 +234,17 @@ export class Ingress {
     });
   }
 
+  /** Takes an authorized message from an HTTP request, and resolves once it is durable and routed. */
+  async takeUpload(account: string, message: { topic: string; payload: Buffer }, share: IntakeShare): Promise<void> {
+    const { store, counters, observer } = this.#options;
+    const packet = { ...message, qos: 1, retain: false } as const;
+    const record = this.#recordOf(packet, account);
+    charge({ share }, packet, record.receipt);
+    await store.commit(record);
+    counters.published += 1;
+    observer.received(packet, account, record.receipt);
+  }
+
   #isReplay({ topic, payload, retain, isReplay }: BridgedMessage): boolean {
     const { store, recorder } = this.#options;
     if (recorder.shardOf(topic) === NO_SHARD) return false;
@@ -417,6 +428,10 @@ export class Ingress {
   }
 }
 
-function charge({ share }: Connection, { topic, payload }: IncomingPacket, receipt: Receipt | undefined): void {
+function charge(
+  { share }: Pick<Connection, 'share'>,
+  { topic, payload }: IncomingPacket,
+  receipt: Receipt | undefined,
+): void {
   if (receipt !== undefined && receipt.shard !== NO_SHARD) share?.charge(receipt.shard, topic, payload.length);
 }

@@ -32,6 +32,20 @@ export interface ListenersOptions {
   onSocket?: (socket: net.Socket) => void;
   /** Called for each connection closed before it reaches Aedes. */
   onRefused: () => void;
+  /** Undefined while no device has an upload URL; the ports then speak only MQTT. */
+  httpServer?: () => ((client: HttpClient) => void) | undefined;
+}
+
+/** A connection to an MQTT port that began with an HTTP method. */
+export interface HttpClient {
+  /** Paused. */
+  read: SharedRead;
+  first: Buffer;
+  address: string;
+  /** Whether the port requires TLS, and the client did not use it. */
+  lacksTls: boolean;
+  /** Call once the client has authenticated. */
+  onAccepted(): void;
 }
 
 export interface Listeners {
@@ -96,7 +110,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   if (tls === undefined && tlsPort !== undefined)
     throw new LatticeError('CONFIG_INVALID', 'listen.tlsPort needs tls.certFile and tls.keyFile.');
 
-  /** Defined outside `serveEither`, so that a connection does not keep that function's closures in memory. */
+  /** Defined outside `serveAny`, so that a connection does not keep that function's closures in memory. */
   const servePlain = ({ socket, onChunk }: SharedRead, first: Buffer): void => {
     let take: (chunk: Buffer) => void = () => {};
     serve(socket, socket, { onChunk: (callback) => (take = callback) });
@@ -104,8 +118,20 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     take(first);
   };
 
-  /** The first byte shows whether the client speaks TLS. */
-  const serveEither = (acceptor: TlsAcceptor, { socket, onChunk }: SharedRead, isTlsOnly: boolean): void => {
+  /** Waits for the first byte inside TLS only if it could be HTTP. */
+  const serveSecure = (socket: net.Socket): void => {
+    if (options.httpServer?.() === undefined) return void serve(socket, socket);
+    let take: (chunk: Buffer) => void;
+    socket.on('error', () => socket.destroy()).on('data', (chunk: Buffer) => take(chunk));
+    const onChunk: SharedRead['onChunk'] = (callback) => {
+      take = callback;
+      socket.resume();
+    };
+    serveAny({ socket, onChunk }, undefined, false);
+  };
+
+  /** The first byte shows whether the client speaks TLS, HTTP or MQTT. */
+  const serveAny = ({ socket, onChunk }: SharedRead, acceptor: TlsAcceptor | undefined, isTlsOnly: boolean): void => {
     const refuse = (code: ErrorCode, message: string): void => {
       options.onRefused();
       throttled.warn({ code, address: socket.remoteAddress ?? 'unknown' }, message);
@@ -118,9 +144,16 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     onChunk((first) => {
       cancel();
       socket.off('close', cancel);
-      if (isTlsHello(first)) return acceptor.accept(socket, Buffer.from(first), (secure) => serve(secure, secure));
+      if (acceptor && isTlsHello(first)) return acceptor.accept(socket, Buffer.from(first), serveSecure);
+      const address = socket.remoteAddress ?? 'unknown';
+      const serveHttp = isHttpMethod(first) && options.httpServer?.();
+      if (serveHttp) {
+        options.onSocket?.(socket);
+        const [read, onAccepted] = [{ socket: socket.pause(), onChunk }, () => admission.accept(tcpSocketOf(socket))];
+        return serveHttp({ read, first: Buffer.from(first), address, lacksTls: isTlsOnly, onAccepted });
+      }
       if (isTlsOnly) {
-        const client = { address: socket.remoteAddress ?? 'unknown', ...loginNamesIn(first) };
+        const client = { address, ...loginNamesIn(first) };
         observer.loginRefused(client, new LatticeError('TLS_REQUIRED', 'The client connected without TLS.'));
         return refuse('TLS_REQUIRED', 'refused an unencrypted connection');
       }
@@ -134,8 +167,9 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
       const read = readShared(accepted);
       admission.admit(read.socket);
       if (read.socket.destroyed) return;
-      if (tls === undefined) serve(read.socket, read.socket, { onChunk: read.onChunk });
-      else serveEither(tls, read, isTlsOnly);
+      if (tls === undefined && options.httpServer?.() === undefined)
+        serve(read.socket, read.socket, { onChunk: read.onChunk });
+      else serveAny(read, tls, isTlsOnly);
     });
   const servers: net.Server[] = [];
   const open = async (server: net.Server, at: number): Promise<number> => {
@@ -176,6 +210,9 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   };
   return { ...ports, acceptInProcess, refuse, close };
 }
+
+/** An HTTP method starts with a capital letter, and CONNECT with 0x10. */
+const isHttpMethod = ([byte = 0]: Buffer): boolean => byte >= 0x41 && byte <= 0x5a;
 
 /**
  * The TCP accept backlog. A fleet reconnects all at once after an outage; beyond Node's default of 511, clients would wait a

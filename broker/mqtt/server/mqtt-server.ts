@@ -1,6 +1,6 @@
 import { Aedes } from 'aedes';
 import type { Logger } from 'pino';
-import type { Authenticator } from '../../../core/auth/index.ts';
+import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
@@ -145,6 +145,11 @@ export class MqttServer {
     return Object.values(this.#aedes.clients).some(
       (client) => client && this.#connections.of(client)?.identity?.username === account,
     );
+  }
+
+  /** Records the site key of a login that did not use MQTT. */
+  noteLogin(identity: Identity): void {
+    this.#keyRotation.noteLogin(identity);
   }
 
   drainableClients(): { close(): void }[] {

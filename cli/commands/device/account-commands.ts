@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { run, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { CONVENTIONS } from '../../../core/inputs/index.ts';
+import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Audited } from './lock-out.ts';
 
@@ -21,14 +21,16 @@ export function addDeviceAccountCommands(device: Command, audited: Audited): voi
       define(
         device,
         'add <name>',
-        'create MQTT credentials for a device',
+        'create MQTT credentials or an upload URL for a device',
         `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
+A kind that sends HTTP requests (${HTTP_KIND_NAMES.join(', ')}) gets a URL instead.
 
 Examples:
   $ lattice device add kitchen
   $ lattice device add kitchen --json
   $ lattice device add meter --certificate --out certs
   $ lattice device add plug --kind tasmota
+  $ lattice device add logger --kind http
   $ lattice device add pump --publish 'plant/pump/#' --subscribe 'plant/commands/#'`,
       ),
     ),
@@ -37,7 +39,7 @@ Examples:
       new Option(
         '--kind <firmware>',
         "grant the firmware's topics and print its settings (default: Lattice's topics)",
-      ).choices(CONVENTIONS),
+      ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES]),
     )
     .action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, audited)));
   defineAcl(device, 'plug').action(
@@ -72,7 +74,7 @@ Examples:
     define(
       device,
       'rotate <name>',
-      'issue a new password and revoke the earlier passwords and certificates',
+      'issue a new password or upload URL, and revoke the earlier passwords and certificates',
       'The device is disconnected; its persistent session is kept.\n\nExamples:\n  $ lattice device rotate kitchen\n  $ lattice device rotate meter --certificate',
     ),
   ).action(run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, audited)));

@@ -2,7 +2,7 @@ import { addDevice, type IssueOptions, removeDevice, rotateDevice } from '../../
 import type { Grants } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
-import type { Convention } from '../../../core/inputs/index.ts';
+import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
@@ -17,10 +17,11 @@ import type { Audited } from './lock-out.ts';
 
 export function deviceAdd(
   device: string,
-  options: AccountOptions & CertificateOptions & Partial<Grants> & { kind?: Convention },
+  options: AccountOptions & CertificateOptions & Partial<Grants> & { kind?: Convention | HttpKindName },
   audited: Audited,
 ): Promise<number> {
   const { kind } = options;
+  const httpKind = httpKindOf(kind, options);
   const acl = validGrants(options, kind ? kindGrants(kind, device) : {});
   return AccountAdmin.run(options, async (admin) => {
     const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
@@ -28,6 +29,7 @@ export function deviceAdd(
     const issued = await addDevice(admin, device, {
       acl,
       ownName: own,
+      httpKind,
       ...issueOptions(admin, device, options, audited, act),
     });
     return credentials(admin, `Added the device ${device}.${grantLines(acl)}`, { device, kind, ...issued });
@@ -50,7 +52,10 @@ export function deviceRotate(
     await assertDevice(admin, name);
     const device = await ownName(options, name);
     const act = { act: DEVICES.rotate.audit, details: {} };
+    const kind = httpKindOf(admin.directory.records.get(device)?.httpKind, options);
     const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, audited, act));
+    if (kind)
+      return credentials(admin, `${device} has a new URL; the earlier one is revoked.`, { device, kind, ...issued });
     const headline = `${device} has a new password${issued.certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
     return credentials(admin, headline, { device, ...issued });
   });
@@ -89,6 +94,13 @@ export function deviceRemove(
     await remove(device);
     return { json: { site, device, isRemoved: true }, text: `Removed ${device}. Its history stays in the store.` };
   });
+}
+
+function httpKindOf(kind: string | undefined, { certificate }: CertificateOptions): HttpKindName | undefined {
+  if (!isHttpKind(kind)) return undefined;
+  if (certificate)
+    throw new LatticeError('USAGE', `The kind ${kind} logs in by its URL, so it takes no --certificate.`);
+  return kind;
 }
 
 function issueOptions(

@@ -1,7 +1,8 @@
-import type { Convention } from '../../../core/inputs/index.ts';
+import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import { deviceSettings } from '../../../gateway/admin/device-settings.ts';
+import { httpSettings } from '../../../gateway/admin/http-settings.ts';
 import type { DeviceCertificate } from './certificate.ts';
 import { certificateFileNames } from './certificate-files.ts';
 
@@ -9,14 +10,17 @@ export interface DeviceCredentials {
   device: string;
   password: string;
   certificate: DeviceCertificate | undefined;
-  kind?: Convention | undefined;
+  kind?: Convention | HttpKindName | undefined;
 }
+
+const LOOPBACK_NOTE = 'Only this machine can connect. For devices on the LAN, restart the mesh with --listen 0.0.0.0.';
 
 export function describeCredentials(
   endpoints: Endpoints,
   headline: string,
   { device, password, certificate, kind }: DeviceCredentials,
 ): { json: unknown; text: string } {
+  if (isHttpKind(kind)) return describeUpload(headline, httpSettings(endpoints, { device, password, kind }));
   const { ca, tlsRequired = false } = endpoints;
   const { connection, setup, publishCommand } = deviceSettings(endpoints, { device, password, kind });
   const { urls, tlsUrls = [], host, topic } = connection;
@@ -53,9 +57,21 @@ export function describeCredentials(
         ]
       : []),
     setup?.text ?? `Publish a reading:\n\n  ${publishCommand(login)}`,
-    ...(isLoopback(host)
-      ? ['Only this machine can connect. For devices on the LAN, restart the mesh with --listen 0.0.0.0.']
-      : []),
+    ...(isLoopback(host) ? [LOOPBACK_NOTE] : []),
+  ];
+  return { json, text: paragraphs.join('\n\n') };
+}
+
+function describeUpload(headline: string, upload: ReturnType<typeof httpSettings>): { json: unknown; text: string } {
+  const { place, notes, ...json } = upload;
+  const paragraphs = [
+    headline,
+    `  URL  ${upload.urls.join('\n       ')}`,
+    `${place}:`,
+    upload.settings.replace(/^/gm, '  '),
+    ...notes,
+    `Anyone with the URL can send as this device. \`lattice device rotate ${upload.device}\` replaces it.`,
+    ...(isLoopback(upload.host) ? [LOOPBACK_NOTE] : []),
   ];
   return { json, text: paragraphs.join('\n\n') };
 }

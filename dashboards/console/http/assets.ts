@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { DECODERS } from '../../../core/inputs/index.ts';
+import { DECODERS, HTTP_KINDS } from '../../../core/inputs/index.ts';
 import { prebuilt } from '../../../core/prebuilt.ts';
 
 export interface Asset {
@@ -59,11 +59,12 @@ export function loadScript(): Promise<Asset> {
 export async function bundleScript(): Promise<{ code: string; moduleIds: string[] }> {
   const { build } = await import('rolldown');
   const DECODER_TITLES = JSON.stringify(Object.fromEntries(DECODERS.map(({ name, title }) => [name, title])));
+  const HTTP_TITLES = JSON.stringify(Object.entries(HTTP_KINDS).map(([name, { title }]) => [name, title]));
   const { output } = await build({
     input: join(WEB_DIR, 'main.tsx'),
     platform: 'browser',
     tsconfig: false,
-    transform: { jsx: { runtime: 'automatic', importSource: 'preact' }, define: { DECODER_TITLES } },
+    transform: { jsx: { runtime: 'automatic', importSource: 'preact' }, define: { DECODER_TITLES, HTTP_TITLES } },
     write: false,
     onLog(_level, { code, message }) {
       if (code === 'UNRESOLVED_IMPORT') throw new Error(message);

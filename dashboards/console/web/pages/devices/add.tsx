@@ -53,6 +53,7 @@ function AddForm({ site, onAdded }: { site: string; onAdded: (credentials: Crede
           error={isValid ? undefined : NAME_RULE}
         />
         <KindField
+          offersHttp
           value={kind}
           onChange={setKind}
           hint="The device may use only the topics of this firmware, and its own."

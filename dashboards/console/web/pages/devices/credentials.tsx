@@ -1,7 +1,7 @@
-import type { Convention } from '../../../../../core/inputs/index.ts';
+import type { Convention, HttpKindName } from '../../../../../core/inputs/index.ts';
 import { CodeBlock, CopyButton, SelectField } from '../../components/index.ts';
 
-export type Kind = Convention | '';
+export type Kind = Convention | HttpKindName | '';
 
 /** A gateway's response to adding or rotating a device. */
 export interface Credentials {
@@ -9,9 +9,11 @@ export interface Credentials {
   username: string;
   password: string;
   urls: string[];
-  topic: string;
+  topic?: string;
+  /** Set if the device sends HTTP requests to `urls`. */
+  token?: string;
   ca?: string;
-  kind?: Convention;
+  kind?: Convention | HttpKindName;
   /** Where to enter the settings. */
   place: string;
   settings: string;
@@ -21,27 +23,34 @@ export interface Credentials {
 
 /** The display name of each firmware decoder, injected at build time by `bundleScript`. */
 declare const DECODER_TITLES: Record<Convention, string>;
-const KINDS: Record<Kind, string> = { '': 'Any MQTT client (Lattice topics)', ...DECODER_TITLES };
+declare const HTTP_TITLES: [HttpKindName, string][];
+const KINDS: Record<Convention | '', string> = { '': 'Any MQTT client (Lattice topics)', ...DECODER_TITLES };
 
 export function kindOf(input = ''): Kind {
   return Object.hasOwn(KINDS, input) ? (input as Kind) : '';
 }
 
-export function KindField(props: { value: Kind; hint: string; onChange: (kind: Kind) => void }) {
-  return <SelectField label="Firmware" options={Object.entries(KINDS) as [Kind, string][]} {...props} />;
+export function KindField({
+  offersHttp,
+  ...props
+}: {
+  value: Kind;
+  hint: string;
+  offersHttp?: true;
+  onChange: (kind: Kind) => void;
+}) {
+  const options = [...(Object.entries(KINDS) as [Kind, string][]), ...(offersHttp ? HTTP_TITLES : [])];
+  return <SelectField label="Firmware" options={options} {...props} />;
 }
 
 export function CredentialsView({ credentials }: { credentials: Credentials }) {
-  const { username, password, urls, topic, ca, kind, place, settings, notes, isLoopback } = credentials;
-  const rows = {
-    Broker: urls.join(' '),
-    Username: username,
-    Password: password,
-    ...(kind === undefined && { Topic: topic }),
-  };
+  const { username, password, urls, topic = '', token, ca, kind, place, settings, notes, isLoopback } = credentials;
+  const rows: Record<string, string> = token
+    ? Object.fromEntries(urls.map((url, at) => [at === 0 ? 'URL' : `URL ${at + 1}`, url]))
+    : { Broker: urls.join(' '), Username: username, Password: password, ...(kind === undefined && { Topic: topic }) };
   return (
     <>
-      <p class="hint warning">Copy the password now. It is not shown again.</p>
+      <p class="hint warning">Copy the {token ? 'URL' : 'password'} now. It is not shown again.</p>
       <dl class="device-login">
         {Object.entries(rows).map(([label, value]) => (
           <div key={label}>

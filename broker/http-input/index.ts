@@ -1,0 +1,2 @@
+export { HttpInput } from './http-input.ts';
+export type { UploadsOptions } from './uploads.ts';

@@ -1,0 +1,110 @@
+import { chirpstack, ttn } from '../decoders/lorawan/index.ts';
+
+/** An authenticated request, without its token. */
+export interface Upload {
+  site: string;
+  device: string;
+  /** Still URL-encoded. */
+  query: string;
+  body: Buffer;
+  receivedMs: number;
+  /** A few short texts that are stored for the device if the reader changes them. */
+  memory: Record<string, string>;
+}
+
+export interface Translation {
+  /** MQTT messages that gateways already decode; none for an event without readings. */
+  messages: { topic: string; payload: Buffer }[];
+  /** The body of the response. Default: none, with status 204. */
+  reply?: string;
+}
+
+/** Throws a LatticeError that names the cause, and quotes no secret. */
+export type UploadReader = (upload: Upload) => Translation;
+
+export interface UploadAddress {
+  url: string;
+  host: string;
+  port: number;
+  path: string;
+  device: string;
+  token: string;
+  isTls: boolean;
+}
+
+/** Everything that brokers, `device add --kind` and the console need to know about one sender of HTTP requests. */
+export interface HttpKind {
+  /** The display name in the console. */
+  title: string;
+  load: () => Promise<UploadReader>;
+  /** The topic filters of its messages, besides the device's own. Set for a hub, which sends for other devices. */
+  publish?: readonly string[];
+  lacksTls?: true;
+  /** Tells the user where to enter the settings; printed before them. */
+  place: string;
+  settings: (address: UploadAddress) => string[];
+}
+
+const loadStation = async (): Promise<UploadReader> => (await import('./weather.ts')).readWeather;
+
+export const HTTP_KINDS = {
+  http: {
+    title: 'Any HTTP client',
+    load: async () => (await import('./body.ts')).readBody,
+    place: 'Send a reading as JSON, a form, a query string or line protocol',
+    settings: ({ url, isTls }) => [`curl ${isTls ? '--cacert ca.crt ' : ''}-d '{"temperature":21.5}' '${url}'`],
+  },
+  ecowitt: {
+    title: 'Ecowitt weather station',
+    load: loadStation,
+    lacksTls: true,
+    place: "In the station's app or web page, under Weather Services, enable Customized and enter",
+    settings: ({ host, port, path }) => ['Protocol: Ecowitt', `Server: ${host}`, `Path: ${path}`, `Port: ${port}`],
+  },
+  wunderground: {
+    title: 'Weather station (Wunderground protocol)',
+    load: loadStation,
+    lacksTls: true,
+    place: "In the station's settings for a custom server, enter",
+    settings: ({ host, port, device, token }) => [
+      'Protocol: Wunderground',
+      `Server: ${host}`,
+      'Path: /weatherstation/updateweatherstation.php?',
+      `Station ID: ${device}`,
+      `Station key: ${token}`,
+      `Port: ${port}`,
+    ],
+  },
+  'sensor.community': {
+    title: 'sensor.community (airRohr)',
+    load: async () => (await import('./airrohr.ts')).readAirrohr,
+    place: 'On the sensor\'s page, under Configuration, APIs, tick "Send data to custom API" and enter',
+    settings: ({ host, port, path, isTls }) => [
+      `HTTPS: ${isTls ? 'on' : 'off'}`,
+      `Server: ${host}`,
+      `Path: ${path}`,
+      `Port: ${port}`,
+    ],
+  },
+  'ttn-webhook': {
+    title: 'The Things Stack (webhook)',
+    load: async () => (await import('./lorawan.ts')).readTtn,
+    publish: ttn.publish,
+    place: 'In the application, under Integrations, Webhooks, add a custom webhook',
+    settings: ({ url }) => ['Webhook format: JSON', `Base URL: ${url}`, 'Enabled event types: Uplink message'],
+  },
+  'chirpstack-webhook': {
+    title: 'ChirpStack (HTTP integration)',
+    load: async () => (await import('./lorawan.ts')).readChirpstack,
+    publish: chirpstack.publish,
+    place: 'In the application, under Integrations, add HTTP',
+    settings: ({ url }) => ['Payload encoding: JSON', `Event endpoint URL: ${url}`],
+  },
+} satisfies Record<string, HttpKind>;
+
+export type HttpKindName = keyof typeof HTTP_KINDS;
+export const HTTP_KIND_NAMES = Object.keys(HTTP_KINDS) as HttpKindName[];
+
+export function isHttpKind(name: string | undefined): name is HttpKindName {
+  return name !== undefined && Object.hasOwn(HTTP_KINDS, name);
+}

@@ -1,0 +1,32 @@
+import { assertNesting, LatticeError } from '../../errors/index.ts';
+import { assertPayloadSize, decodeMessage, meshTopic } from '../../protocol/index.ts';
+import type { Translation, Upload } from './kinds.ts';
+
+const SECRET = /pass(?:key|word|wd)$|^(?:pwd|api[_-]?key|app_s_key|(?:(?:access|auth|api)[_-]?)?token|secret)$/i;
+
+/** Whether senders put credentials under this key. */
+export const isSecret = (key: string): boolean => SECRET.test(key);
+
+/** Serializes a value without its secrets. `original` is its source, which is returned if it has none. */
+export function payloadOf(json: unknown, original?: Buffer): Buffer {
+  assertNesting(json, 'READING_TOO_LARGE', 'The body');
+  let hasSecret = false;
+  const text = JSON.stringify(json, (key, value: unknown) => {
+    if (!isSecret(key)) return value;
+    hasSecret = true;
+    return undefined;
+  });
+  const payload = original === undefined || hasSecret ? Buffer.from(text) : original;
+  assertPayloadSize(payload);
+  return payload;
+}
+
+/** A message on the device's `state` topic. Throws the error for which a gateway would reject any of its readings. */
+export function stateMessage({ site, device, receivedMs }: Upload, payload: Buffer): Translation['messages'][number] {
+  const topic = meshTopic(site, device, 'state');
+  const updates = decodeMessage({ topic, payload, receivedMs, account: device }, { site, timeZone: 'UTC' });
+  const at = updates.findIndex(({ error }) => error !== undefined);
+  const error = updates[at]?.error;
+  if (error !== undefined) throw new LatticeError(error.code, `Reading ${at + 1}: ${error.message}`);
+  return { topic, payload };
+}
