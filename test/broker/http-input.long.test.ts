@@ -85,7 +85,10 @@ it('limits size and time', async () => {
 
 it('responds with 503 while the journal cannot be written', async () => {
   const disk = new FailingDisk();
-  const { port, dataDir } = await startBroker({}, { openJournal: (options) => openLog(options, { clock: systemClock, fs: disk.fs }) });
+  const { port, dataDir } = await startBroker(
+    {},
+    { openJournal: (options) => openLog(options, { clock: systemClock, fs: disk.fs }) },
+  );
   const token = await addUploader(port, 'a');
   disk.breaks('ENOSPC');
   const response = await exchange(port, getOf(token));
