@@ -4,7 +4,7 @@ import type { HttpClient } from '../mqtt/server/index.ts';
 /** Serves HTTP once any device has had an upload URL, and loads the code for it with the first request. */
 export function lazyHttpInput(options: UploadsOptions): () => ((client: HttpClient) => void) | undefined {
   const { directory } = options.authenticator;
-  let isUsed = directory.records.values().some(({ httpKind }) => httpKind !== undefined);
+  let isUsed = [...directory.records.values()].some(({ httpKind }) => httpKind !== undefined);
   directory.onChange((name) => {
     isUsed ||= directory.records.get(name)?.httpKind !== undefined;
   });

@@ -5,7 +5,7 @@ import { basicAuthHeader } from '../../core/auth/index.ts';
 import { json, kill, storedLevels } from '../server/served-node.ts';
 import { filesWith } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, run, TestMesh } from '../support/mesh.ts';
+import { run, TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
 type Added = { url: string; token: string; settings: string };
@@ -92,10 +92,11 @@ describeWithPeers('HTTP uploads to `lattice serve`', ['curl'], () => {
     await expectStored('k3.0102030405060708', 'temperature', 4);
   });
 
-  it('names the cause of a refusal, also in `device show`', async () => {
+  it('names the cause of a refusal, also to operators', async () => {
     expect(await curl('-d', '{"level":', logger.url)).toMatch(/Invalid JSON.*400$/s);
-    const { stdout } = await lattice('device', 'show', 'logger', '--data', node.dataDir);
-    expect(stdout).toContain('Invalid JSON');
+    const { gateways, username, password } = node.endpoints;
+    const url = `${gateways[0]?.http}/devices/home/logger/rejections`;
+    expect(await curl('-u', `${username}:${password}`, url)).toContain('Invalid JSON');
   });
 
   it('keeps every format through a SIGKILL right after the response', async () => {
@@ -124,9 +125,13 @@ describeWithPeers('HTTP uploads to `lattice serve`', ['curl'], () => {
     expect(await statuses(third)).toEqual(['401']);
   });
 
-  it('has no token or passkey in any file: logs, journal, audit log or store', async () => {
+  it('has no token or passkey in its log, journal, audit log or store', async () => {
     await node.interrupt();
-    expect(filesWith(node.dataDir, 'refused an HTTP request')).not.toEqual([]);
-    for (const secret of [...tokens, 'F00DFACE0123']) expect(filesWith(node.dataDir, secret.slice(-12))).toEqual([]);
+    expect(node.stderr).toContain('refused an HTTP request');
+    expect(filesWith(node.dataDir, '"level":1')).not.toEqual([]);
+    for (const secret of [...tokens, 'F00DFACE0123']) {
+      expect(node.stderr).not.toContain(secret.slice(-12));
+      expect(filesWith(node.dataDir, secret.slice(-12))).toEqual([]);
+    }
   });
 });

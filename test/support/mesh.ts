@@ -58,6 +58,8 @@ export class TestMesh {
   command: 'up' | 'serve' = 'up';
   /** The Node.js that runs it. */
   node = process.execPath;
+  /** Its standard error over all starts, where `serve` logs. */
+  stderr = '';
   #child: ChildProcess | undefined;
 
   private constructor(dataDir: string, portBase: number) {
@@ -92,6 +94,7 @@ export class TestMesh {
     let stderr = '';
     child.stderr?.on('data', (chunk) => {
       stderr += chunk;
+      this.stderr += chunk;
     });
     const firstLine = once(createInterface({ input: child.stdout as NodeJS.ReadableStream }), 'line');
     const [line] = (await Promise.race([

@@ -2,18 +2,16 @@ import { connect as connectTcp } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { issuedPassword, urlToken } from '../../core/auth/index.ts';
-import { systemClock } from '../../core/time/index.ts';
-import { openLog } from '../../core/wal/index.ts';
-import { siteCertificates } from '../support/certificates.ts';
-import { eventually } from '../support/eventually.ts';
-import { FailingDisk } from '../support/failing-disk.ts';
-import { accountWriter } from './support/accounts.ts';
-import { connect, SITE_KEY, startBroker } from './support/harness.ts';
-import { addUploader, exchange, getOf } from './support/uploads.ts';
+import { issuedPassword, urlToken } from '../../../core/auth/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { openLog } from '../../../core/wal/index.ts';
+import { siteCertificates } from '../../support/certificates.ts';
+import { eventually } from '../../support/eventually.ts';
+import { FailingDisk } from '../../support/failing-disk.ts';
+import { accountWriter } from '../support/accounts.ts';
+import { connect, SITE_KEY, startBroker } from '../support/harness.ts';
+import { addUploader, exchange, getOf } from '../support/uploads.ts';
 
-/** With any setting, the harness starts a single broker. */
-const ONE = { id: 'b1' };
 const postOf = (token: string, body: string | Buffer, header = ''): Buffer =>
   Buffer.concat(
     [`POST /in/${token} HTTP/1.1\r\n${header}Content-Length: ${body.length}\r\n\r\n`, body].map((each) =>
@@ -22,7 +20,7 @@ const postOf = (token: string, body: string | Buffer, header = ''): Buffer =>
   );
 
 it('takes the malformed requests that stations send', async () => {
-  const { port } = await startBroker(ONE);
+  const { port } = await startBroker();
   const token = await addUploader(port, 'roof', 'wunderground');
   const subscriber = await connect(port);
   await subscriber.mqtt.subscribeAsync('mesh/v1/home/roof/state');
@@ -50,7 +48,7 @@ it('takes the malformed requests that stations send', async () => {
 });
 
 it('accepts a token only for its own device and its URL, and throttles guesses', async () => {
-  const { port, log } = await startBroker(ONE);
+  const { port, log } = await startBroker();
   expect(await exchange(port, getOf('0'.repeat(32)))).toBe('');
   const [token, other] = [await addUploader(port, 'a'), await addUploader(port, 'b')];
   await (await accountWriter(port))('plain', { issue: 5 });
@@ -66,7 +64,7 @@ it('accepts a token only for its own device and its URL, and throttles guesses',
 });
 
 it('limits size and time', async () => {
-  const { port } = await startBroker({ ...ONE, limits: { packetBytesMax: 4_096, connectTimeoutMs: 300 } });
+  const { port } = await startBroker({ limits: { packetBytesMax: 4_096, connectTimeoutMs: 300 } });
   const token = await addUploader(port, 'a');
   const lines = 'a t=1\n'.repeat(1_000);
   const gzip = 'Content-Encoding: gzip\r\n';
@@ -99,7 +97,7 @@ it('responds with 503 while the journal cannot be written', async () => {
 
 it('serves HTTPS beside MQTT over TLS, and refuses plaintext if TLS is required', async () => {
   const { siteDir, ca } = await siteCertificates();
-  const plain = await startBroker(ONE);
+  const plain = await startBroker();
   const token = await addUploader(plain.port, 'a');
   await plain.stop();
   const { port } = await startBroker({ tls: { siteDir, required: true } }, {}, plain.dataDir);
