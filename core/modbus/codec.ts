@@ -32,7 +32,7 @@ export function numberOf(registers: Buffer, type: NumberType, order: Order): num
   if (type === 'float64') return bytes.readDoubleBE();
   if (type !== 'float32') return type[0] === 'u' ? bytes.readUIntBE(0, bytes.length) : bytes.readIntBE(0, bytes.length);
   const float = bytes.readFloatBE();
-  for (let digits = 6; digits <= 9 && !Number.isInteger(float); digits++) {
+  for (let digits = 6; digits <= 9 && !Number.isSafeInteger(float); digits++) {
     const short = Number(float.toPrecision(digits));
     if (Math.fround(short) === float) return short;
   }

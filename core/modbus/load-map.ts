@@ -21,7 +21,8 @@ export function loadMap(nameOrFile: string): RegisterMap {
       remedy: `Give a YAML file, or a shipped map: ${Object.keys(SHIPPED_MAPS).join(', ')}.`,
     });
   }
-  return parseConfig(textOf(bytes), registerMapSchema, nameOrFile, 'CONFIG_INVALID', { withLines: true });
+  const text = textOf(bytes).replace(/\r\n?/g, '\n');
+  return parseConfig(text, registerMapSchema, nameOrFile, 'CONFIG_INVALID', { withLines: true });
 }
 
 /** Windows editors also save UTF-16, or Latin-1 for a unit such as °C. */

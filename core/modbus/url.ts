@@ -26,7 +26,7 @@ const OPTIONS = ['unit', 'timeout', 'pause'];
 const SERIAL_OPTIONS = [...OPTIONS, 'baud', 'parity', 'stopBits'];
 const PARITIES = ['none', 'even', 'odd'] as const;
 const TIMEOUT_MS = 1_000;
-/** Longer than the 3.5 characters that the standard requires, since many devices are slow to release the line. */
+/** The standard requires only 3.5 characters, but Eastron's protocol document asks for 60 ms. */
 const RTU_PAUSE_MS = 60;
 
 /** Throws USAGE. */

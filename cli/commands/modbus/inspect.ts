@@ -43,10 +43,13 @@ export function parseAddress(text: string): Location[] {
   });
 }
 
-export function failed({ message }: Failure): LatticeError {
+export function failed({ kind, message }: Failure): LatticeError {
   return new LatticeError('MODBUS_FAILED', `${message[0]?.toUpperCase()}${message.slice(1)}.`, {
     exitCode: EXIT.unreachable,
-    remedy: 'Check the address and the unit id; on a serial line also the baud rate, the parity and the A and B wires.',
+    remedy:
+      kind === 'connection'
+        ? 'See docs/modbus.md.'
+        : 'Check the unit id. Over a network, try both tcp:// and rtu+tcp://; on a serial line, check the baud rate, the parity and the A and B wires.',
   });
 }
 

@@ -7,12 +7,14 @@ import { type Location, type Point, spanOf, type Value } from '../point.ts';
 import type { ModbusTarget } from '../url.ts';
 import { type Connect, connect } from './connect.ts';
 import { Failure, ILLEGAL_FUNCTION } from './failure.ts';
-import { Link, type Outcome, type Request } from './link.ts';
+import { Link } from './link.ts';
 import { Poll, type ReadResult } from './poll.ts';
+import { type Outcome, READ_CODES, type Request } from './request.ts';
 
-const READ_CODES = { coil: 1, discrete: 2, holding: 3, input: 4 } as const;
 /** Further writes are refused. Reads need no limit, since each caller has one in the queue. */
 const WRITES_MAX = 64;
+/** A write that has waited longer is not sent, since its caller has given up. */
+const WRITE_WAIT_MS_MAX = 10_000;
 /** The wait before a dead unit is tried again doubles up to this many timeouts for each dead unit, so together they take a tenth of the bus's time. */
 const BACKOFF_TIMEOUTS_MAX = 10;
 const BACKOFF_MS_MAX = 300_000;
@@ -63,10 +65,11 @@ export class Bus {
       throw new LatticeError('SWITCH_UNKNOWN', `The map has no writable point ${JSON.stringify(name)}.`, {
         remedy: 'Mark a coil or holding register with `writable: true`.',
       });
-    const outcome =
-      this.#writes.length < WRITES_MAX
-        ? await this.#enqueue(this.#writes, () => this.#write(target, point, value))
-        : new Failure('connection', `${WRITES_MAX} writes are already waiting for the bus`);
+    const expiresMs = this.#clock.monotonicMs() + WRITE_WAIT_MS_MAX;
+    const busy = new Failure('connection', 'the bus is too busy, so it was not sent');
+    const send = async (): Promise<Outcome> =>
+      this.#clock.monotonicMs() > expiresMs ? busy : this.#write(target, point, value);
+    const outcome = this.#writes.length < WRITES_MAX ? await this.#enqueue(this.#writes, send) : busy;
     if (outcome instanceof Failure)
       throw new LatticeError('MODBUS_FAILED', `Writing ${name} was not confirmed: ${outcome.message}.`);
     this.#markAlive(target.unit);

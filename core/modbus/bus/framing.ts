@@ -1,5 +1,6 @@
 /// <reference path="./crc16.d.ts" />
 import crc16 from 'modbus-serial/utils/crc16.js';
+import { dataBytes, isWrite } from './request.ts';
 
 /**
  * Carries modbus-serial's frames (unit, function, data, CRC) over a byte stream, and picks out the response to the latest request.
@@ -71,7 +72,7 @@ interface Shape {
 }
 
 function responseBytes(code: number, count: number): number {
-  return code > 4 ? 8 : 5 + (code > 2 ? 2 * count : Math.ceil(count / 8));
+  return isWrite(code) ? 8 : 5 + dataBytes(code, count);
 }
 
 /**

@@ -7,17 +7,7 @@ import { busKey, type Endpoint, type ModbusTarget } from '../url.ts';
 import type { Connect } from './connect.ts';
 import { exceptionFailure, Failure } from './failure.ts';
 import { type Framing, RtuFraming, TcpFraming } from './framing.ts';
-
-/** `code` is the function code. `data` holds the registers to write; for a coil, a register of 0 or 1. */
-export interface Request {
-  code: 1 | 2 | 3 | 4 | 5 | 6 | 16;
-  address: number;
-  count: number;
-  data?: Buffer;
-}
-
-/** The data of a response, which is empty for a write. */
-export type Outcome = Buffer | Failure;
+import { dataBytes, isWrite, type Outcome, probeFor, type Request } from './request.ts';
 
 /** On RTU, a late response is recognized for this many timeouts, of at least a second each. */
 const LATE_TIMEOUTS = 10;
@@ -55,7 +45,7 @@ export class Link {
     this.#client.open();
   }
 
-  async request(target: ModbusTarget, request: Request, mayRepeat = request.data === undefined): Promise<Outcome> {
+  async request(target: ModbusTarget, request: Request, mayRepeat = !isWrite(request.code)): Promise<Outcome> {
     const isAmbiguous = ({ code, count }: Request): boolean =>
       this.#rtu.isAmbiguous(target.unit, code, count, this.#clock.monotonicMs());
     if (isAmbiguous(request)) {
@@ -84,7 +74,7 @@ export class Link {
     if (this.#open !== undefined && !isSame(this.#open.endpoint, endpoint)) this.#disconnect('the settings changed');
     const open = this.#open ?? (await this.#reconnect(endpoint));
     if (open instanceof Failure) return open;
-    const characters = 16 + (request.code > 2 ? 2 * request.count : request.count / 8);
+    const characters = 16 + dataBytes(request.code, request.count);
     const lineMs = endpoint.transport === 'rtu' ? (characters * BITS_PER_CHARACTER * 1_000) / endpoint.baud : 0;
     const timeoutMs = target.timeoutMs + Math.ceil(lineMs);
     return new Promise((resolve) => {
@@ -110,8 +100,7 @@ export class Link {
   #send(unit: number, { code, address, count, data = WRITTEN }: Request, settle: (outcome: Outcome) => void): void {
     const done = (error: (Error & { modbusCode?: number }) | null, response?: object): void => {
       const { buffer = WRITTEN, address: echoed = address } = (response ?? {}) as { buffer?: Buffer; address?: number };
-      const isComplete =
-        code > 4 ? echoed === address : buffer.length === (code > 2 ? 2 * count : Math.ceil(count / 8));
+      const isComplete = isWrite(code) ? echoed === address : buffer.length === dataBytes(code, count);
       const fault = error?.message ?? (isComplete ? undefined : 'it does not match the request');
       if (fault === undefined) settle(buffer);
       else if (error?.modbusCode !== undefined) settle(exceptionFailure(unit, error.modbusCode));
@@ -132,7 +121,7 @@ export class Link {
     try {
       if (!signal.aborted) stream = await this.#connect(endpoint, this.#clock, signal);
     } catch (error) {
-      const failure = new Failure('connection', messageOf(error).replace(/\.$/, ''));
+      const failure = new Failure('connection', messageOf(error).replace(/[.?]$/, ''));
       this.#unreachable = { failure, untilMs: this.#clock.monotonicMs() + RECONNECT_MS };
       return failure;
     }
@@ -172,11 +161,4 @@ export class Link {
 function isSame(a: Endpoint, b: Endpoint): boolean {
   for (const key in a) if (a[key as keyof Endpoint] !== b[key as keyof Endpoint]) return false;
   return true;
-}
-
-/** A read at the request's address whose response cannot be mistaken for the request's. It stays within the request if it can. */
-function probeFor({ code, address, count }: Request): Request {
-  if (code === 5 || code === 6 || code === 16) return { code: code === 5 ? 1 : 3, address, count };
-  if (code <= 2) return { code, address, count: count > 8 ? 1 : 9 };
-  return { code, address, count: count === 2 ? 1 : 2 };
 }

@@ -3,8 +3,8 @@ import { decode } from '../codec.ts';
 import { pointsOf, type RegisterMap } from '../map.ts';
 import { locationOfNumber, type Point, type Value } from '../point.ts';
 import { Failure } from './failure.ts';
-import type { Outcome } from './link.ts';
 import { type Block, plan, split } from './plan.ts';
+import type { Outcome } from './request.ts';
 
 export interface ReadResult {
   /** Every point of the map. Null if it could not be read, or if the device says that it has no value. */

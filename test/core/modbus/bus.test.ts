@@ -2,6 +2,7 @@ import { Duplex } from 'node:stream';
 import fc from 'fast-check';
 import crc16 from 'modbus-serial/utils/crc16.js';
 import { describe, expect, it } from 'vitest';
+import { messageOf } from '../../../core/errors/index.ts';
 import { Bus } from '../../../core/modbus/bus/bus.ts';
 import { type ModbusTarget, parseModbusUrl, type RegisterMap } from '../../../core/modbus/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
@@ -138,10 +139,9 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
       fc.record({ fault: fc.constantFrom('silent' as const, 'close' as const, 'garbled' as const) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(behavior, { maxLength: 12 }), async (script) => {
+      fc.asyncProperty(fc.array(behavior, { maxLength: 12 }), async ([...script]) => {
         const { clock, read } = simulate(scheme, () => script.shift() ?? {});
         const map = mapOf(0, 10, 20, 21);
-        script = [...script];
         for (let poll = 0; poll < 6 || script.length > 0; poll++, clock.advance(100)) {
           const unit = 1 + (poll % 2);
           for (const [name, value] of Object.entries((await read(unit, map)).values))
@@ -178,6 +178,14 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
     await expect(bus.write(target(1), { registers: [{ name: 'x', holding: 0 }] }, 'x', 1)).rejects.toThrow('writable');
     await run(bus.write(target(1), mapOf(5), 'r5', 1));
     expect(requests()).toEqual(['6:5+1', '16:5+1']);
+  });
+
+  it('does not send a write that has expired or does not fit the queue', async () => {
+    const { bus, run, target, sent } = simulate(scheme, () => ({ delayMs: 900 }));
+    const writes = Array.from({ length: 70 }, () => bus.write(target(1), mapOf(0), 'r0', 1).catch(messageOf));
+    await expect(writes[69]).resolves.toContain('too busy');
+    const refused = (await run(Promise.all(writes))).filter((message) => message?.includes('too busy'));
+    expect([sent.length, refused.length]).toEqual([11, 59]);
   });
 
   it('ends waiting requests when it is closed', async () => {
