@@ -65,8 +65,10 @@ import {
   createSiteMetrics,
   EditParts,
   FleetParts,
+  followPolledDevices,
   type GatewayDeps,
   type InputParts,
+  type PollingParts,
   progressFileOf,
   Readings,
   renamedShadows,
@@ -137,6 +139,7 @@ class Gateway {
   #edits: EditParts | undefined;
   #formulaTasks: { stop(): void } | undefined;
   #automations: AutomationParts | undefined;
+  #polling: PollingParts | undefined;
   #health: Timer | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -260,15 +263,15 @@ class Gateway {
       owns: (shard) => this.#owns(shard),
     });
     this.#alerts?.engine.start();
-    this.#automations = await startAutomations({
+    const parts = {
       config: this.#config,
       deps: this.#deps,
       site: this.#site,
       fleet: this.#fleet,
       readings: this.#readings,
-      alerts: this.#alerts,
       accounts: this.#authenticator.directory,
-    });
+    };
+    this.#automations = await startAutomations({ ...parts, alerts: this.#alerts });
     const { api, url } = await this.#listen();
     // Builds the URL from the bound address, since for a wildcard address Fastify's own URL names loopback.
     const { address, port } = api.server.address() as AddressInfo;
@@ -278,6 +281,7 @@ class Gateway {
     this.#readings.start();
     this.#shards?.start();
     this.#readings.feed.start();
+    this.#polling = followPolledDevices({ ...parts, isBrokerUp: () => this.#client.isUp });
     this.#health = repeat(clock, HEALTH_INTERVAL_MS, () => this.#publishHealth());
     // Clients may publish once the gateway is ready, so wait for the subscription, but not indefinitely for an unreachable
     // broker.
@@ -298,6 +302,7 @@ class Gateway {
     this.#formulaTasks?.stop();
     const stops = [
       () => this.#automations?.stop(),
+      () => this.#polling?.stop(),
       () => this.#inspector?.stop(),
       () => this.#edits?.stop(),
       () => this.#readings.feed.stop(),
@@ -350,6 +355,7 @@ class Gateway {
         this.#shards?.service.roles.entries.map(({ owner }) => owner) ??
         Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, this.#config.members)[0] ?? ''),
       lastSeenMs: (site, device) => this.#fleet.device(site, device, registry.get(site, device))?.lastSeenMs,
+      pollOf: (site, device) => this.#fleet.device(site, device, registry.get(site, device))?.meta?.poll,
       unread: this.#inputs.unread,
     });
     const api = createApi({
@@ -548,10 +554,12 @@ class Gateway {
         ...this.#problems(),
         ...this.#readings.retimer.problems(),
         ...(this.#automations?.service.problems() ?? []),
+        ...(this.#polling?.service?.problems() ?? []),
         ...damageProblems(this.#config.dataDir),
         ...(this.#site.leaderTasks?.problems ?? []),
       ],
       alerts: this.#alerts?.engine.status(),
+      polling: this.#polling?.service?.status(),
     };
     if (agreement === undefined) return status;
     return { ...status, agreement: withMembership(agreement, this.#site.membership?.status()) };

@@ -58,7 +58,7 @@ export abstract class AccountEditor {
     const updatedMs = Math.max(Math.round(this.clock.wallMs()), this.directory.updatedMs(name) + 1);
     const record = { ...this.directory.records.get(name), ...change, updatedMs };
     // Clear a removed account's ACL, so that a later account of the same name inherits no permissions.
-    if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined });
+    if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined, poll: undefined });
     else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)
       this.#assertSeparate(name, record);
     await this.save(name, record);

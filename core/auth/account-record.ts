@@ -34,6 +34,8 @@ export const recordSchema = z.looseObject({
   acl: grantsSchema.optional(),
   /** Set for a device that has an upload URL: the kind of sender. */
   httpKind: z.string().optional(),
+  /** The settings of a polled device, which may hold secrets; see core/polling. */
+  poll: z.unknown().optional(),
   /** Whether the account was imported from Mosquitto. */
   isImported: z.boolean().optional(),
   /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */

@@ -456,6 +456,13 @@ export const ERROR_CODES = {
       'See `lattice automation history`. Check that the device is online, and that its account may read its command topic.',
   },
 
+  // polling
+  POLL_FAILED: {
+    what: 'A polled device does not answer, some of its values cannot be read, or its endpoint cannot keep up.',
+    remedy:
+      'See `lattice device show NAME`. Check the device and its address; `lattice device set` changes the settings.',
+  },
+
   // boards
   BOARD_INVALID: {
     what: 'The board is invalid or full.',

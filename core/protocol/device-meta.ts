@@ -1,5 +1,23 @@
 import { z } from 'zod';
 
+/** How a gateway polls a device. It is published when it changes, and holds no secrets. */
+export const pollStateSchema = z.object({
+  source: z.string().max(2_048),
+  everyMs: z.int(),
+  /** The gateway. */
+  node: z.string().max(64),
+  /** The `updatedMs` of the account record whose settings are in force. */
+  revision: z.int(),
+  /** The metrics that can be switched. */
+  outputs: z.array(z.string().max(100)).max(256),
+  /** The result of the last poll. */
+  state: z.enum(['ok', 'partial', 'failed']),
+  /** The last error, and when it began. */
+  error: z.string().max(300).optional(),
+  errorMs: z.int().optional(),
+});
+export type PollState = z.infer<typeof pollStateSchema>;
+
 /** A device's self-description, retained on its `meta` topic. */
 export const deviceMetaSchema = z.object({
   name: z.string().min(1).max(128),
@@ -9,6 +27,8 @@ export const deviceMetaSchema = z.object({
   software: z.string().max(64).optional(),
   source: z.enum(['simulated', 'replay', 'sensor', 'unknown']).default('unknown'),
   area: z.string().max(128).optional(),
+  // Other devices' messages may use this key for something else.
+  poll: pollStateSchema.optional().catch(undefined),
 });
 
 export type DeviceMeta = z.infer<typeof deviceMetaSchema>;

@@ -142,6 +142,8 @@ export const gatewayStatusSchema = z.object({
     .optional(),
   /** The number of unhandled dead letters from stores. */
   deadLetters: count.optional(),
+  /** The devices that this gateway polls, and its polls since startup. Absent if it polls none. */
+  polling: z.object({ devices: count, polls: count, failed: count, skipped: count }).optional(),
   /** Messages of the readings stream since startup. Absent until it has had a subscriber. */
   stream: z.object({ published: count, queued: count, dropped: count }).optional(),
   /** From device timestamp to stored, over the last one to two minutes. */

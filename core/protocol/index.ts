@@ -75,7 +75,7 @@ export {
   deviceReplySchema,
 } from './device-command.ts';
 export { type DeviceLabel, type DeviceLabels, deviceLabelSchema, deviceLabelsSchema } from './device-labels.ts';
-export { type DeviceMeta, deviceMetaSchema, SIMULATOR } from './device-meta.ts';
+export { type DeviceMeta, deviceMetaSchema, type PollState, pollStateSchema, SIMULATOR } from './device-meta.ts';
 export { deviceKey, deviceName } from './device-names.ts';
 export {
   decodeFeedRequest,

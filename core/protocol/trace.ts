@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { pollStateSchema } from './device-meta.ts';
 
 export const TRACE_LIMITS = {
   /** A trace that is not polled for this long ends. */
@@ -88,6 +89,7 @@ export const traceViewSchema = deviceRejectionsSchema.extend({
   account: accountStateSchema.optional().describe('Absent if no broker responded.'),
   logins: z.array(loginSchema).describe('The latest login at each broker since that broker started.'),
   lastSeenMs: z.number().optional().describe('When the last reading was received.'),
+  poll: pollStateSchema.optional().describe('How the device is polled, and its last error.'),
 });
 export type TraceView = z.infer<typeof traceViewSchema>;
 

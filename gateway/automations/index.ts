@@ -1,3 +1,4 @@
+export { type Beat, Election, SILENCE_MS } from './core/election.ts';
 export { MeshEffects } from './effects.ts';
 export { Engine, type Saved } from './engine.ts';
 export { RuleBook } from './rule-book.ts';

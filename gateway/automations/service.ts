@@ -213,7 +213,7 @@ export class AutomationService {
     const { engine, directory } = this.#options;
     const entry = directory.entry(device);
     const used = [...engine.table.outputs.values()].flatMap(({ target }) =>
-      target?.device === device && !target.commands ? target : [],
+      target?.device === device && !target.commands && !entry?.meta?.poll ? target : [],
     );
     const reported = (entry === undefined ? [] : outputsOf(entry)).map((output) => this.#targetOf(device, output));
     return [...reported, ...used].map((target) => switchView(engine, target));

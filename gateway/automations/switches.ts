@@ -8,7 +8,7 @@ export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'met
 export type Switch =
   /** The device reports the output's state in the metric `output`. */
   | { kind: 'publish'; output: string; command: (isOn: boolean) => { topic: string; payload: string } }
-  /** The shim's `gpio` call, whose result has the state. */
+  /** The `gpio` call of the shim or a polled device, whose result has the state. */
   | { kind: 'gpio'; output: string };
 
 const SWITCHING = new Map<string | undefined, Switching | undefined>(
@@ -16,7 +16,8 @@ const SWITCHING = new Map<string | undefined, Switching | undefined>(
 );
 
 /** The outputs that a device has reported. A text state, such as a cover's, is not one. */
-export function outputsOf({ input, metrics }: Switchable): string[] {
+export function outputsOf({ input, metrics, meta }: Switchable): string[] {
+  if (meta?.poll !== undefined) return meta.poll.outputs;
   const pattern = SWITCHING.get(input)?.outputs;
   return Object.keys(metrics)
     .filter((name) => pattern?.test(name) && typeof metrics[name] !== 'string')
@@ -30,6 +31,19 @@ export function outputsOf({ input, metrics }: Switchable): string[] {
 export function switchOf(entry: Switchable, channel?: string): Switch {
   const { device, input, metrics } = entry;
   const refuse = (reason: string): LatticeError => new LatticeError('SWITCH_UNKNOWN', `${device} ${reason}.`);
+  const choose = (outputs: string[], [output, other]: string[]): string => {
+    if (output !== undefined && other === undefined) return output;
+    const choices = outputs.map((name) => `${device}:${name}`).join(', ');
+    throw refuse(
+      `${output === undefined ? `has no output "${channel}"` : 'has several outputs'}; choose from ${choices}`,
+    );
+  };
+  if (entry.meta?.poll !== undefined) {
+    const { outputs } = entry.meta.poll;
+    if (outputs.length === 0) throw refuse('has no on/off point that its map marks writable');
+    const matches = outputs.filter((name) => name === (channel ?? name));
+    return { kind: 'gpio', output: choose(outputs, matches) };
+  }
   if (input === undefined || input === 'lattice') {
     // Until its first reading, a plug has no decoder either. The shim names itself, and may have no sensors.
     if (Object.keys(metrics).length === 0 && entry.meta?.manufacturer !== 'lattice-shim')
@@ -44,13 +58,7 @@ export function switchOf(entry: Switchable, channel?: string): Switch {
   const mayBePlug = channel !== undefined || 'power' in metrics || Object.keys(metrics).length === 0;
   if (outputs.length === 0 && mayBePlug && switching.mainOutput !== undefined) outputs.push(switching.mainOutput);
   if (outputs.length === 0) throw refuse('has not reported an output. If it has one, switch it once by hand');
-  const [output, other] = channel === undefined ? outputs : matching(outputs, channel, switching);
-  if (output === undefined || other !== undefined) {
-    const choices = outputs.map((name) => `${device}:${name}`).join(', ');
-    throw refuse(
-      `${output === undefined ? `has no output "${channel}"` : 'has several outputs'}; choose from ${choices}`,
-    );
-  }
+  const output = choose(outputs, channel === undefined ? outputs : matching(outputs, channel, switching));
   const address = entry.address ?? switching.defaultAddress(device);
   return { kind: 'publish', output, command: (isOn) => switching.command(address, output, isOn) };
 }

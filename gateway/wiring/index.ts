@@ -7,6 +7,7 @@ export { FleetParts } from './fleet.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { createInputParts, type InputParts } from './inputs.ts';
 export { createFormulas, createSiteMetrics } from './metrics.ts';
+export { followPolledDevices, type PollingParts } from './polling.ts';
 export { progressFileOf, Readings } from './readings.ts';
 export { ShardParts } from './shards.ts';
 export { SiteParts } from './site.ts';

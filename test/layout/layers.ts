@@ -37,7 +37,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['edits'],
     ['alerts'],
     ['automations'],
-    ['api'],
+    ['api', 'polling'],
     ['wiring'],
   ],
   store: [['engine'], ['influxql'], ['group', 'rollups'], ['http'], ['local']],

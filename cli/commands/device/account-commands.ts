@@ -4,6 +4,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Audited } from './lock-out.ts';
+import { hasPollOptions, withPolling } from './poll-options.ts';
 
 function withCertificate(command: Command): Command {
   return command
@@ -16,14 +17,15 @@ function withCertificate(command: Command): Command {
 }
 
 export function addDeviceAccountCommands(device: Command, audited: Audited): void {
-  withCertificate(
+  const add = withCertificate(
     withGrants(
       define(
         device,
         'add <name>',
-        'create MQTT credentials or an upload URL for a device',
+        'create MQTT credentials or an upload URL for a device, or poll it',
         `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
 A kind that sends HTTP requests (${HTTP_KIND_NAMES.join(', ')}) gets a URL instead.
+With --modbus or --poll, the site polls the device instead, and the command prints the first poll.
 
 Examples:
   $ lattice device add kitchen
@@ -31,17 +33,23 @@ Examples:
   $ lattice device add meter --certificate --out certs
   $ lattice device add plug --kind tasmota
   $ lattice device add logger --kind http
+  $ lattice device add meter --modbus tcp://192.168.1.50:502/1 --map meter.yaml --every 10s
+  $ lattice device add inverter --poll http://192.168.1.60/status --every 1m
   $ lattice device add pump --publish 'plant/pump/#' --subscribe 'plant/commands/#'`,
       ),
     ),
-  )
-    .addOption(
-      new Option(
-        '--kind <firmware>',
-        "grant the firmware's topics and print its settings (default: Lattice's topics)",
-      ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES]),
-    )
-    .action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, audited)));
+  ).addOption(
+    new Option(
+      '--kind <firmware>',
+      "grant the firmware's topics and print its settings (default: Lattice's topics)",
+    ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES]),
+  );
+  withPolling(add).action(
+    run(async (options, name) => {
+      if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('add', name, options, audited);
+      return (await import('./accounts.ts')).deviceAdd(name, options, audited);
+    }),
+  );
   defineAcl(device, 'plug').action(
     run(async (options, name) => (await import('./accounts.ts')).deviceAcl(name, options, audited)),
   );
@@ -57,19 +65,26 @@ Examples:
     "show a device's account and latest values",
     'Example:\n  $ lattice device show kitchen',
   ).action(run(async (options, name) => (await import('./list.ts')).deviceShow(name, options)));
-  define(
+  const set = define(
     device,
     'set <name>',
-    "set a device's label and location",
-    `They are shown in the console and by device list. An empty text removes one.
+    "set a device's label and location, or how it is polled",
+    `The label and location are shown in the console and by device list. An empty text removes one, or all headers.
+Polling settings that are not given stay as they are.
 
 Examples:
   $ lattice device set kitchen --label 'Freezer 2' --location Cellar
-  $ lattice device set kitchen --location ''`,
+  $ lattice device set kitchen --location ''
+  $ lattice device set meter --every 1m --map meter.yaml`,
   )
     .option('--label <text>', 'display name, up to 100 characters')
-    .option('--location <text>', 'where the device is, up to 100 characters')
-    .action(run(async (options, name) => (await import('./labels.ts')).deviceSet(name, options)));
+    .option('--location <text>', 'where the device is, up to 100 characters');
+  withPolling(set).action(
+    run(async (options, name) => {
+      if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options, audited);
+      return (await import('./labels.ts')).deviceSet(name, options);
+    }),
+  );
   withCertificate(
     define(
       device,

@@ -8,17 +8,22 @@ import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/inde
 import type { AccountOptions } from '../../clients/account-admin.ts';
 
 export async function deviceSet(device: string, options: AccountOptions & DeviceLabel): Promise<number> {
+  const set = await setLabel(device, options);
+  const text = `${device}\n  Label       ${set.label ?? '-'}\n  Location    ${set.location ?? '-'}`;
+  process.stdout.write(`${options.json ? JSON.stringify(set) : text}\n`);
+  return EXIT.ok;
+}
+
+export function setLabel(device: string, options: AccountOptions & DeviceLabel): Promise<DeviceLabel> {
   assertName(device);
   const { label, location } = options;
-  if ((label ?? location) === undefined) throw new LatticeError('USAGE', 'Give --label, --location or both.');
+  if ((label ?? location) === undefined)
+    throw new LatticeError('USAGE', 'Give --label, --location or both, or a polling option.');
   const issue = deviceLabelSchema.safeParse({ label, location }).error?.issues[0];
   if (issue !== undefined) throw new LatticeError('USAGE', `--${issue.path.join()} ${issue.message}.`);
   const endpoints = loadEndpoints(resolve(options.data));
   const params = { site: endpoints.site, device };
-  const set = await callGateways(endpoints, DEVICES.label, { params, body: { label, location } });
-  const text = `${device}\n  Label       ${set.label ?? '-'}\n  Location    ${set.location ?? '-'}`;
-  process.stdout.write(`${options.json ? JSON.stringify(set) : text}\n`);
-  return EXIT.ok;
+  return callGateways(endpoints, DEVICES.label, { params, body: { label, location } });
 }
 
 export async function withLabels<T extends { device: string }>(

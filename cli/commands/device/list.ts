@@ -1,6 +1,14 @@
-import { duration, table } from '../../../core/command/output.ts';
+import { duration, oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type DeviceLabel, isProbe, meshTopic, metricOf, SIMULATOR } from '../../../core/protocol/index.ts';
+import {
+  type DeviceLabel,
+  isProbe,
+  meshTopic,
+  metricOf,
+  type PollState,
+  pollStateSchema,
+  SIMULATOR,
+} from '../../../core/protocol/index.ts';
 import { createReader, importedDevices, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
@@ -10,6 +18,7 @@ import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { settingText } from '../../views/metric-setting.ts';
+import { pollingLines } from '../../views/polling.ts';
 import { unreadTable } from '../../views/unread-topics.ts';
 import { withLabels } from './labels.ts';
 
@@ -21,23 +30,27 @@ interface Device extends LiveDevice, DeviceLabel {
   simulated?: true;
   /** The time of the last imported reading, for a device with no live readings. */
   importedUntilMs?: number;
+  poll?: PollState | undefined;
 }
 
 const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
+const POLL_HEADINGS = ['POLLED FROM', 'BY', 'ERROR'];
 const STORE_TIMEOUT_MS = 3_000;
 
 export function deviceList(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const devices = await withLabels(admin.endpoints, withImported(admin));
     const hasLabels = devices.some(({ label, location }) => label ?? location);
+    const hasPolled = devices.some(({ poll }) => poll);
     const rows = devices.map((each) => [
       ...rowOf(each),
       ...(hasLabels ? [each.label ?? '-', each.location ?? '-'] : []),
+      ...(hasPolled ? pollCells(each.poll) : []),
     ]);
     const text =
       devices.length === 0
         ? 'No devices yet. Add one: lattice device add NAME'
-        : table([...HEADINGS, ...(hasLabels ? ['LABEL', 'LOCATION'] : [])], rows);
+        : table([...HEADINGS, ...(hasLabels ? ['LABEL', 'LOCATION'] : []), ...(hasPolled ? POLL_HEADINGS : [])], rows);
     return { json: devices, text };
   });
 }
@@ -50,6 +63,7 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
         [...HEADINGS, 'TOPIC'],
         [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
       ),
+      ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
     ];
     for (const [headings, rows] of detailsOf(device)) {
       if (rows.length > 0) sections.push(table(headings, rows));
@@ -71,23 +85,26 @@ function named(devices: Device[], name: string): Device {
   throw new LatticeError('USAGE', `Several devices have that name: ${found.map(({ device }) => device).join(', ')}.`);
 }
 
-function detailsOf({
+function pollCells(poll: PollState | undefined): string[] {
+  return [poll?.source ?? '-', poll?.node ?? '-', poll?.error && poll.state !== 'ok' ? oneLine(poll.error, 60) : '-'];
+}
+
+export function valueRows({
   metrics,
   units = {},
-  labels = {},
   roles = {},
-  meta = {},
-  issues = [],
-  settings = {},
-  label,
-  location,
-}: Device): [string[], string[][]][] {
-  const values = Object.entries(metrics).map(([name, value]) => {
+}: Pick<Device, 'metrics' | 'units' | 'roles'>): string[][] {
+  return Object.entries(metrics).map(([name, value]) => {
     const unit = Object.hasOwn(units, name) ? units[name] : typeof value === 'number' && metricOf(name)?.symbol;
     return [name, JSON.stringify(value) + (unit ? ` ${unit}` : ''), (Object.hasOwn(roles, name) && roles[name]) || ''];
   });
+}
+
+function detailsOf(device: Device): [string[], string[][]][] {
+  const { labels = {}, issues = [], settings = {}, label, location } = device;
+  const { poll: _, ...meta } = device.meta ?? {};
   return [
-    [['METRIC', 'VALUE', 'ROLE'], values],
+    [['METRIC', 'VALUE', 'ROLE'], valueRows(device)],
     [['METRIC', 'SENT AS'], Object.entries(labels).filter(([name]) => settings[name]?.label === undefined)],
     [['METRIC', 'SETTINGS'], Object.entries(settings).map(([name, setting]) => [name, settingText(setting)])],
     [
@@ -151,7 +168,9 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise
     const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : unregistered;
     const mark =
       !isRegistered && live.get(device)?.meta?.['manufacturer'] === SIMULATOR && ({ simulated: true } as const);
-    return [{ site, device, account, topic: meshTopic(site, own, 'state'), metrics: {}, ...live.get(device), ...mark }];
+    const poll = pollStateSchema.safeParse(live.get(device)?.meta?.['poll']).data;
+    const topic = meshTopic(site, own, 'state');
+    return [{ site, device, account, topic, metrics: {}, ...live.get(device), ...mark, poll }];
   });
 }
 

@@ -32,6 +32,7 @@ import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
 import { intakeLines } from '../../views/intake-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
+import { pollCountLines } from '../../views/polling.ts';
 import { copyFindings, replicationLines } from '../../views/replication-lines.ts';
 import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
@@ -310,6 +311,7 @@ export function statusText(mesh: MeshStatus): string {
     `Readings ${deliveryLine(mesh.delivery)}`,
     ...(mesh.delivery === undefined ? [] : lossLines(mesh.delivery)),
     ...sequenceLines(mesh.account),
+    ...pollCountLines(mesh.gateways),
     ...streamLines(mesh.gateways),
     ...storeLines(mesh),
     ...(mesh.queriesRefused

@@ -1,6 +1,7 @@
 import { duration, oneLine, table } from '../../../core/command/output.ts';
 import { escapeField } from '../../../core/command/terminal.ts';
 import type { Rejection, TracedMessage, TraceHop, TraceView } from '../../../core/protocol/index.ts';
+import { pollingLines } from '../../views/polling.ts';
 
 const LISTED_MAX = 5;
 
@@ -48,7 +49,8 @@ export function stateText(device: string, view: TraceView): string {
   if (isUnknown(view)) lines.push(`Unknown name: no account, login or reading is known for ${device}.`);
   else {
     if (account === 'removed') lines.push('Its account was removed.');
-    if (login !== undefined) {
+    if (view.poll !== undefined) lines.push(...pollingLines(view.poll, nowMs));
+    else if (login !== undefined) {
       const where = `to ${login.broker} as ${login.account} from ${login.address}`;
       const when = ago(login.atMs, nowMs);
       lines.push(login.isOpen ? `Connected ${where}, ${when}.` : `Not connected. It last connected ${where}, ${when}.`);

@@ -78,7 +78,7 @@ export class CallServer {
       throw new LatticeError('DEVICE_METHOD_UNKNOWN', `Unknown method "${call.method}"; available: ${names}.`);
     }
     assertNesting(call.params, 'DEVICE_ARGUMENTS_INVALID', 'The argument object');
-    const run = method.prepare(call.params);
+    const run = method.prepare(call.params, call);
     if (method.hasEffect) await records.noteBegun(id);
     let reply: DeviceReply;
     let { afterwards } = method;

@@ -120,7 +120,7 @@ export class Inputs {
     const { value, atMs = Number.NEGATIVE_INFINITY } = this.#devices.get(device)?.get(output) ?? {};
     const entry = nowMs - atMs > RECENT_MS ? this.#directory.entry(device) : undefined;
     if (entry?.availability === 'offline') return { isOn: undefined, atMs, isOffline: true };
-    const known = (commands && entry?.metrics[output]) ?? value ?? undefined;
+    const known = ((commands ?? entry?.meta?.poll) && entry?.metrics[output]) ?? value ?? undefined;
     const level = known === undefined ? undefined : levelOf({ operator: '>', limit: 0 }, 0, known);
     return { isOn: level && level === 'breach', atMs };
   }

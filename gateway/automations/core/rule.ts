@@ -9,7 +9,7 @@ export interface Message {
   payload: string;
 }
 
-/** A switch, resolved when its rule is added. Without `commands` it is a GPIO output of the shim. */
+/** A switch, resolved when its rule is added. Without `commands` it is a GPIO output of the shim, or a polled point. */
 export interface Target {
   device: string;
   /** The name in its topics, which a rename does not change. */

@@ -31,6 +31,7 @@ export interface SiteInspectorOptions {
   agreement: Pick<Consensus, 'transport' | 'onMembers'> | undefined;
   owners: () => string[];
   lastSeenMs: (site: string, device: string) => number | undefined;
+  pollOf?: (site: string, device: string) => TraceView['poll'];
   unread: (sampled: string | undefined) => UnreadList;
 }
 
@@ -78,13 +79,14 @@ export class SiteInspector {
 
   /** Starts, renews or ends a trace. Throws TOPIC_FORBIDDEN, TRACE_LIMIT, UNREACHABLE. */
   async trace(inquiry: Inquiry): Promise<TraceView> {
-    const { watch, clock, lastSeenMs } = this.#options;
+    const { watch, clock, lastSeenMs, pollOf } = this.#options;
     if (!watch.has(inquiry) && !inquiry.trace?.end) await this.#arm(inquiry);
     const all = await this.#gather(inquiry);
     return {
       nowMs: Math.floor(clock.wallMs()),
       ...mergeTrace(all),
       lastSeenMs: lastSeenMs(inquiry.site, inquiry.device),
+      poll: pollOf?.(inquiry.site, inquiry.device),
       ...mergeRejections(all, this.#members),
     };
   }

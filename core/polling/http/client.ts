@@ -1,0 +1,76 @@
+import { STATUS_CODES } from 'node:http';
+import { unescape as percentDecoded } from 'node:querystring';
+import { fetchFaultOf, LatticeError } from '../../errors/index.ts';
+import { decodeMessage, meshTopic, READING_LIMITS, valuesOf } from '../../protocol/index.ts';
+import type { Clock } from '../../time/index.ts';
+import type { Connection, Poll } from '../descriptor.ts';
+import type { HttpSettings } from './index.ts';
+
+/** The timeout covers the whole exchange, and the size is measured after decompression. */
+const LIMITS = { timeoutMs: 10_000, redirectsMax: 3, bodyBytesMax: READING_LIMITS.payloadBytesMax };
+const REDIRECTS = new Set([301, 302, 303, 307, 308]);
+
+export function httpConnection(clock: Clock): Connection<HttpSettings> {
+  return {
+    async read(settings) {
+      const request = new AbortController();
+      const late = (): void => request.abort(failure(`No complete response within ${LIMITS.timeoutMs / 1_000} s`));
+      const timer = clock.setTimer(LIMITS.timeoutMs, late);
+      try {
+        return pollOf(await bodyOf(await get(settings, request.signal)), Math.round(clock.wallMs()));
+      } catch (error) {
+        throw error instanceof LatticeError ? error : failure(`The request failed: ${fetchFaultOf(error)}`);
+      } finally {
+        timer.cancel();
+        // Releases the connection of a response that was not read to its end.
+        request.abort();
+      }
+    },
+    close() {},
+  };
+}
+
+async function get(settings: HttpSettings, signal: AbortSignal): Promise<Response> {
+  let url = new URL(settings.url);
+  const headers = new Headers({ accept: 'application/json, */*;q=0.1' });
+  const login = percentDecoded(`${url.username}:${url.password}`);
+  if (login !== ':') headers.set('authorization', `Basic ${Buffer.from(login).toString('base64')}`);
+  for (const line of settings.headers) headers.set(line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1));
+  for (let redirects = 0; redirects <= LIMITS.redirectsMax; redirects++) {
+    const response = await fetch(url.origin + url.pathname + url.search, { headers, signal, redirect: 'manual' });
+    const { status, ok } = response;
+    if (ok) return response;
+    const next = REDIRECTS.has(status) ? URL.parse(response.headers.get('location') ?? '', url.href) : null;
+    if (next === null) throw failure(`The server answered ${status} ${STATUS_CODES[status] ?? ''}`.trim());
+    // The operator chose the server, so it may not send the request, with its secrets, to another.
+    if (next.origin !== url.origin && (url.port !== '' || next.origin !== `https://${url.hostname}`))
+      throw failure(`The server redirects to another, ${next.origin}; to poll that one, set its URL`);
+    url = next;
+  }
+  throw failure(`The server redirects more than ${LIMITS.redirectsMax} times`);
+}
+
+async function bodyOf({ body }: Response): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body ?? []) {
+    bytes += chunk.length;
+    if (bytes > LIMITS.bodyBytesMax) throw failure(`The response is over ${LIMITS.bodyBytesMax / 1_024} KiB`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Decodes the body as gateways will, so that a response without readings is a failed poll rather than a dead letter. */
+function pollOf(payload: Buffer, receivedMs: number): Poll {
+  if (/^\s*</.test(payload.toString('utf8', 0, 200))) throw failure('The response is HTML or XML, not JSON');
+  const message = { topic: meshTopic('site', 'device', 'state'), payload, receivedMs, account: '' };
+  const updates = decodeMessage(message, { site: 'site', timeZone: 'UTC' });
+  const readings = updates.flatMap(({ reading }) => reading ?? []);
+  if (readings.length === 0) throw updates[0]?.error ?? failure('The response has no readings');
+  return { values: Object.assign({}, ...readings.map(valuesOf)), errors: [], payload };
+}
+
+function failure(reason: string): LatticeError {
+  return new LatticeError('POLL_FAILED', `${reason}.`);
+}

@@ -1,0 +1,171 @@
+import type { Logger } from 'pino';
+import { issuedPassword } from '../../core/auth/index.ts';
+import { duration, oneLine } from '../../core/command/output.ts';
+import { CallServer, MemoryCallRecords } from '../../core/device/calls/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import {
+  type Point,
+  type Poll,
+  type Poller,
+  type Polling,
+  type ScheduledJob,
+  type Scheduler,
+  stateEncoder,
+} from '../../core/polling/index.ts';
+import type { PollState } from '../../core/protocol/index.ts';
+import { BrokerLink, type LinkOptions } from './link.ts';
+import { methodsOf } from './methods.ts';
+
+/** A poll is dropped, and counted as skipped, while this many of the device's messages await the broker's acknowledgement. */
+const IN_FLIGHT_MAX = 16;
+const ERROR_LENGTH_MAX = 300;
+/** The share of skipped polls is averaged over about `polls`, and is a problem above `shareMax`. */
+const SKIPS = { polls: 10, shareMax: 0.25 };
+
+/** What the polled devices of one gateway share. The clock's wallMs() returns mesh time. */
+export interface Host extends Pick<LinkOptions, 'site' | 'brokers' | 'tls' | 'clock'> {
+  gateway: string;
+  siteKey: string;
+  scheduler: Scheduler;
+  counts: { polls: number; failed: number; skipped: number };
+  /** The present name of an account's device, which may have been renamed. */
+  nameOf(account: string): string;
+  /** The metrics that an account's device has reported. */
+  metricsOf(account: string): string[];
+  log: Logger;
+}
+
+export interface Assignment extends Polling {
+  poller: Poller;
+  /** The account, with the issue number of its password and the time of its last change. */
+  name: string;
+  issue: number;
+  revision: number;
+}
+
+/** Acts for a polled device on MQTT: publishes its readings, availability and polling state, and answers its calls. */
+export class PolledDevice {
+  readonly assignment: Assignment;
+  readonly #host: Host;
+  readonly #link: BrokerLink;
+  readonly #points: Point[];
+  readonly #encode: ReturnType<typeof stateEncoder>;
+  /** Set while connected to a broker. */
+  #active: { job: ScheduledJob; calls: CallServer } | undefined;
+  /** Undefined until the first poll on this connection. */
+  #state: PollState['state'] | undefined;
+  #lastError: Pick<PollState, 'error' | 'errorMs'> = {};
+  #announcedName = '';
+  #skippedShare = 0;
+
+  constructor(host: Host, assignment: Assignment) {
+    const { name, issue, poller, settings } = assignment;
+    this.assignment = assignment;
+    this.#host = host;
+    this.#points = poller.pointsOf(settings);
+    this.#encode = stateEncoder(this.#points);
+    this.#link = new BrokerLink({
+      ...host,
+      username: name,
+      password: issuedPassword(host.siteKey, name, issue),
+      onUp: () => this.#activate(),
+      onDown: () => void this.#deactivate(),
+      onMessage: (kind, payload) => {
+        if (kind === 'cmd') void this.#active?.calls.take(payload);
+        // The will of the gateway that polled before can arrive after this one's first poll.
+        else if (payload.toString() === 'offline' && (this.#state ?? 'failed') !== 'failed') this.#announce();
+      },
+    });
+  }
+
+  get problem(): string | undefined {
+    if (this.#link.fault !== undefined) return `It has no connection to a broker: ${this.#link.fault}.`;
+    if ((this.#state ?? 'ok') !== 'ok') return this.#lastError.error;
+    if (this.#skippedShare <= SKIPS.shareMax) return undefined;
+    return `Its endpoint is too slow for a poll every ${duration(this.assignment.everyMs)}; raise --every.`;
+  }
+
+  start(): void {
+    this.#link.connect();
+  }
+
+  /** Leaves the device offline, unless this gateway continues with new settings. */
+  async stop(isContinued: boolean): Promise<void> {
+    await Promise.all([this.#deactivate(), this.#link.close(isContinued)]);
+  }
+
+  #activate(): void {
+    const { scheduler, clock, gateway } = this.#host;
+    const { poller, node = gateway } = this.assignment;
+    const job = scheduler.add({
+      ...this.assignment,
+      poller: node === gateway ? poller : unreachable(poller, node),
+      onPoll: (result, skipped) => this.#report(result, skipped),
+    });
+    const calls = new CallServer({
+      methods: methodsOf(job, this.#points, clock),
+      records: new MemoryCallRecords(),
+      clock,
+      nowMs: () => clock.wallMs(),
+      answer: async (reply) => this.#link.publish('reply', JSON.stringify(reply)),
+    });
+    this.#active = { job, calls };
+  }
+
+  async #deactivate(): Promise<void> {
+    const job = this.#active?.job;
+    [this.#active, this.#state] = [undefined, undefined];
+    await job?.remove();
+  }
+
+  #report(result: Poll | Error, skippedBefore: number): void {
+    const { counts, clock, log, metricsOf, nameOf } = this.#host;
+    const { name } = this.assignment;
+    const isFailed = result instanceof Error;
+    const isDropped = !isFailed && this.#link.inFlight >= IN_FLIGHT_MAX;
+    const skipped = skippedBefore + Number(isDropped);
+    counts.polls++;
+    counts.failed += Number(isFailed);
+    counts.skipped += skipped;
+    this.#skippedShare += (skipped / (skipped + 1) - this.#skippedShare) / SKIPS.polls;
+    if (isDropped) return;
+    if (!isFailed) this.#link.publish('state', result.payload ?? this.#encode(result.values));
+    else if (this.#state !== 'failed') {
+      const names = this.#points.length > 0 ? this.#points.map((point) => point.name) : metricsOf(name);
+      const nulls = Object.fromEntries(names.map((each) => [each, null]));
+      if (names.length > 0) this.#link.publish('state', this.#encode(nulls, true));
+    }
+    const error = oneLine(isFailed ? result.message : result.errors.join(' '), ERROR_LENGTH_MAX);
+    const state = isFailed ? 'failed' : error === '' ? 'ok' : 'partial';
+    if (state !== this.#state || (state !== 'ok' && error !== this.#lastError.error)) {
+      if (state !== 'ok') {
+        this.#lastError = { error, errorMs: Math.round(clock.wallMs()) };
+        log.warn({ code: 'POLL_FAILED', device: name }, error);
+      } else if (this.#state !== undefined) log.info({ device: name }, 'polling works again');
+      this.#state = state;
+    } else if (nameOf(name) === this.#announcedName) return;
+    this.#announce();
+  }
+
+  #announce(): void {
+    const { gateway, nameOf } = this.#host;
+    const { name, kind, poller, settings, everyMs, revision, node = gateway } = this.assignment;
+    const outputs = this.#points.flatMap((point) => (point.writable === 'switch' ? point.name : []));
+    const state = this.#state ?? 'failed';
+    const source = poller.sourceOf(settings);
+    const poll: PollState = { source, everyMs, node, revision, outputs, state, ...this.#lastError };
+    this.#announcedName = nameOf(name);
+    this.#link.publish('availability', state === 'failed' ? 'offline' : 'online', true);
+    this.#link.publish(
+      'meta',
+      JSON.stringify({ name: this.#announcedName, model: kind, source: 'sensor', poll }),
+      true,
+    );
+  }
+}
+
+/** Takes the place of a poller whose device only another node can reach. */
+function unreachable(poller: Poller, node: string): Poller {
+  const open = () => Promise.reject(new LatticeError('POLL_FAILED', `Only ${node} polls it, and is down.`));
+  return { ...poller, endpointOf: () => ({ key: node, isLocal: false }), open };
+}

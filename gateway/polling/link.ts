@@ -1,0 +1,100 @@
+import type { MqttClient } from 'mqtt';
+import { connectBroker } from '../../core/net/mqtt/index.ts';
+import { meshTopic, type TopicKind } from '../../core/protocol/index.ts';
+import { type Clock, type Timer, waitAtMost } from '../../core/time/index.ts';
+import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
+
+const RETRY_MS = 1_000;
+const KEEPALIVE_S = 5;
+const CLOSE_TIMEOUT_MS = 1_000;
+
+export interface LinkOptions {
+  site: string;
+  /** The preferred one first. */
+  brokers: readonly string[];
+  tls?: TlsConfig | undefined;
+  clock: Clock;
+  username: string;
+  password: string;
+  onUp(): void;
+  onDown(): void;
+  /** Gets the device's commands and availability, but no retained ones. */
+  onMessage(kind: 'cmd' | 'availability', payload: Buffer): void;
+}
+
+/**
+ * A polled device's connection to a broker, under the device's own account, so that its ACL, revocation and will apply. The session
+ * is clean and nothing is resent: a reading is dated when the broker receives it, and a command must not wait for a reconnect.
+ */
+export class BrokerLink {
+  /** Why the last connection failed or ended. */
+  fault: string | undefined;
+  /** Publishes that await their acknowledgement. */
+  inFlight = 0;
+  readonly #options: LinkOptions;
+  #client: MqttClient | undefined;
+  #retry: Timer | undefined;
+
+  constructor(options: LinkOptions) {
+    this.#options = options;
+  }
+
+  connect(attempt = 0): void {
+    const { brokers, tls, clock, username, password, onUp, onDown, onMessage } = this.#options;
+    const client = connectBroker(brokerUrlFor(tls, brokers[attempt % brokers.length] as string), {
+      username,
+      password,
+      clientId: '',
+      keepalive: KEEPALIVE_S,
+      connectTimeout: 3_000,
+      reconnectPeriod: 0,
+      will: { topic: this.#topic('availability'), payload: Buffer.from('offline'), qos: 1, retain: true },
+    });
+    let [next, fault] = [attempt + 1, 'the connection was closed'];
+    [this.#client, this.inFlight] = [client, 0];
+    client.once('connect', () => {
+      if (this.#client !== client) return;
+      [next, this.fault] = [0, undefined];
+      client.subscribe([this.#topic('cmd'), this.#topic('availability')], () => {});
+      onUp();
+    });
+    client.on('message', (topic, payload, { retain }) => {
+      if (!retain && this.#client === client) onMessage(topic.endsWith('/cmd') ? 'cmd' : 'availability', payload);
+    });
+    client.on('error', ({ message }) => {
+      fault = message;
+      client.stream.destroy();
+    });
+    client.once('close', () => {
+      client.end(true);
+      if (this.#client !== client) return;
+      [this.#client, this.fault] = [undefined, fault];
+      this.#retry = clock.setTimer(RETRY_MS, () => this.connect(next));
+      onDown();
+    });
+  }
+
+  /** Does nothing while disconnected. */
+  publish(kind: TopicKind, payload: string | Uint8Array, retain = false): void {
+    const client = this.#client;
+    if (!client?.connected) return;
+    this.inFlight++;
+    client.publish(this.#topic(kind), Buffer.from(payload), { qos: 1, retain }, () => {
+      if (this.#client === client) this.inFlight--;
+    });
+  }
+
+  /** Unless `isQuiet`, the broker publishes the will, which marks the device offline. */
+  async close(isQuiet: boolean): Promise<void> {
+    const client = this.#client;
+    this.#client = undefined;
+    this.#retry?.cancel();
+    if (isQuiet && client?.connected)
+      await waitAtMost(this.#options.clock, CLOSE_TIMEOUT_MS, client.endAsync()).catch(() => {});
+    client?.stream.destroy();
+  }
+
+  #topic(kind: TopicKind): string {
+    return meshTopic(this.#options.site, this.#options.username, kind);
+  }
+}
