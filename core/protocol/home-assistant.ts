@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { DeviceMeta } from './device-meta.ts';
+import { rolesOf } from './field-kinds.ts';
 import type { MetricSetting } from './metric-settings.ts';
 import { metricOf } from './metrics.ts';
+import type { FieldRole } from './payload/types.ts';
 import type { MetricValue } from './reading.ts';
 import { meshTopic } from './topics.ts';
 
@@ -27,6 +29,7 @@ export interface DiscoveredDevice {
   /** The units of metrics that are not in the metric table. */
   units?: Record<string, string> | undefined;
   labels?: Record<string, string> | undefined;
+  roles?: Record<string, FieldRole> | undefined;
   settings?: Record<string, MetricSetting> | undefined;
   /** Numeric metrics whose sensors are to be removed. Leaving one out would keep it. */
   removed?: readonly string[] | undefined;
@@ -129,22 +132,38 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
     return { p: 'sensor', ...common, val_tpl: template(name, `(${value} | string)[:${STATE_LENGTH_MAX}]`, keep) };
   }
   const metric = metricOf(name);
-  const { label, counter = metric?.haDeviceClass === 'energy' } = input.settings?.[name] ?? {};
+  const { label, counter = rolesOf({ [name]: sample }, input.roles)[name] === 'counter' } =
+    input.settings?.[name] ?? {};
   // Keep the channel number, so that sensors of one kind get distinct names. A path such as `inside.temperature` keeps its own
   // name.
   const number = /_\d+$/.exec(name)?.[0].replace('_', ' ') ?? '';
   const unit = metric === undefined ? own(input.units) : (metric.haUnit ?? metric.symbol);
+  const [deviceClass, stateClass] = classesOf(metric?.haDeviceClass, counter);
   return {
     p: 'sensor',
     ...common,
     ...(metric === undefined || label !== undefined || /[./]/.test(name) ? {} : { name: `${metric.label}${number}` }),
     val_tpl: template(name, value),
-    ...(metric?.haDeviceClass === undefined ? {} : { dev_cla: metric.haDeviceClass }),
+    ...(deviceClass === undefined ? {} : { dev_cla: deviceClass }),
     ...(unit ? { unit_of_meas: unit } : {}),
-    // Home Assistant does not accept an energy sensor as a measurement.
-    stat_cla: counter ? 'total_increasing' : metric?.haDeviceClass === 'energy' ? 'total' : 'measurement',
+    stat_cla: stateClass,
     ...(metric === undefined ? {} : { sug_dsp_prc: metric.decimals }),
   };
+}
+
+/** The device classes that Home Assistant accepts for a counter, each with its state class for a value that is no counter. */
+const COUNTABLE: Record<string, string> = {
+  energy: 'total',
+  precipitation: 'measurement',
+  duration: 'measurement',
+};
+
+/** A pair that DEVICE_CLASS_STATE_CLASSES in Home Assistant's sensor/const.py allows. A counter loses any other device class. */
+function classesOf(deviceClass: string | undefined, isCounter: boolean): [device: string | undefined, state: string] {
+  const otherwise = COUNTABLE[deviceClass ?? ''];
+  if (isCounter) return [otherwise && deviceClass, 'total_increasing'];
+  // The mean of 350° and 10° is 0°, not 180°.
+  return [deviceClass, deviceClass === 'wind_direction' ? 'measurement_angle' : (otherwise ?? 'measurement')];
 }
 
 function template(name: string, expression: string, otherwise = ''): string {

@@ -7,21 +7,26 @@ export interface Metric {
   symbol: string;
   /** The SenML unit (RFC 8428, section 12.1), if one is registered. */
   senmlUnit?: string;
-  /** Home Assistant's device_class. */
+  /** Home Assistant's device_class, if it has one for the quantity in this unit. */
   haDeviceClass?: string;
-  /** Home Assistant's unit_of_measurement. */
+  /** Home Assistant's unit_of_measurement. Default: `symbol`. */
   haUnit?: string;
   grafanaUnit: string;
   decimals: number;
 }
 
-const particulates = (label: string): Metric => ({
-  unit: 'ug/m3',
-  label,
-  symbol: 'µg/m³',
+/** A row maker for the metrics that share a unit and a device class. */
+const quantity =
+  (unit: string, symbol: string, grafanaUnit: string, haDeviceClass: string) =>
+  (label: string, decimals: number): Metric => ({ unit, label, symbol, haDeviceClass, grafanaUnit, decimals });
+
+const celsius = quantity('Cel', '°C', 'celsius', 'temperature');
+const kilowattHours = quantity('kW.h', 'kWh', 'kwatth', 'energy');
+const volts = quantity('V', 'V', 'volt', 'voltage');
+const windSpeed = quantity('m/s', 'm/s', 'velocityms', 'wind_speed');
+const particulates = (label: string, haDeviceClass: string): Metric => ({
+  ...quantity('ug/m3', 'µg/m³', 'conμgm3', haDeviceClass)(label, 1),
   haUnit: 'µg/m³',
-  grafanaUnit: 'conμgm3',
-  decimals: 1,
 });
 
 export const METRICS = {
@@ -75,24 +80,16 @@ export const METRICS = {
     grafanaUnit: 'ppm',
     decimals: 0,
   },
-  pm1: { ...particulates('PM1'), haDeviceClass: 'pm1' },
-  pm25: { ...particulates('PM2.5'), haDeviceClass: 'pm25' },
-  pm4: particulates('PM4'),
-  pm10: { ...particulates('PM10'), haDeviceClass: 'pm10' },
-  tvoc: { unit: '[ppb]', label: 'Total VOC', symbol: 'ppb', haUnit: 'ppb', grafanaUnit: 'conppb', decimals: 0 },
+  pm1: particulates('PM1', 'pm1'),
+  pm25: particulates('PM2.5', 'pm25'),
+  pm4: particulates('PM4', 'pm4'),
+  pm10: particulates('PM10', 'pm10'),
+  tvoc: { ...quantity('[ppb]', 'ppb', 'conppb', 'volatile_organic_compounds_parts')('Total VOC', 0), haUnit: 'ppb' },
   gas_resistance: { unit: 'Ohm', label: 'Gas resistance', symbol: 'Ω', haUnit: 'Ω', grafanaUnit: 'ohm', decimals: 0 },
   uv_index: { unit: '1', label: 'UV index', symbol: '', grafanaUnit: 'short', decimals: 1 },
-  shunt_voltage: { unit: 'V', label: 'Shunt voltage', symbol: 'V', haUnit: 'V', grafanaUnit: 'volt', decimals: 3 },
-  board_voltage: { unit: 'V', label: 'Board voltage', symbol: 'V', haUnit: 'V', grafanaUnit: 'volt', decimals: 2 },
-  board_temperature: {
-    unit: 'Cel',
-    label: 'Board temperature',
-    symbol: '°C',
-    haDeviceClass: 'temperature',
-    haUnit: '°C',
-    grafanaUnit: 'celsius',
-    decimals: 1,
-  },
+  shunt_voltage: { ...volts('Shunt voltage', 3), haUnit: 'V' },
+  board_voltage: { ...volts('Board voltage', 2), haUnit: 'V' },
+  board_temperature: { ...celsius('Board temperature', 1), haUnit: '°C' },
   battery: {
     unit: '%',
     label: 'Battery',
@@ -133,18 +130,21 @@ export const METRICS = {
     grafanaUnit: 'watt',
     decimals: 1,
   },
-  energy: { unit: 'kW.h', label: 'Energy', symbol: 'kWh', grafanaUnit: 'kwatth', haDeviceClass: 'energy', decimals: 3 },
-  apparent_power: { unit: 'V.A', label: 'Apparent power', symbol: 'VA', grafanaUnit: 'voltamp', decimals: 1 },
-  power_factor: { unit: '1', label: 'Power factor', symbol: '', grafanaUnit: 'short', decimals: 2 },
-  frequency: { unit: 'Hz', label: 'Frequency', symbol: 'Hz', grafanaUnit: 'hertz', decimals: 2 },
-  dew_point: { unit: 'Cel', label: 'Dew point', symbol: '°C', grafanaUnit: 'celsius', decimals: 1 },
-  device_temperature: { unit: 'Cel', label: 'Device temperature', symbol: '°C', grafanaUnit: 'celsius', decimals: 1 },
-  moisture: { unit: '%', label: 'Moisture', symbol: '%', grafanaUnit: 'percent', decimals: 0 },
-  wind_speed: { unit: 'm/s', label: 'Wind speed', symbol: 'm/s', grafanaUnit: 'velocityms', decimals: 1 },
-  wind_gust: { unit: 'm/s', label: 'Wind gust', symbol: 'm/s', grafanaUnit: 'velocityms', decimals: 1 },
-  wind_direction: { unit: 'deg', label: 'Wind direction', symbol: '°', grafanaUnit: 'degree', decimals: 0 },
-  rain: { unit: 'mm', label: 'Rain', symbol: 'mm', grafanaUnit: 'lengthmm', decimals: 1 },
-  rain_rate: { unit: 'mm/h', label: 'Rain rate', symbol: 'mm/h', grafanaUnit: 'suffix: mm/h', decimals: 1 },
+  energy: kilowattHours('Energy', 3),
+  energy_import: kilowattHours('Imported energy', 3),
+  energy_export: kilowattHours('Exported energy', 3),
+  reactive_power: quantity('var', 'var', 'voltampreact', 'reactive_power')('Reactive power', 1),
+  apparent_power: quantity('V.A', 'VA', 'voltamp', 'apparent_power')('Apparent power', 1),
+  power_factor: quantity('1', '', 'short', 'power_factor')('Power factor', 2),
+  frequency: quantity('Hz', 'Hz', 'hertz', 'frequency')('Frequency', 2),
+  dew_point: celsius('Dew point', 1),
+  device_temperature: celsius('Device temperature', 1),
+  moisture: quantity('%', '%', 'percent', 'moisture')('Moisture', 0),
+  wind_speed: windSpeed('Wind speed', 1),
+  wind_gust: windSpeed('Wind gust', 1),
+  wind_direction: quantity('deg', '°', 'degree', 'wind_direction')('Wind direction', 0),
+  rain: quantity('mm', 'mm', 'lengthmm', 'precipitation')('Rain', 1),
+  rain_rate: quantity('mm/h', 'mm/h', 'suffix: mm/h', 'precipitation_intensity')('Rain rate', 1),
   fan_speed: { unit: '/min', label: 'Fan speed', symbol: 'rpm', grafanaUnit: 'rotrpm', decimals: 0 },
   cpu_temperature: {
     unit: 'Cel',

@@ -240,6 +240,7 @@ export class Readings {
       retainIntervalMs: PACES[config.buffer.wear].retainStatesMs,
       shared: {
         get: (site, device) => devices.state?.devices.get(site, device),
+        placeholder: (site, device, metric) => devices.state?.devices.placeholder(site, device, metric),
         owned: () =>
           [...(devices.state?.devices.entries() ?? [])].filter(
             ({ site, device }) => site === config.site && options.owns(shardOf(site, ownName(device))),

@@ -10,7 +10,7 @@ const ARGUMENTS = ['--no-demo', '--brokers', '1', '--gateways', '1'];
 const CONFIG = 'homeassistant/device/lattice_home_hall/config';
 const ODD = "it's {{ 温度 }}";
 const FIRST = { Temperature: '21.5', items: '3', mode: 'eco', door: 'ON', 'fan.speed': '2', [ODD]: '7' };
-const LATEST = { ...FIRST, Temperature: '22', items: 'unavailable' };
+const LATEST = { ...FIRST, Temperature: '22', items: 'unavailable', door: 'unavailable' };
 const RENDER = `
 import json, sys
 from jinja2 import StrictUndefined
@@ -60,7 +60,7 @@ describeWithPeers('Home Assistant', ['/usr/lib/python3/dist-packages/jinja2'], (
     await send({ temperature: '21.5', items: 3, mode: 'eco', door: true, fan: { speed: 2 }, [ODD]: 7 });
     const client = await join();
     await shows(client, FIRST);
-    await send({ temperature: 22, items: null });
+    await send({ temperature: 22, items: null, door: null });
     await shows(client, LATEST);
     expect(await entities(client, '{}')).toMatchObject({ mode: 'previous', Temperature: '', door: '' });
   });
@@ -69,11 +69,16 @@ describeWithPeers('Home Assistant', ['/usr/lib/python3/dist-packages/jinja2'], (
     await mesh.interrupt();
     await mesh.up(...ARGUMENTS);
     const client = await join();
-    const { items: _, ...available } = LATEST;
     await eventually(
       async () => {
         await client.mqtt.publishAsync('homeassistant/status', 'online');
-        expect(await entities(client)).toMatchObject(available);
+        expect(await entities(client)).toEqual(LATEST);
+        // The first is the retained message from before the restart.
+        expect(client.payloads(CONFIG).length).toBeGreaterThan(1);
+        expect(JSON.parse(client.payloads(CONFIG).at(-1) as string).cmps).toMatchObject({
+          items: { p: 'sensor', stat_cla: 'measurement' },
+          door: { p: 'binary_sensor' },
+        });
       },
       60_000,
       1_000,

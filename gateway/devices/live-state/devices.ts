@@ -30,6 +30,7 @@ import {
   RAW_PREFIX,
   ROLE_PREFIX,
   SEEN_LEAF,
+  TYPE_PREFIX,
   UNIT_PREFIX,
 } from './places.ts';
 
@@ -113,6 +114,12 @@ export class SharedDevices {
   /** The unit that the device states for a metric that is not in the built-in table. */
   statedUnit(site: string, device: string, metric: string): string | undefined {
     return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(UNIT_PREFIX + metric)?.value as string | undefined;
+  }
+
+  /** A value of the type that an unavailable metric last had; a number if it has had none. */
+  placeholder(site: string, device: string, metric: string): MetricValue {
+    const type = this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(TYPE_PREFIX + metric)?.value;
+    return type === 'boolean' ? false : type === 'string' ? '' : 0;
   }
 
   meta(site: string, device: string): DeviceMeta | undefined {

@@ -26,6 +26,7 @@ import {
   NAMES_LEAF,
   RAW_PREFIX,
   SEEN_LEAF,
+  TYPE_PREFIX,
 } from './places.ts';
 import type { SiteLink } from './site-link.ts';
 
@@ -95,6 +96,7 @@ export class FleetState {
         if (freshness !== this.#get(key, FRESHNESS_LEAF)) this.#set(key, FRESHNESS_LEAF, freshness);
         device.hasSavedFreshness = true;
       },
+      read: (key, leaf) => this.#get(key, leaf),
       // Restores the record of which input (firmware type) the device uses, in case another gateway removed the device while it
       // still reports to this one.
       onWritten: ({ row, input }) => {
@@ -254,7 +256,8 @@ export class FleetState {
 
   /** Deletes one metric's latest value on every gateway. */
   forgetMetric(site: string, device: string, metric: string): void {
-    for (const leaf of [metricLeaf(metric), RAW_PREFIX + metric]) this.#set(deviceKey(site, device), leaf, undefined);
+    for (const leaf of [metricLeaf(metric), RAW_PREFIX + metric, TYPE_PREFIX + metric])
+      this.#set(deviceKey(site, device), leaf, undefined);
   }
 
   /** Replaces a latest value that was deleted from the store. */

@@ -1,7 +1,7 @@
 import type { MetricValue } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { CHANGE, DeviceQueue, type LiveDevice } from '../registry/index.ts';
-import { metricLeaf, RAW_PREFIX, SEEN_LEAF } from './places.ts';
+import { metricLeaf, RAW_PREFIX, SEEN_LEAF, TYPE_PREFIX } from './places.ts';
 
 /** All pending devices are written immediately at this count, which is above the device registry's limit. */
 const PENDING_MAX = 25_000;
@@ -17,6 +17,7 @@ export interface LastValuesOptions {
   write: (key: string, leaf: string, value: MetricValue | null | undefined) => void;
   /** Called while the CRDT state still has the device's previous last-seen time. */
   beforeWrite?: (device: LiveDevice) => void;
+  read?: (key: string, leaf: string) => unknown;
   onWritten?: (device: LiveDevice) => void;
   onFlushed?: () => void;
   onRefused: (error: unknown) => void;
@@ -90,6 +91,7 @@ export class LastValues {
       try {
         beforeWrite?.(device);
         device.takeUnsaved((name, value) => {
+          if (value === null) this.#keepType(device, name);
           write(key, metricLeaf(name), value);
           if (device.hasRawValues) write(key, RAW_PREFIX + name, device.rawValue(name));
         });
@@ -100,5 +102,13 @@ export class LastValues {
       }
     }
     onFlushed?.();
+  }
+
+  /** Saves the type of a value that null is about to replace, since discovery needs it after a restart. */
+  #keepType(device: LiveDevice, name: string): void {
+    const { read, write } = this.#options;
+    const last = device.samples()[name] ?? read?.(device.row.key, metricLeaf(name)) ?? undefined;
+    if (last !== undefined)
+      write(device.row.key, TYPE_PREFIX + name, typeof last === 'number' ? undefined : typeof last);
   }
 }

@@ -18,6 +18,8 @@ export const NAMES_LEAF = '=names';
 export const UNIT_PREFIX = '=u.';
 export const LABEL_PREFIX = '=l.';
 export const ROLE_PREFIX = '=r.';
+/** `boolean` or `string`: the type that a metric had when it became unavailable. Absent for a number. */
+export const TYPE_PREFIX = '=t.';
 /** A metric's latest value before calibration and the range check. */
 export const RAW_PREFIX = '=raw.';
 /** The count of a metric's values outside its valid range, as a CountedIssue. */

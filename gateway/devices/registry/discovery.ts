@@ -3,6 +3,7 @@ import {
   discoveryMessages,
   discoveryTopicLike,
   entityStateTopic,
+  type MetricValue,
 } from '../../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import { DeviceQueue } from './device-queue.ts';
@@ -23,7 +24,11 @@ const UNASKED_DEVICES_MAX = 1_000;
 export interface DiscoveryOptions extends EntityStatesOptions {
   registry: DeviceRegistry;
   /** The replicated device state, which survives restarts and shard moves. */
-  shared?: { get(site: string, device: string): DeviceEntry | undefined; owned(): DeviceEntry[] };
+  shared?: {
+    get(site: string, device: string): DeviceEntry | undefined;
+    placeholder?(site: string, device: string, metric: string): MetricValue | undefined;
+    owned(): DeviceEntry[];
+  };
   /** The name in the topics of a renamed device. */
   ownName?: (device: string) => string;
   softwareVersion: string;
@@ -122,11 +127,12 @@ export class Discovery {
     const { publish, shared, form } = this.#options;
     const { row } = device;
     const forgotten = this.#forgotten.get(device);
-    // A device without a metric has nothing to show yet.
-    if (row.isDeleted || (forgotten ?? Object.keys(device.samples())).length === 0) return;
+    if (row.isDeleted) return;
     const known = shared?.get(row.site, row.device);
     if (known !== undefined) device.restore(known);
-    const removed = forgotten?.filter((metric) => !Object.hasOwn(device.samples(), metric)) ?? [];
+    // A device without a metric has nothing to show yet.
+    if ((forgotten ?? Object.keys(device.values())).length === 0) return;
+    const removed = forgotten?.filter((metric) => device.get(metric) === undefined) ?? [];
     const cleared = form === 'openhab' ? removed : [];
     await Promise.all([
       ...this.#messages(device, known, removed).map(({ topic, payload }) =>
@@ -141,21 +147,27 @@ export class Discovery {
 
   async #clear(device: LiveDevice): Promise<void> {
     const { publish } = this.#options;
-    if (Object.keys(device.samples()).length === 0) return;
+    if (Object.keys(device.values()).length === 0) return;
     await Promise.all(this.#messages(device).map(({ topic }) => publish(topic, '', true)));
     await publish(entityStateTopic(device.row.site, device.row.device), '', true);
   }
 
   #messages(device: LiveDevice, known?: DeviceEntry, removed?: string[]): ReturnType<typeof discoveryMessages> {
-    const { softwareVersion, form } = this.#options;
+    const { softwareVersion, form, shared } = this.#options;
+    const metrics = device.samples();
+    // A metric that has been unavailable since before a restart or shard move has no sample here.
+    for (const name of Object.keys(device.values()))
+      if (!Object.hasOwn(metrics, name))
+        metrics[name] = shared?.placeholder?.(device.row.site, device.row.device, name) ?? 0;
     return discoveryMessages(
       {
         site: device.row.site,
         device: device.row.device,
         meta: device.meta,
-        metrics: device.samples(),
+        metrics,
         units: known?.units,
         labels: known?.labels,
+        roles: known?.roles,
         settings: known?.settings,
         removed,
         ownName: this.#options.ownName?.(device.row.device),

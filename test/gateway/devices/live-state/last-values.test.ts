@@ -14,6 +14,7 @@ function setUp(isAlone: boolean) {
     write: (key, leaf, value) => {
       written[`${key} ${leaf}`] = value;
     },
+    read: (_, leaf) => (leaf === '=m.saved' ? 'eco' : null),
     onRefused: (error) => expect.unreachable(String(error)),
   });
   const { note } = liveRegistry({ onNewest: (device, change) => values.note(device, change) });
@@ -34,6 +35,17 @@ it('gathers the newest values, and clears those whose sensor is unavailable', ()
   note({ humidity: 41 }, { atMs: 3 });
   expect(writtenAfter(1)).toEqual({ 'home/d1 =m.humidity': 41, 'home/d1 =seen': 3 });
   expect(writtenAfter(5)).toEqual({});
+});
+
+it('keeps the type of a value that becomes unavailable, also of one from before a restart', () => {
+  const { note, writtenAfter } = setUp(false);
+  note({ door: true, level: 1 });
+  note({}, { atMs: 2, unavailable: ['door', 'level', 'saved', 'never'] });
+  expect(Object.entries(writtenAfter(1)).filter(([leaf]) => leaf.includes('=t.'))).toEqual([
+    ['home/d1 =t.door', 'boolean'],
+    ['home/d1 =t.level', undefined],
+    ['home/d1 =t.saved', 'string'],
+  ]);
 });
 
 it('defers the numbers of a device on a lone gateway, but not its first values or a change of state', () => {
