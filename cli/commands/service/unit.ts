@@ -44,7 +44,8 @@ RestartSec=5
 # The node was removed from its site, or refuses its data folder.
 RestartPreventExitStatus=${EXIT.refused}
 LimitNOFILE=65536
-UMask=0077
+# Not 0077: before version 250, systemd applies this to the folders above a bind mount, which the service must be able to enter.
+UMask=0066
 
 ProtectSystem=strict
 ProtectHome=tmpfs

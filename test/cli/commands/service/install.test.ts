@@ -62,6 +62,12 @@ test.runIf(existsSync('/usr/bin/ldd'))("keeps Node.js's own libraries visible to
   expect(libraries.filter((path) => !visible.some((parent) => path.startsWith(`${parent}/`)))).toEqual([]);
 });
 
+test('has a umask that keeps files private, yet lets the service enter the folders that systemd makes for mounts', async () => {
+  const umask = Number.parseInt(/^UMask=(\d+)$/m.exec((await install({ dryRun: true })).stdout)?.[1] ?? '', 8);
+  // Before version 250, root creates them with mode 755 less the unit's umask: https://github.com/systemd/systemd/issues/19899
+  expect([0o755 & ~umask, 0o666 & ~umask]).toEqual([0o711, 0o600]);
+});
+
 test('passes the encryption key as a credential, and refuses another key', async () => {
   const encryptionKeyFile = newKeyFile();
   await install({ encryptionKeyFile });
