@@ -56,3 +56,4 @@ export {
   withoutLogin,
 } from './target.ts';
 export { readTexts, TEXTS_MAX } from './texts.ts';
+export { flagDurationMs } from './victoria-duration.ts';

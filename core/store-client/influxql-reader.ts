@@ -91,13 +91,13 @@ export class InfluxQlReader implements EngineReader {
   async retentionMs(): Promise<number | undefined> {
     const { database, bucket, org } = this.#target;
     if (bucket !== undefined) {
-      // Only InfluxDB 2 has this route.
-      const { body } = await this.#get('/api/v2/buckets', { name: bucket, ...(org !== undefined && { org }) });
+      const { status, body } = await this.#get('/api/v2/buckets', { name: bucket, ...(org !== undefined && { org }) });
       const rules = tryParseJson(body, bucketsSchema)?.buckets[0]?.retentionRules;
-      return rules && ((rules[0]?.everySeconds ?? 0) * 1_000 || Number.POSITIVE_INFINITY);
+      // InfluxDB 3 lacks this route, and reports its retention as a policy.
+      if (status !== 404) return rules && ((rules[0]?.everySeconds ?? 0) * 1_000 || Number.POSITIVE_INFINITY);
     }
     const [{ columns = [], values = [] } = {}] = await this.query(
-      `SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`,
+      `SHOW RETENTION POLICIES ON ${quoteIdentifier(bucket ?? database)}`,
     );
     const policy = values.find((row) => row[columns.indexOf('default')] === true);
     return policy && policyDurationMs(String(policy[columns.indexOf('duration')]));

@@ -13,12 +13,11 @@ import {
   type ReadTarget,
   rollupMeasurement,
 } from './reader.ts';
-import { type StoreDeps, withoutLogin } from './target.ts';
+import { type StoreConfig, type StoreDeps, withoutLogin } from './target.ts';
+import { flagDurationMs } from './victoria-duration.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/** The units of -retentionPeriod; a bare number counts months of 31 days. */
-const UNIT_MS: Record<string, number> = { h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS, y: 365 * DAY_MS, '': 31 * DAY_MS };
 /** Up to this many samples are fetched to count them without duplicates, at about 20 bytes each. */
 const EXACT_COUNT_MAX = 1_000_000;
 /** Stays below VictoriaMetrics' -search.maxPointsPerTimeseries, which is 30,000 by default. */
@@ -47,13 +46,15 @@ export class MetricsQlReader implements EngineReader {
   readonly #url: string;
   readonly #http: HttpClient;
   readonly #clock: Clock;
+  readonly #metricsPages: HttpClient[];
 
-  constructor(target: ReadTarget, deps: StoreDeps) {
+  constructor(target: ReadTarget & Pick<StoreConfig, 'metricsUrls'>, deps: StoreDeps) {
     this.#database = target.database;
     const url = target.queryUrl ?? target.url;
     this.#url = withoutLogin(url);
     this.#http = new HttpClient({ ...target, url }, deps);
     this.#clock = deps.clock;
+    this.#metricsPages = (target.metricsUrls ?? []).map((page) => new HttpClient({ ...target, url: page }, deps));
   }
 
   async buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]> {
@@ -147,10 +148,17 @@ export class MetricsQlReader implements EngineReader {
     return { points: await distinct(all), numbered: await distinct(seq), oldestMs };
   }
 
-  /** Undefined for a cluster, whose vmselect lacks the flag. */
+  /** The shortest that a process reports. A cluster's vmselect lacks the flag, so there it takes `metricsUrls`. */
   async retentionMs(): Promise<number | undefined> {
-    const [, amount, unit = ''] = /^([\d.]+)([hdwy]?)$/.exec((await this.#flag('retentionPeriod')) ?? '') ?? [];
-    return amount === undefined ? undefined : Number(amount) * (UNIT_MS[unit] ?? 0);
+    const pages = this.#metricsPages.map((http) => http.send({ method: 'GET', path: '' }).catch(() => undefined));
+    const others = (await Promise.all(pages)).map((page) => flagIn(page?.body ?? '', 'retentionPeriod'));
+    const known = [await this.#flag('retentionPeriod'), ...others].flatMap((text) => flagDurationMs(text) || []);
+    return known.length === 0 ? undefined : Math.min(...known);
+  }
+
+  /** Runs a query now, and discards the result. */
+  async evaluate(query: string): Promise<void> {
+    await this.#query('/api/v1/query', { query });
   }
 
   /** Whether the server deduplicates samples with the same timestamp; undefined if unknown. */
@@ -160,7 +168,7 @@ export class MetricsQlReader implements EngineReader {
   }
 
   close(): void {
-    this.#http.close();
+    for (const http of [this.#http, ...this.#metricsPages]) http.close();
   }
 
   /**
@@ -220,8 +228,7 @@ export class MetricsQlReader implements EngineReader {
   }
 
   async #flag(name: string): Promise<string | undefined> {
-    const { body } = await this.#send({ method: 'GET', path: '/metrics' });
-    return new RegExp(`^flag\\{name="${name}", ?value="([^"]*)"`, 'm').exec(body)?.[1];
+    return flagIn((await this.#send({ method: 'GET', path: '/metrics' })).body, name);
   }
 
   #send(request: Parameters<HttpClient['send']>[0]): Promise<Answer> {
@@ -237,3 +244,5 @@ export class MetricsQlReader implements EngineReader {
 }
 
 const seconds = (ms: number): string => String(ms / 1_000);
+const flagIn = (page: string, name: string): string | undefined =>
+  new RegExp(`^flag\\{name="${name}", ?value="([^"]*)"`, 'm').exec(page)?.[1];

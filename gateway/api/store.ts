@@ -12,9 +12,6 @@ import {
 import type { Clock } from '../../core/time/index.ts';
 import { router } from './router.ts';
 
-const DAY_MS = 86_400_000;
-/** VictoriaMetrics' default, for a store that does not report its retention. */
-const ASSUMED_RETENTION_MS = 31 * DAY_MS;
 /** How far around now to search for readings of synthetic test devices: longer than a test's timeout plus the expected clock skew. */
 const PROBE_WINDOW_MS = 15 * 60_000;
 
@@ -29,10 +26,9 @@ export function storeRoutes(
     return ask(reader).finally(() => reader.close());
   };
   const count = async (reader: EngineReader): Promise<StoreCount> => {
-    const [{ oldestMs = Number.POSITIVE_INFINITY, ...counts }, retentionMs = ASSUMED_RETENTION_MS] = await Promise.all([
-      reader.countReadings(),
-      reader.retentionMs(),
-    ]);
+    // An unknown retention counts as unlimited, so that it never excuses a loss.
+    const [{ oldestMs = Number.POSITIVE_INFINITY, ...counts }, retentionMs = Number.POSITIVE_INFINITY] =
+      await Promise.all([reader.countReadings(), reader.retentionMs()]);
     if (hasPolicies(store)) return { ...counts, mayHaveExpired: Number.isFinite(retentionMs) };
     // Readings may have expired only if the site, or its oldest reading, is nearly as old as the retention period.
     const sinceMs = Math.min(oldestMs, statSync(dataDir).birthtimeMs);

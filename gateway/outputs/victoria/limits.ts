@@ -1,4 +1,5 @@
-import { durationMs, type MetricsPage } from './metrics-page.ts';
+import { flagDurationMs } from '../../../core/store-client/index.ts';
+import type { MetricsPage } from './metrics-page.ts';
 
 /** The limits beyond which VictoriaMetrics drops a sample while still returning 204. */
 export interface Limits {
@@ -19,7 +20,7 @@ const FLUSH_MARGIN_MS = 5_000;
 
 /** Takes the strictest limits from the processes' flags. For an unreported flag, uses the strictest default since version 1.79. */
 export function limitsOf(pages: readonly MetricsPage[]): Limits {
-  const all = (flag: string, parse: (text: string | undefined) => number | undefined = durationMs): number[] =>
+  const all = (flag: string, parse: (text: string | undefined) => number | undefined = flagDurationMs): number[] =>
     pages.flatMap(({ flags }) => parse(flags.get(flag)) ?? []);
   const lowest = (values: number[]): number | undefined => {
     const set = values.filter((value) => value > 0);

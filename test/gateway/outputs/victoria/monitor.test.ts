@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Volatility } from '../../../../gateway/outputs/index.ts';
 import { limitsOf } from '../../../../gateway/outputs/victoria/limits.ts';
-import { durationMs, type MetricsPage, parseMetricsPage } from '../../../../gateway/outputs/victoria/metrics-page.ts';
+import { type MetricsPage, parseMetricsPage } from '../../../../gateway/outputs/victoria/metrics-page.ts';
 import { pointOf, type Reply, storeOn } from '../mock-engines.ts';
 
 const DAY_MS = 86_400_000;
@@ -16,20 +16,6 @@ async function vminsert(metrics: () => Reply, write: () => Reply = () => ({ stat
   const volatility = store.volatility as Volatility;
   return { store, volatility, generation: async () => (await volatility.check()).generation };
 }
-
-it.each<[string, number | undefined]>([
-  ['1', 31 * DAY_MS],
-  ['0.5', 15.5 * DAY_MS],
-  ['2M', 62 * DAY_MS],
-  ['1y', 365 * DAY_MS],
-  ['1w2D', 9 * DAY_MS],
-  ['1m30s', 90_000],
-  ['1ms', 1],
-  ['0s', 0],
-  ['', undefined],
-  ['secret', undefined],
-  ['3x', undefined],
-])('reads the duration %j', (text, ms) => expect(durationMs(text)).toBe(ms));
 
 it('takes the strictest limits of all processes', () => {
   const pages = [
