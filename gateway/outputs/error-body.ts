@@ -24,7 +24,12 @@ export function reasonOf(body: string): string {
   const detail = lineErrorSchema.safeParse(Array.isArray(data) ? data[0] : data).data?.error_message;
   const title = HTML.test(body) ? /<title>([^<]+)/i.exec(body)?.[1] : undefined;
   const summary = error ?? message ?? title ?? body.replace(REQUEST_ECHO, '');
-  const reason = (detail === undefined ? summary : `${summary}: ${detail}`).trim().slice(0, REASON_LENGTH_MAX);
+  return cleanReason(detail === undefined ? summary : `${summary}: ${detail}`);
+}
+
+/** A server's text as one short line. */
+export function cleanReason(text: string): string {
+  const reason = text.trim().slice(0, REASON_LENGTH_MAX);
   return reason.replace(/\p{Cc}+/gu, ' ') || 'no reason given';
 }
 

@@ -3,7 +3,13 @@ import type { Point } from '../../../core/protocol/index.ts';
 import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/store-client/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
-import { type Lines, writeInBatches, writeReadingLines } from '../line-protocol/index.ts';
+import {
+  type Lines,
+  PartialWrites,
+  type SendLines,
+  writeInBatches,
+  writeReadingLines,
+} from '../line-protocol/index.ts';
 import { querySeries, unexpected, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 
@@ -12,11 +18,13 @@ export class InfluxBucket implements TimeSeriesStore {
   readonly name: string;
   readonly #target: { bucket: string; org?: string };
   readonly #http: HttpClient;
+  readonly #partial: PartialWrites;
 
   constructor(config: StoreConfig, bucket: string, deps: StoreDeps) {
     this.name = `influx ${addressOf(config.url)}/${bucket}`;
     this.#target = { ...(config.org !== undefined && { org: config.org }), bucket };
     this.#http = new HttpClient(config, deps);
+    this.#partial = new PartialWrites(this.#http, bucket);
   }
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
@@ -56,7 +64,7 @@ export class InfluxBucket implements TimeSeriesStore {
     this.#http.close();
   }
 
-  async #send(lines: Lines, signal: AbortSignal | undefined): Promise<string | undefined> {
+  async #send(lines: Lines, signal: AbortSignal | undefined): ReturnType<SendLines> {
     const request = {
       method: 'POST',
       path: '/api/v2/write',
@@ -64,9 +72,11 @@ export class InfluxBucket implements TimeSeriesStore {
       contentType: 'text/plain; charset=utf-8',
       body: lines.bytes,
     } as const;
-    const verdict = writeVerdict(await this.#http.send(request, signal), lines.count);
+    const answer = await this.#http.send(request, signal);
+    const verdict = writeVerdict(answer, lines.count);
     if (verdict.type === 'noDatabase')
       throw new LatticeError('STORE_MISCONFIGURED', `The store has no database ${this.#target.bucket}.`);
-    return verdict.type === 'refused' ? verdict.reason : undefined;
+    if (verdict.type === 'stored') return undefined;
+    return (await this.#partial.resend(lines, answer, signal)) ?? verdict.reason;
   }
 }

@@ -1,9 +1,21 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { type Answer, type StoreConfig, type StoreDeps, withDeadline } from '../../../core/store-client/index.ts';
+import {
+  type Answer,
+  HttpClient,
+  type StoreConfig,
+  type StoreDeps,
+  withDeadline,
+} from '../../../core/store-client/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
-import { type Lines, writeInBatches, writeReadingLines } from '../line-protocol/index.ts';
+import {
+  type Lines,
+  PartialWrites,
+  type SendLines,
+  writeInBatches,
+  writeReadingLines,
+} from '../line-protocol/index.ts';
 import { probeByQuery } from '../probe.ts';
 import { querySeries, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
@@ -14,6 +26,8 @@ export class InfluxStore implements TimeSeriesStore {
   readonly name: string;
   readonly #config: StoreConfig;
   readonly #deps: StoreDeps;
+  readonly #http: HttpClient;
+  readonly #partial: PartialWrites;
   readonly #idle: InfluxConnection[] = [];
   readonly #closed = new AbortController();
 
@@ -21,6 +35,8 @@ export class InfluxStore implements TimeSeriesStore {
     this.name = `influx ${addressOf(config.url)}/${config.database}`;
     this.#config = config;
     this.#deps = deps;
+    this.#http = new HttpClient(config, deps);
+    this.#partial = new PartialWrites(this.#http, config.database);
   }
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {
@@ -56,18 +72,20 @@ export class InfluxStore implements TimeSeriesStore {
 
   async close(): Promise<void> {
     this.#closed.abort();
+    this.#http.close();
     for (const connection of this.#idle.splice(0)) connection.destroy();
   }
 
-  async #send(lines: Lines, signal: AbortSignal | undefined, isRetry = false): Promise<string | undefined> {
+  async #send(lines: Lines, signal: AbortSignal | undefined, isRetry = false): ReturnType<SendLines> {
     const text = lines.bytes.toString();
-    const answer = await this.#run(async (connection) => {
+    const sent = await this.#run(async (connection) => {
       await connection.write(text);
       return connection.answer(this.#deps.clock.wallMs());
     }, signal);
-    const verdict = writeVerdict(answer ?? { status: 0, body: '', isFromInflux: false }, lines.count);
+    const answer = sent ?? { status: 0, body: '', isFromInflux: false };
+    const verdict = writeVerdict(answer, lines.count);
     if (verdict.type === 'stored') return undefined;
-    if (verdict.type === 'refused') return verdict.reason;
+    if (verdict.type === 'refused') return (await this.#partial.resend(lines, answer, signal)) ?? verdict.reason;
     if (isRetry) throw new LatticeError('STORE_MISCONFIGURED', `The store has no database ${this.#config.database}.`);
     await this.ensureDatabase();
     return this.#send(lines, signal, true);

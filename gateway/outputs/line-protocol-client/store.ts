@@ -11,7 +11,13 @@ import {
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
-import { type Lines, writeInBatches, writeReadingLines } from '../line-protocol/index.ts';
+import {
+  type Lines,
+  PartialWrites,
+  type SendLines,
+  writeInBatches,
+  writeReadingLines,
+} from '../line-protocol/index.ts';
 import { exportMatch, probePoints, writeTwice } from '../probe.ts';
 import { writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
@@ -29,6 +35,7 @@ export class LineProtocolStore implements TimeSeriesStore {
   readonly #canExport: boolean;
   readonly #database: string;
   readonly #http: HttpClient;
+  readonly #partial: PartialWrites;
   readonly #clock: Clock;
 
   constructor(config: StoreConfig, deps: StoreDeps) {
@@ -36,6 +43,7 @@ export class LineProtocolStore implements TimeSeriesStore {
     this.#canExport = outputOf(config).language === 'metricsql';
     this.#database = config.database;
     this.#http = new HttpClient(config, deps);
+    this.#partial = new PartialWrites(this.#http, config.database);
     this.#clock = deps.clock;
   }
 
@@ -97,12 +105,14 @@ export class LineProtocolStore implements TimeSeriesStore {
     return this.#http.send(request, signal);
   }
 
-  async #send(lines: Lines, signal: AbortSignal | undefined): Promise<string | undefined> {
-    const verdict = writeVerdict(await this.#post(lines.bytes, signal), lines.count);
+  async #send(lines: Lines, signal: AbortSignal | undefined): ReturnType<SendLines> {
+    const answer = await this.#post(lines.bytes, signal);
+    const verdict = writeVerdict(answer, lines.count);
     if (verdict.type === 'noDatabase') {
       throw new LatticeError('STORE_MISCONFIGURED', `${this.name} has no database ${this.#database}.`);
     }
-    return verdict.type === 'refused' ? verdict.reason : undefined;
+    if (verdict.type === 'stored') return undefined;
+    return (await this.#partial.resend(lines, answer, signal)) ?? verdict.reason;
   }
 }
 

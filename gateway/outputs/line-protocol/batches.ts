@@ -5,16 +5,19 @@ import type { PointFault } from './encode.ts';
 import { LineWriter } from './line-writer.ts';
 import type { Lines } from './lines.ts';
 
-/** Sends one request. Resolves with the store's reason if it rejected some points, else undefined. Rejects if the outcome is unknown. */
-export type SendLines = (lines: Lines) => Promise<string | undefined>;
+/**
+ * Sends one request. Resolves with undefined if all lines were stored, with the rejected lines if the store names them and has stored
+ * the others, and otherwise with the store's reason. Rejects if the outcome is unknown.
+ */
+export type SendLines = (lines: Lines) => Promise<string | RejectedPoint[] | undefined>;
 
 /** Limits per request, well below a store's 25 MB. */
 const BATCH_POINTS_MAX = 10_000;
 const BATCH_BYTES_MAX = 8_000_000;
 
 /**
- * Writes points and identifies the rejected ones. On HTTP 400 a store keeps the valid points but does not name the others, so the
- * request is bisected. Rewriting is idempotent, since a point is keyed by series and timestamp.
+ * Writes points and identifies the rejected ones. If the store refuses a request without naming the lines, the request is
+ * bisected. Rewriting is idempotent, since a point is keyed by series and timestamp.
  */
 export function writeInBatches(points: readonly Point[], send: SendLines): Promise<WriteResult> {
   return writeLines(points.length, (writer, at) => writer.add(points[at] as Point), send);
@@ -61,8 +64,9 @@ async function sendHalving(
 ): Promise<void> {
   const reason = await send(lines);
   if (reason === undefined) return;
-  if (lines.count === 1) {
-    rejected.push({ index: indexes[0] as number, reason });
+  if (typeof reason !== 'string' || lines.count === 1) {
+    for (const line of typeof reason === 'string' ? [{ index: 0, reason }] : reason)
+      rejected.push({ ...line, index: indexes[line.index] as number });
     return;
   }
   const [first, second] = lines.halves();

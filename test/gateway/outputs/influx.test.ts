@@ -59,6 +59,54 @@ describe.each(['database', 'bucket'])('InfluxDB 3 with a %s', (key) => {
   });
 });
 
+describe.each([
+  { driver: 'influx', database: 'sensors' },
+  { driver: 'influx', bucket: 'sensors' },
+  { driver: 'line-protocol', database: 'sensors' },
+])('InfluxDB 3 at its limit of columns, with %j', (settings) => {
+  const wide = { ...pointOf(0), fields: Object.fromEntries(Array.from({ length: 498 }, (_, n) => [`f${n}`, 0])) };
+  // The first cannot be encoded, so that line numbers and indexes differ.
+  const points = Array.from({ length: 200 }, (_, n) =>
+    n % 40 === 7 ? { ...pointOf(n), fields: { v: n, extra: 1 } } : pointOf(n || Number.NaN),
+  );
+
+  async function write(wrap: (engine: Engine) => Engine = (engine) => engine) {
+    const stored = new Set<string>();
+    const engine = vi.fn(wrap(influx3(stored, 1e6)));
+    const store = await storeOn(engine, settings as unknown as Record<string, string>);
+    await store.write([wide, pointOf(0)]);
+    stored.clear();
+    engine.mockClear();
+    const { rejected } = await store.write(points);
+    expect(rejected.slice(1)).toEqual(
+      [7, 47, 87, 127, 167].map((index) => ({ index, reason: expect.stringContaining('limit of 500 columns') })),
+    );
+    expect([...stored]).toEqual(points.flatMap((_, n) => (n === 0 || n % 40 === 7 ? [] : `m v=${n} 2000`)));
+    return engine.mock.calls.map(([{ url }]) => url).filter(({ pathname }) => pathname.includes('write'));
+  }
+
+  it('stores the valid readings and names the others in one more request', async () => {
+    const [, partial, ...more] = await write();
+    expect([partial?.pathname, partial?.searchParams.get('db'), more]).toEqual(['/api/v3/write_lp', 'sensors', []]);
+  });
+
+  it('bisects where the v3 API is missing, and asks for it once', async () => {
+    const isV3 = ({ pathname }: URL): boolean => pathname.startsWith('/api/v3/');
+    const urls = await write((engine) => (request) => (isV3(request.url) ? { status: 404 } : engine(request)));
+    expect(urls.filter(isV3)).toHaveLength(1);
+  });
+
+  it.each([
+    ['a line that was not sent', 'invalid column type', 9_999],
+    ['its limit of databases', 'Adding a new database would exceed limit of 5 databases', 1],
+  ])('makes no dead letter of %s', async (_, error_message, line_number) => {
+    const body = { error: 'partial write of line protocol occurred', data: [{ error_message, line_number }] };
+    await write(
+      (engine) => (request) => (request.url.pathname.includes('v3') ? { status: 422, body } : engine(request)),
+    );
+  });
+});
+
 it.each([
   [{ token: 't' }, 'token:t'],
   [{ username: 'u', token: 't' }, 'u:t'],

@@ -74,29 +74,50 @@ export function influx2(stored: Set<string>): Engine {
   };
 }
 
+const COLUMNS_MAX = 500;
+
 /**
- * Mock of InfluxDB 3, based on influxdb3_server/src/http.rs in influxdata/influxdb: no version header, and a different error
- * format per API. It limits requests to 100 bytes and rejects text in the field `v`.
+ * Mock of InfluxDB 3 Core, based on influxdb3_server/src/http.rs and influxdb3_write/src/write_buffer/validator.rs in
+ * influxdata/influxdb: no version header, a different error format per API, and partial writes only in its own. It rejects text in
+ * the field `v`.
  */
-export function influx3(stored: Set<string>): Engine {
+export function influx3(stored: Set<string>, bytesMax = 100): Engine {
+  let columns = new Set(['time']);
   return ({ url, lines }) => {
-    const isV2 = url.pathname === '/api/v2/write';
+    const [isV2, isV3] = [url.pathname === '/api/v2/write', url.pathname === '/api/v3/write_lp'];
     const invalid = (message: string, data: object | null): Reply => ({
       status: 400,
       body: isV2 ? { code: 'invalid', message } : { error: message, data },
     });
     if (url.searchParams.get(isV2 ? 'bucket' : 'db')?.includes('.'))
       return invalid('invalid character in database name', null);
-    if (lines.join('\n').length > 100) {
-      const message = 'max request size (100 bytes) exceeded';
+    // Version 3.0 has no short names.
+    if (isV3 && url.searchParams.get('precision') !== 'nanosecond')
+      return invalid('serde error: unknown variant', null);
+    if (lines.join('\n').length > bytesMax) {
+      const message = `max request size (${bytesMax} bytes) exceeded`;
       return { status: 413, body: isV2 ? { code: 'request too large', message } : message };
     }
-    if (lines.some((line) => line.includes('v="'))) {
-      const cause = "invalid column type for column 'v'";
-      const summary = isV2 ? `write buffer error: ${cause}` : 'parsing failed for write_lp endpoint';
-      return invalid(summary, { error_message: cause });
+    const pending = new Set(columns);
+    const faultOf = (line: string): string | undefined => {
+      if (line.includes('v="')) return "invalid column type for column 'v'";
+      for (const [name] of line.matchAll(/\w+(?==)/g)) {
+        if (!pending.has(name) && pending.size >= COLUMNS_MAX)
+          return `Update to schema would exceed number of columns per table limit of ${COLUMNS_MAX} columns`;
+        pending.add(name);
+      }
+      return undefined;
+    };
+    const faults = lines.map(faultOf);
+    const data = faults.flatMap((error_message, at) => (error_message ? { error_message, line_number: at + 1 } : []));
+    if (data[0] !== undefined && (!isV3 || url.searchParams.get('accept_partial') === 'false')) {
+      const v2 = `write buffer error: line protocol parse failed: ${data[0].error_message}`;
+      return invalid(isV2 ? v2 : 'line protocol parsing error', data[0]);
     }
-    for (const line of lines) stored.add(line);
-    return { status: 204 };
+    columns = pending;
+    for (const [at, line] of lines.entries()) if (faults[at] === undefined) stored.add(line);
+    if (data.length === 0) return { status: 204 };
+    const status = faults.some((fault) => fault?.startsWith('Update to schema')) ? 422 : 400;
+    return { status, body: { error: 'partial write of line protocol occurred', data } };
   };
 }
