@@ -355,6 +355,11 @@ export const ERROR_CODES = {
     what: 'Grafana refused a data source, folder or dashboard.',
     remedy: 'Resolve the conflict in Grafana, and push again.',
   },
+  GRAFANA_PANEL_FAILED: {
+    what: "Grafana reaches the store, but a dashboard's query fails.",
+    remedy:
+      "Check that the data source has the site's database, and that the store's version and limits allow the query.",
+  },
   GRAFANA_NO_STORE: {
     what: 'Grafana cannot query the store.',
     remedy:

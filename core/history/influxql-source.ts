@@ -28,7 +28,9 @@ export function influxQlSource(query: (text: string) => Promise<Series[]>, site:
     hasRollups,
     firstMs,
     async devices() {
-      const tags = await run(`SHOW TAG VALUES FROM "${READING}" WITH KEY = "device" WHERE "site" = ${quoted(site)}`);
+      // Without a time condition, InfluxDB 3 lists only the devices of the last day.
+      const where = `WHERE "site" = ${quoted(site)} AND time > 0`;
+      const tags = await run(`SHOW TAG VALUES FROM "${READING}" WITH KEY = "device" ${where}`);
       return (tags?.values ?? []).map(([, name]) => String(name));
     },
     async fields(device) {

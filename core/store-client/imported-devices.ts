@@ -23,7 +23,8 @@ export async function importedDevices(
   isWanted: (device: string) => boolean,
 ): Promise<ImportedDevice[]> {
   const [raw, hourly] = [`"${MEASUREMENTS.reading}"`, `"1h"."${MEASUREMENTS.reading}"`];
-  const [tags] = await query(`SHOW TAG VALUES FROM ${raw} WITH KEY = "device" WHERE "site" = '${site}'`);
+  // Without a time condition, InfluxDB 3 lists only the devices of the last day.
+  const [tags] = await query(`SHOW TAG VALUES FROM ${raw} WITH KEY = "device" WHERE "site" = '${site}' AND time > 0`);
   const names = (tags?.values ?? [])
     .map(([, name]) => String(name))
     .filter((name) => isMeshName(name) && isWanted(name));

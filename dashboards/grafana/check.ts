@@ -1,7 +1,7 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { messageOf } from '../../core/errors/index.ts';
 import { DASHBOARDS } from './dashboards.ts';
-import { choicesOf, interpolate } from './templates.ts';
+import { type CheckOptions, choicesOf, replacer } from './templates.ts';
 
 export interface CheckSeries {
   columns: string[];
@@ -23,19 +23,6 @@ export interface PanelResult extends PanelQuery {
   values: number;
   fault?: string;
 }
-
-export interface CheckOptions {
-  /** End of the time range, as wall time. */
-  nowMs: number;
-  spanMs?: number;
-  interval?: string;
-  /** Variable values by name. Default: the variable's own default, or its first choice. */
-  choices?: Readonly<Record<string, string>>;
-}
-
-const SPAN_MS = 3_600_000;
-const INTERVAL = '10s';
-const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
 /** A dashboard's queries, interpolated as Grafana does. `values` holds the dashboard's own variables. */
 export function queriesOf(
@@ -108,18 +95,4 @@ export function textsOf(series: readonly CheckSeries[]): string[] {
     const column = columns[0] === 'key' || columns[0] === 'time' ? 1 : 0;
     return values.map((row) => String(row[column]));
   });
-}
-
-function replacer(values: Readonly<Record<string, string>>, options: CheckOptions): (query: string) => string {
-  const { nowMs, spanMs = SPAN_MS, interval = INTERVAL } = options;
-  const all: Record<string, string> = {
-    ...values,
-    timeFilter: `time >= ${nowMs - spanMs}ms and time <= ${nowMs}ms`,
-    __from: String(nowMs - spanMs),
-    __to: String(nowMs),
-    __timezone: 'UTC',
-    __interval: interval,
-    __interval_ms: String(Number.parseInt(interval, 10) * (UNIT_MS[interval.replace(/^\d+/, '')] ?? Number.NaN)),
-  };
-  return (query) => interpolate(query, all);
 }

@@ -1,5 +1,4 @@
 export {
-  type CheckOptions,
   type CheckSeries,
   checkPanels,
   type PanelQuery,
@@ -8,3 +7,4 @@ export {
 } from './check.ts';
 export { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from './dashboards.ts';
 export { generatedFiles } from './files.ts';
+export type { CheckOptions } from './templates.ts';

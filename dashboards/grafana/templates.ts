@@ -1,3 +1,16 @@
+export interface CheckOptions {
+  /** End of the time range, as wall time. */
+  nowMs: number;
+  spanMs?: number;
+  interval?: string;
+  /** Variable values by name. Default: the variable's own default, or its first choice. */
+  choices?: Readonly<Record<string, string>>;
+}
+
+const SPAN_MS = 3_600_000;
+const INTERVAL = '10s';
+const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
+
 /** Replaces `$name`, `${name}` and `${name:format}` as Grafana does; unknown names stay. */
 export function interpolate(text: string, values: Readonly<Record<string, string>>): string {
   return text.replace(/\$(\w+)|\$\{(\w+)(?::(\w+))?\}/g, (whole, bare?: string, braced?: string, format?: string) => {
@@ -12,4 +25,20 @@ export function choicesOf(texts: readonly string[], regex: string | undefined): 
   const pattern = new RegExp(/^\/(.*)\/$/s.exec(regex ?? '')?.[1] ?? '');
   const matches = texts.map((text) => pattern.exec(text)).filter((match) => match !== null);
   return [...new Set(matches.map((match) => match[1] ?? match.input))].sort();
+}
+
+/** Interpolates a dashboard's own variables, `values`, and Grafana's global ones. */
+export function replacer(values: Readonly<Record<string, string>>, options: CheckOptions): (query: string) => string {
+  const { nowMs, spanMs = SPAN_MS, interval = INTERVAL } = options;
+  const all: Record<string, string> = {
+    ...values,
+    timeFilter: `time >= ${nowMs - spanMs}ms and time <= ${nowMs}ms`,
+    __from: String(nowMs - spanMs),
+    __to: String(nowMs),
+    __range: `${spanMs / 1_000}s`,
+    __timezone: 'UTC',
+    __interval: interval,
+    __interval_ms: String(Number.parseInt(interval, 10) * (UNIT_MS[interval.replace(/^\d+/, '')] ?? Number.NaN)),
+  };
+  return (query) => interpolate(query, all);
 }

@@ -3,12 +3,14 @@ import { table } from '../../../core/command/output.ts';
 import { ERROR_CODES, type ErrorCode, EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { bestConsensusStatus, consensusWarnings } from '../../views/cluster-table.ts';
 import { ranges } from '../../views/shards-table.ts';
 import { problemsOf } from '../status/findings.ts';
 import { meshStatus } from '../status/status.ts';
+import { checkPanelQueries } from './panels.ts';
 import { type ProbeResult, probePaths } from './trace.ts';
 
 export interface DoctorOptions {
@@ -19,7 +21,7 @@ export interface DoctorOptions {
 
 /**
  * Sends a probe over every path and reports where it failed. Exit code 1 for a failed probe, no consensus, an unreliable clock, a
- * shard without a standby, or an unhealthy part.
+ * shard without a standby, an unhealthy part, or a failing Grafana panel.
  */
 export async function doctor(options: DoctorOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
@@ -33,10 +35,15 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   const agreement = consensusFaults(mesh.gateways);
   const time = clockFaults(mesh.gateways).map(({ text }) => `${text}; see \`lattice time\`.`);
   const problems = problemsOf(mesh);
-  const faults = [...agreement, ...time, ...shards, ...problems];
+  // If no probe got through, the panels would only repeat its error.
+  const panels = results.some(({ ok }) => ok)
+    ? await checkPanelQueries(resolve(options.data), endpoints, systemClock)
+    : { isChecked: false };
+  const grafana = panels.fault === undefined ? [] : [`In Grafana, ${panels.fault}.`];
+  const faults = [...agreement, ...time, ...shards, ...problems, ...grafana];
   const ok = results.every((result) => result.ok) && faults.length === 0;
-  const text = [doctorText(results, endpoints.store.driver !== 'line-protocol'), ...faults].join('\n');
-  const told = { ok, paths: results, agreement, time, shards, problems };
+  const text = [doctorText(results, outputOf(endpoints.store).language !== undefined), ...faults].join('\n');
+  const told = { ok, paths: results, agreement, time, shards, problems, panels };
   process.stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${text}\n`);
   return ok ? EXIT.ok : EXIT.failed;
 }

@@ -14,7 +14,7 @@ import {
   shardOf,
   shardPreference,
 } from '../../../core/protocol/index.ts';
-import type { Series } from '../../../core/store-client/index.ts';
+import { outputOf, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { gatewayStatus, type LiveDevice } from '../../clients/gateway-api.ts';
 import type { MeshShards } from '../../clients/mesh-shards.ts';
@@ -163,7 +163,7 @@ class Probe {
       await this.#hop('rights', () => this.#publish(sender, topic));
       await this.#hop('gateway', () => this.#until('The probe did not arrive', () => this.#isAtGateway()));
       await this.#hop('store', () => this.#until('The probe was not stored', () => this.#isInStore()));
-      if (this.#endpoints.store.driver !== 'line-protocol')
+      if (outputOf(this.#endpoints.store).language !== undefined)
         await this.#hop('dashboard query', () => this.#until('No data', () => this.#isOnDashboard()));
       await this.#hop('link', () => this.#awaitAtOthers(arrivals, () => this.#publish(sender, topic)));
     } finally {
@@ -240,15 +240,15 @@ class Probe {
   }
 
   async #isInStore(): Promise<boolean> {
-    const { driver } = this.#endpoints.store;
-    if (driver === 'line-protocol') return this.#isWritten();
-    if (driver !== undefined) return (await this.#externalProbes()).marks.includes(this.#mark);
+    const { language, isEmbedded } = outputOf(this.#endpoints.store);
+    if (language === undefined) return this.#isWritten();
+    if (!isEmbedded) return (await this.#externalProbes()).marks.includes(this.#mark);
     const statement = `SELECT "probe" FROM "${MEASUREMENTS.probe}" WHERE "device" = '${this.#device}' ORDER BY time DESC LIMIT 5`;
     return hasMark(await queryStore(this.#endpoints, statement, this.#leftMs()), this.#mark);
   }
 
   async #isOnDashboard(): Promise<boolean> {
-    if (this.#endpoints.store.driver !== undefined) return (await this.#externalProbes()).buckets > 0;
+    if (!outputOf(this.#endpoints.store).isEmbedded) return (await this.#externalProbes()).buckets > 0;
     const statement = dashboardStatement(this.#device, this.#mark);
     return hasMark(await queryStore(this.#endpoints, statement, this.#leftMs()), this.#mark);
   }

@@ -8,6 +8,7 @@ import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../
 import {
   HttpClient,
   type HttpRequest,
+  outputOf,
   quoteIdentifier,
   resultSchema,
   unreachableAt,
@@ -45,7 +46,7 @@ export async function withAccounts(
   { endpoints, audited }: { endpoints: Endpoints; audited: Audited },
   command: (accounts: Accounts) => Promise<Result>,
 ): Promise<number> {
-  if (options.storeUsername === undefined && endpoints.store.driver === undefined)
+  if (options.storeUsername === undefined && outputOf(endpoints.store).isEmbedded)
     return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, audited)));
   const accounts =
     options.storeUsername === undefined
@@ -100,7 +101,7 @@ async function externalAccounts(endpoints: Endpoints, data: string): Promise<Acc
 
 /** Undefined unless this folder has the credentials of an InfluxDB 1.x administrator. */
 async function influxAccounts({ store }: Endpoints, dataDir: string): Promise<Accounts | undefined> {
-  if (store.driver !== 'influx' || store.bucket !== undefined || isContext(dataDir)) return undefined;
+  if (!outputOf(store).hasRollups || isContext(dataDir)) return undefined;
   const target = siteEngines(loadSettings(dataDir)).store;
   if (target === undefined) return undefined;
   const execute = async (q: string) => {
@@ -136,7 +137,7 @@ async function influxAccounts({ store }: Endpoints, dataDir: string): Promise<Ac
 /** The HTTP status of a trivial query; undefined if this machine cannot reach the store. */
 export async function queryStatus({ store }: Endpoints, login: Login | undefined): Promise<number | undefined> {
   const request =
-    store.driver === 'victoriametrics'
+    outputOf(store).language === 'metricsql'
       ? { path: '/api/v1/query', parameters: { query: '1' } }
       : { path: '/query', parameters: { db: store.db, q: 'SHOW MEASUREMENTS LIMIT 1' } };
   const answer = send({ url: store.queryUrl ?? store.url, ...login }, { method: 'GET', ...request });

@@ -1,10 +1,12 @@
-import type { z } from 'zod';
+import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { oneLine } from '../../../core/command/output.ts';
 import { fetchFaultOf, LatticeError } from '../../../core/errors/index.ts';
 
 /** Longer than the 30 s for which Grafana waits for a data source. */
 const TIMEOUT_MS = 45_000;
+
+const resultSchema = z.object({ results: z.object({ A: z.object({ error: z.string().optional() }) }) });
 
 export class GrafanaApi {
   readonly url: string;
@@ -36,6 +38,15 @@ export class GrafanaApi {
   async dataSourceFault(uid: string): Promise<string | undefined> {
     const { status, body } = await this.#request('GET', `/api/datasources/uid/${uid}/health`, undefined, [400, 500]);
     return status === 200 ? undefined : messageIn(body);
+  }
+
+  /** Has Grafana run a query as a panel does; `target` has the data source's own fields. Resolves with the reason if that fails. */
+  async queryFault(uid: string, target: object): Promise<string | undefined> {
+    const request = { from: 'now-1h', to: 'now', queries: [{ refId: 'A', datasource: { uid }, ...target }] };
+    // A proxy may pass only the routes that set Grafana up; the health check then has to do.
+    const { status, body } = await this.#request('POST', '/api/ds/query', request, [400, 404, 500]);
+    const error = resultSchema.safeParse(body).data?.results.A.error;
+    return error ?? (status === 400 || status === 500 ? messageIn(body) : undefined);
   }
 
   #parse<T>(schema: z.ZodType<T>, { body }: { body: unknown }): T {

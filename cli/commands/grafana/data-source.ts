@@ -4,6 +4,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { certificatesIn, readPem } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, withHost } from '../../../core/net/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import {
   DATA_SOURCES,
   INTERVAL_MIN,
@@ -30,9 +31,9 @@ export interface StoreAccess {
 
 /** Throws USAGE for a store that the dashboards cannot query. */
 export function languageOf({ store }: Endpoints): Language {
-  if (store.driver === 'line-protocol')
-    throw new LatticeError('USAGE', 'The dashboards need the embedded store, InfluxDB or VictoriaMetrics.');
-  return store.driver === 'victoriametrics' ? 'metricsql' : 'influxql';
+  const { language } = outputOf(store);
+  if (language !== undefined) return language;
+  throw new LatticeError('USAGE', 'The dashboards need the embedded store, InfluxDB or VictoriaMetrics.');
 }
 
 /** Reads the pre-generated dashboard JSON, since the Grafana SDK that builds it is not installed with Lattice. */
@@ -45,7 +46,7 @@ export function dashboardsOf(language: Language): { uid: string; title: string }
 /** The store's query URLs. Non-loopback addresses come first, since they also work from containers and other machines. */
 export function storeUrlsOf({ store, stores = [], deviceHosts = [], floatingAddress }: Endpoints): string[] {
   const own = (store.queryUrl ?? store.url).replace(/\/+$/, '');
-  if (store.driver !== undefined) return [own];
+  if (!outputOf(store).isEmbedded) return [own];
   const hosts = isLoopback(hostOf(own)) ? deviceHosts.filter((host) => !isLoopback(host)) : [];
   if (floatingAddress !== undefined) hosts.unshift(floatingAddress);
   return [...hosts.map((host) => withHost(own, host)), own, ...stores.map(({ url }) => url)].map((url) =>
@@ -60,7 +61,7 @@ export const givenStoreUrl = ({ storeUrl }: StoreOptions): string | undefined =>
 export function accessTo(endpoints: Endpoints, url: string, storeCa: string | undefined): StoreAccess {
   if (!url.startsWith('https:') || storeCa === 'system') return { url, ca: undefined, serverName: undefined };
   if (storeCa !== undefined) return { url, ca: certificatesIn(readPem(storeCa)).join(''), serverName: undefined };
-  const isEmbedded = endpoints.store.driver === undefined;
+  const { isEmbedded } = outputOf(endpoints.store);
   // For an external store, skips the first certificate: it is the site's own CA, which signs only the embedded store.
   const ca =
     certificatesIn(endpoints.ca ?? '')

@@ -5,11 +5,13 @@ import { oneLine } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
 import { FOLDER_TITLE } from '../../../dashboards/grafana/data-source.ts';
 import type { Audited } from '../device/lock-out.ts';
 import { withAccounts } from './accounts.ts';
 import { GrafanaApi } from './api.ts';
 import { dashboardsOf, homePath, languageOf, type StoreOptions } from './data-source.ts';
+import { panelFault } from './panel-queries.ts';
 import { type Change, isNetworkFault, type PushedDataSource, pushDataSource } from './push-data-source.ts';
 
 interface PushOptions extends StoreOptions {
@@ -35,6 +37,14 @@ export async function grafanaPush(options: PushOptions, audited: Audited): Promi
     const { fault, ...dataSource } = await pushDataSource({ grafana, endpoints, accounts, options });
     const dashboards = await pushDashboards(grafana, dashboardsOf(language));
     if (fault !== undefined) throw noStore(dataSource, fault);
+    const failure = await panelFault(endpoints, systemClock.wallMs(), (query) =>
+      grafana.queryFault(
+        dataSource.uid,
+        language === 'influxql' ? { query, rawQuery: true } : { expr: query, instant: true },
+      ),
+    );
+    if (failure !== undefined)
+      throw new LatticeError('GRAFANA_PANEL_FAILED', `The dashboards are in place, but ${failure}.`);
     const link = `${grafana.url}${homePath(language)}${options.name === undefined ? '' : `?var-datasource=${dataSource.uid}`}`;
     return { json: { link, dataSource, dashboards }, text: summary(dataSource, dashboards, link) };
   });

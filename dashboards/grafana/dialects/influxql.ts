@@ -22,6 +22,8 @@ import {
  * failing. `$raw` is empty if the range has no raw readings.
  */
 const READING = `"${MEASUREMENTS.reading}"`;
+/** InfluxDB 3 has no policies, and requires that all sources of a statement spell theirs alike. */
+const RAW = `"".${READING}`;
 const LEVELS = [
   {
     from: `"$minutes".${READING}`,
@@ -31,6 +33,14 @@ const LEVELS = [
   { from: `"$hours".${READING}`, when: `$__interval_ms >= ${ROLLUP_BUCKET_MS['1h']}` },
 ];
 const INTERVAL = 'time($__interval)';
+const FROM_DAY_BEFORE = 'time >= ${__from}ms - 1d AND time <= ${__to}ms';
+
+/**
+ * Chooses a clause by whether the store has rollup policies, since InfluxDB 3 refuses any policy in a SHOW statement, even an empty
+ * one. Empty variables end the block comment early, which exposes `otherwise` and comments out the rest of the line.
+ */
+const ifRollups = (clause: string, otherwise: string): string =>
+  `/* *\${minutes:raw}\${hours:raw}/ ${otherwise} -- */ ${clause}`;
 
 type Aggregate = 'mean' | 'min' | 'max' | 'last' | 'count';
 
@@ -57,7 +67,7 @@ function sources(aggregates: Aggregate[], selection: Selection, grouping: string
   const { field, scope } = selection;
   const columns = (call: (aggregate: Aggregate) => string): string =>
     aggregates.map((aggregate) => `${call(aggregate)} AS "${aggregate}"`).join(', ');
-  const raw = `SELECT ${columns((aggregate) => `${aggregate}(${quoted(rawField)})`)} FROM ${READING} ${where(scope)}`;
+  const raw = `SELECT ${columns((aggregate) => `${aggregate}(${quoted(rawField)})`)} FROM ${RAW} ${where(scope)}`;
   const rollups = LEVELS.map(
     ({ from, when }) =>
       `SELECT ${columns((aggregate) => ofRollups(aggregate, field))} FROM ${from} ${where(scope, when)}`,
@@ -108,19 +118,22 @@ function withHourRollups(
   grouping: string,
 ): string {
   const rest = `WHERE ${[range, ...matching(scope)].join(' AND ')} ${grouping}`;
-  const raw = `SELECT ${aggregate}(${quoted(field)}) AS "${aggregate}" FROM ${READING} ${rest}`;
+  const raw = `SELECT ${aggregate}(${quoted(field)}) AS "${aggregate}" FROM ${RAW} ${rest}`;
   return `(${raw}), (SELECT ${ofRollups(aggregate, field)} AS "${aggregate}" FROM "$hours".${READING} ${rest})`;
 }
 
 function dailyConsumption(selection: Selection): string {
   // Starts a day early, so that the first hour has a value to be compared with.
-  const range = 'time >= ${__from}ms - 1d AND time <= ${__to}ms';
+  const range = FROM_DAY_BEFORE;
   const hours = withHourRollups('max', selection, range, perDevice('1h'));
-  const steps = `SELECT difference(max("max")) AS "rise", max("max") AS "total" FROM ${hours} WHERE ${range} ${perDevice('1h')}`;
+  // Early versions of InfluxDB 3 cannot select max() beside its difference, so an hour's total is derived from two transformations.
+  const columns = 'difference(max("max")) AS "rise", moving_average(max("max"), 2) AS "middle"';
+  const steps = `SELECT ${columns} FROM ${hours} WHERE ${range} ${perDevice('1h')}`;
   // InfluxQL has no conditional expression, so rises and resets are separate subqueries.
-  const used = (column: string, when: string): string =>
-    `(SELECT "${column}" AS "used" FROM (${steps}) WHERE ${when} GROUP BY "device")`;
-  const from = `${used('rise', '"rise" >= 0')}, ${used('total', '"rise" < 0 AND "total" + "rise" < 0')}`;
+  const used = (value: string, when: string): string =>
+    `(SELECT ${value} AS "used" FROM (${steps}) WHERE ${when} GROUP BY "device")`;
+  const total = '"middle" + "rise" * 0.5';
+  const from = `${used('"rise"', '"rise" >= 0')}, ${used(total, `"rise" < 0 AND ${total} + "rise" < 0`)}`;
   return `SELECT sum("used") FROM ${from} WHERE ${range} ${perDevice('1d')} ${LOCAL}`;
 }
 
@@ -185,13 +198,14 @@ export const influxql: Dialect = {
   texts: (selection) => target(series('last', selection), selection),
   databases: () => undefined,
   tagValues(measurement, tag, scope) {
-    const condition = scope.length === 0 ? '' : ` WHERE ${matching(scope).join(' AND ')}`;
-    return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}"${condition}` };
+    // Without a time condition, InfluxDB 3 looks only at the last day. The extra day is for the table of current values.
+    const conditions = [FROM_DAY_BEFORE, ...matching(scope)].join(' AND ');
+    return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}" WHERE ${conditions}` };
   },
   // Expired fields survive only in rollups. A metric such as `error_count` looks like a rollup field, but is still listed through
   // its `_last` field.
   numericMetrics: () => ({
-    query: `SHOW FIELD KEYS FROM ${[READING, ...LEVELS.map(({ from }) => from)].join(', ')}`,
+    query: `SHOW FIELD KEYS ${ifRollups(`FROM ${[READING, ...LEVELS.map(({ from }) => from)].join(', ')}`, `FROM ${READING}`)}`,
     regex: `/^${ONLY_METRICS}(?!.*_(?:sum|count|min|max)$)(.+?)(?:_last)?$/`,
   }),
   readingVariables: (scope) => [

@@ -9,7 +9,9 @@ import {
   queriesOf,
   VICTORIAMETRICS_DASHBOARDS,
 } from '../../../dashboards/grafana/index.ts';
+import { replacer } from '../../../dashboards/grafana/templates.ts';
 import { shown } from '../support/grafana-view.ts';
+import { influx3Fault } from '../support/influx3-rules.ts';
 
 const FOLDER = new URL('../../../dashboards/grafana/', import.meta.url);
 const ALL = [...DASHBOARDS, ...VICTORIAMETRICS_DASHBOARDS];
@@ -49,6 +51,21 @@ describe('the generated files of Grafana', () => {
       for (const { statement } of queries) expect(statement).not.toMatch(/\$(?!\/)/);
       expect(dashboard.templating?.list?.[0]).toMatchObject({ name: 'datasource', current: { value: uid } });
     }
+  });
+
+  it('has only panels, variables and annotations that InfluxDB 3 answers', () => {
+    // Its only retention policy is named after the database.
+    const replaced = replacer(
+      { site: 'home', device: 'd', metric: 'co2', minutes: '', hours: '', raw: 'sync' },
+      { nowMs: 1e12 },
+    );
+    const queries = DASHBOARDS.flatMap(({ panels = [], templating, annotations }) => [
+      ...(panels as Panel[]).flatMap(({ targets = [] }) => targets),
+      ...(templating?.list ?? []).filter(({ type }) => type === 'query'),
+      ...(annotations?.list ?? []).map(({ target }) => target),
+    ]).map((target) => replaced((target as { query: string }).query));
+    expect(queries.length).toBeGreaterThan(100);
+    expect(queries.flatMap((query) => (influx3Fault(query) ? `${influx3Fault(query)}: ${query}` : []))).toEqual([]);
   });
 
   it('sends every query to the data source variable', () => {

@@ -130,6 +130,15 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     });
   });
 
+  it("says so if the store refuses a panel's query", async () => {
+    const grafana = await startGrafana();
+    grafana.refuse = (query) => (query.includes('GROUP BY time') ? 'not implemented' : undefined);
+    expect(await push(grafana)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('panel "Readings" fails: not implemented.'),
+    });
+  });
+
   it('exports working files with the secrets in one of them, which push leaves alone', async () => {
     const grafana = await startGrafana();
     expect(await lattice('grafana export out')).toMatchObject(OK);

@@ -38,7 +38,9 @@ export class MockGrafana {
   readonly dataSources = new Map<string, DataSource>();
   readonly folders = new Map<string, string>();
   readonly dashboards = new Map<string, SavedDashboard>();
-  /** Every request other than GET that succeeded. */
+  /** Makes the store refuse a panel's query, by returning the reason. */
+  refuse: (query: string) => string | undefined = () => undefined;
+  /** Every change that succeeded. */
   readonly writes: string[] = [];
   /** The only data source URLs that this mock connects to. It refuses any other without opening a connection. */
   readonly reachable: Set<string>;
@@ -48,7 +50,7 @@ export class MockGrafana {
     if (!url.startsWith(`${SUB_PATH}/api/`)) return void response.writeHead(200).end('<!DOCTYPE html>');
     const route = `${method} ${url.slice(`${SUB_PATH}/api`.length)}`;
     const [status, body] = await this.#reply(route, request.headers, await text(request));
-    if (method !== 'GET' && status === 200) this.writes.push(route);
+    if (method !== 'GET' && route !== 'POST /ds/query' && status === 200) this.writes.push(route);
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
   });
 
@@ -102,6 +104,19 @@ export class MockGrafana {
         const { status, body: message } = await this.query(source!);
         return status === 200 ? [200, { status: 'OK' }] : [400, { status: 'ERROR', message }];
       }
+      case 'POST /ds/query': {
+        const [{ refId, datasource, query, rawQuery, expr }] = body.queries;
+        const queried = this.dataSources.get(datasource.uid);
+        if (queried === undefined) return failure(404, 'Data source not found');
+        const text = String(queried.type === 'influxdb' ? rawQuery && query : expr);
+        const answer = await this.query(queried, text);
+        const result = answer.status === 200 ? JSON.parse(answer.body).results?.[0] : { error: answer.body };
+        const error = this.refuse(text) ?? result?.error;
+        return [
+          error ? 400 : 200,
+          { results: { [refId]: error ? { error, status: 500 } : { status: 200, frames: [] } } },
+        ];
+      }
       case 'GET /folders':
         return [200, [...this.folders].map(([uid, title]) => ({ uid, title }))];
       case 'GET /folders/:uid':
@@ -149,14 +164,17 @@ export class MockGrafana {
     return [200, { status: 'success' }];
   }
 
-  /** Sends the health check's query, or another InfluxQL statement, with nothing but the data source's settings. */
-  query(source: DataSource, q = 'SHOW measurements'): Promise<{ status: number; body: string }> {
+  /** Sends the health check's query, or another one, with nothing but the data source's settings. */
+  query(
+    source: DataSource,
+    q = source.type === 'influxdb' ? 'SHOW measurements' : '1+1',
+  ): Promise<{ status: number; body: string }> {
     const { type, url, basicAuth, basicAuthUser = '', jsonData, secureJsonData = {} } = source;
     if (!this.reachable.has(url)) return Promise.resolve({ status: 0, body: 'dial tcp: connect: connection refused' });
     const path =
       type === 'influxdb'
         ? `/query?${new URLSearchParams({ db: String(jsonData['dbName']), q })}`
-        : '/api/v1/query?query=1%2B1';
+        : `/api/v1/query?${new URLSearchParams({ query: q })}`;
     const options = {
       agent: false,
       headers: basicAuth

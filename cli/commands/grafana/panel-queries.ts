@@ -1,0 +1,38 @@
+import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
+import { oneLine } from '../../../core/command/output.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { PROBE_DEVICE_PREFIX } from '../../../core/protocol/index.ts';
+import { replacer } from '../../../dashboards/grafana/templates.ts';
+import { dashboardsOf, languageOf } from './data-source.ts';
+
+/**
+ * Runs the Device dashboard's queries, which have most of the forms that the others use, and describes the first that fails. They select
+ * a device without readings, which keeps them cheap on any fleet. `run` resolves with the store's error, if any.
+ */
+export async function panelFault(
+  endpoints: Endpoints,
+  nowMs: number,
+  run: (query: string) => Promise<string | undefined>,
+): Promise<string | undefined> {
+  const language = languageOf(endpoints);
+  const { panels = [], templating } = dashboardsOf(language).find(({ uid }) => uid.endsWith('-device')) as Dashboard;
+  const picks = { db: endpoints.store.db, site: endpoints.site, device: PROBE_DEVICE_PREFIX, metric: 'temperature' };
+  // Empty policies are the default one, which every store has.
+  const replaced = replacer({ ...picks, minutes: '', hours: '', raw: '' }, { nowMs: Math.round(nowMs) });
+  // With MetricsQL, variables are calls of Grafana's own, not queries.
+  const variables = language === 'influxql' ? (templating?.list ?? []).filter(({ type }) => type === 'query') : [];
+  const parts = [
+    ...(panels as Panel[]).map(({ title = '', targets }) => ({
+      name: `panel "${replaced(title)}"`,
+      target: targets?.[0],
+    })),
+    ...variables.map((target) => ({ name: `variable "${target.name}"`, target })),
+  ];
+  for (const { name, target } of parts) {
+    const { query = '', expr = query } = target as { query?: string; expr?: string };
+    const reason = await run(replaced(expr));
+    if (reason !== undefined)
+      return `the Device dashboard's ${name} fails: ${oneLine(reason, 300).replace(/[. ]+$/, '')}`;
+  }
+  return undefined;
+}
