@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path/posix';
 import { parse } from 'yaml';
 import { merged } from '../../core/local-mesh/settings.ts';
+import { registerMapSchema } from '../../core/modbus/index.ts';
 import type { CommandNode } from './command-tree.ts';
 import { CONFIG_SCHEMAS } from './reference/configuration.ts';
 import { anchorOf } from './reference/page.ts';
@@ -132,6 +133,7 @@ export function invalidYaml(text: string): string[] {
     if (!/^ya?ml$/i.test(language!)) return [];
     const example = parse(body!);
     if (tag === 'external') return [];
+    if (tag === 'modbus') return registerMapSchema.safeParse(example).error?.issues.map(({ message }) => message) ?? [];
     if (tag !== 'settings') return configIssues(tag, example);
     return Object.entries<Config>(example).flatMap(([name, section]) =>
       ['inputs', 'tls'].includes(name)
