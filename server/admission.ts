@@ -1,5 +1,13 @@
 import { LatticeError, messageOf } from '../core/errors/index.ts';
-import { readSecrets, siteDirOf, siteEngines } from '../core/local-mesh/index.ts';
+import {
+  COORDINATOR_DRIVERS,
+  COORDINATORS,
+  type CoordinatorDriver,
+  coordinatorIn,
+  readSecrets,
+  siteDirOf,
+  siteEngines,
+} from '../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
 import { keyPinOf } from '../core/net/links/index.ts';
 import { withoutLogin } from '../core/store-client/index.ts';
@@ -111,7 +119,7 @@ export class Admission {
   }
 
   #checkRemoval(nodes: readonly NodeView[], names: readonly string[], force: boolean): string[] {
-    return checkRemoval(nodes, names, force, siteEngines(this.#node.setup.settings).etcd !== undefined);
+    return checkRemoval(nodes, names, force, coordinatorIn(siteEngines(this.#node.setup.settings)) !== undefined);
   }
 
   #checkJoining(joining: JoinRequest['node'], replace: string | undefined): void {
@@ -137,18 +145,27 @@ export class Admission {
     );
   }
 
-  #checkEngines(joining: JoinRequest['node'], wanted: Pick<JoinRequest, 'store' | 'etcd'>): void {
+  #checkEngines(joining: JoinRequest['node'], wanted: Pick<JoinRequest, 'store' | CoordinatorDriver>): void {
     const { own, setup } = this.#node;
-    const { store, etcd } = siteEngines(setup.settings);
-    const members = etcd?.endpoints ?? [];
+    const engines = siteEngines(setup.settings);
+    const { store } = engines;
+    const coordinator = coordinatorIn(engines);
+    const members = coordinator?.entry.endpoints ?? [];
     if (wanted.store !== undefined && wanted.store !== (store && withoutLogin(store.url)))
       refuse(`The site's store is not ${wanted.store}. Leave out --store: a joining node gets the site's.`);
-    if (wanted.etcd !== undefined && !wanted.etcd.some((url) => members.includes(url)))
-      refuse("The site does not use that etcd cluster. Leave out --etcd: a joining node gets the site's.");
-    const local = [store?.url, store?.queryUrl, ...members].find((url) => url && isLoopback(hostOf(url)));
+    for (const driver of COORDINATOR_DRIVERS) {
+      if (wanted[driver]?.length && !wanted[driver].some((member) => members.includes(member)))
+        refuse(
+          `The site does not use that ${COORDINATORS[driver]} cluster. Leave out --${driver}: a joining node gets the site's.`,
+        );
+    }
+    if (engines.zookeeper && wanted.zookeeper === undefined)
+      refuse('The site uses ZooKeeper. Upgrade Lattice on the new node.');
+    const hostIn = (member: string): string => hostOf(member.includes('://') ? member : `http://${member}`);
+    const local = [store?.url, store?.queryUrl, ...members].find((url) => url && isLoopback(hostIn(url)));
     if (local === undefined || joining.host === own.host || isLoopback(joining.host)) return;
     refuse(
-      `The new node could not reach ${withoutLogin(local)}. Restart ${nodeName(own)} with an address that other machines can use in --store or --etcd.`,
+      `The new node could not reach ${members.includes(local) && engines.zookeeper ? local : withoutLogin(local)}. Restart ${nodeName(own)} with an address that other machines can use in --store or --${coordinator?.driver ?? 'etcd'}.`,
     );
   }
 
@@ -169,7 +186,8 @@ export class Admission {
           { timeoutMs: QUORUM_TIMEOUT_MS },
         )
         .catch((cause: unknown) => {
-          const detail = `A join needs ${node.parts.agreement?.driver === 'etcd' ? 'etcd: start its members' : 'a Raft quorum: start or remove the offline nodes'}, then use the same token again. ${messageOf(cause)}`;
+          const engine = coordinatorIn(siteEngines(node.setup.settings));
+          const detail = `A join needs ${engine ? `${engine.title}: start its members` : 'a Raft quorum: start or remove the offline nodes'}, then use the same token again. ${messageOf(cause)}`;
           throw new LatticeError('COORDINATION_UNAVAILABLE', detail, { cause });
         });
       if (succeeded) return number;

@@ -75,6 +75,7 @@ export async function joinSite(
       node: { ...own, host },
       store: wanted.store?.target?.url,
       etcd: wanted.etcd?.endpoints,
+      zookeeper: wanted.zookeeper?.endpoints ?? [],
       replace,
     },
     schema: joinResponseSchema,
@@ -86,7 +87,7 @@ export async function joinSite(
     await writeFileAtomic(settingsFile, stringify(settings));
   // This node's etcd options override the site's, because certificate paths differ between machines.
   const etcd = engines.etcd && { ...engines.etcd, ...wanted.etcd, prefix: engines.etcd.prefix };
-  if (engines.store ?? etcd) await saveEngines(dataDir, { ...engines, etcd });
+  if (engines.store ?? etcd ?? engines.zookeeper) await saveEngines(dataDir, { ...engines, etcd });
   // Save the state first: after a crash, a folder with only the secrets would start a second site with the same key.
   await saveState(dataDir, state);
   await saveSecrets(dataDir, secrets);

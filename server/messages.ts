@@ -9,9 +9,11 @@ export const joinRequestSchema = z.object({
   secret: z.string(),
   publicKey: z.string(),
   node: nodeSchema.pick({ hostname: true, host: true, portBase: true, roles: true }).strip(),
-  /** The joining node's --store and --etcd, which must match the site's. */
+  /** The joining node's --store, --etcd and --zookeeper, which must match the site's. */
   store: z.string().optional(),
   etcd: z.array(z.string()).optional(),
+  /** Empty without the option. Absent if the node's version has no ZooKeeper driver. */
+  zookeeper: z.array(z.string()).optional(),
   /** An offline node to remove first. */
   replace: z.string().optional(),
 });

@@ -49,7 +49,7 @@ export class Parts {
     this.#onFatal = onFatal;
   }
 
-  /** The gateway's consensus service (Raft or etcd). Undefined if the node has no gateway, or while that restarts. */
+  /** The gateway's consensus service (Raft, etcd or ZooKeeper). Undefined if the node has no gateway, or while that restarts. */
   get agreement(): Consensus | undefined {
     return this.#running.get('gateway')?.agreement;
   }

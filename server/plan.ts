@@ -1,5 +1,6 @@
 import { LatticeError } from '../core/errors/index.ts';
 import {
+  coordinatorIn,
   type MeshLayout,
   type MeshNetwork,
   type MeshSecrets,
@@ -129,7 +130,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
       agreement: {
         listen,
         tls: gatewayTls(setup.dataDir, setup.state),
-        ...(layout.engines?.etcd
+        ...(coordinatorIn(layout.engines)
           ? { advertise: own.host }
           : { members: (others.length > 0 ? others : [own]).map(raftMember) }),
       },

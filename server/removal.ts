@@ -8,7 +8,7 @@ export function checkRemoval(
   nodes: readonly NodeView[],
   names: readonly string[],
   force: boolean,
-  usesEtcd = false,
+  hasExternalQuorum = false,
 ): string[] {
   const unknown = names.find((name) => !nodes.some((node) => node.name === name));
   if (unknown !== undefined) throw new LatticeError('USAGE', `There is no ${unknown}; the nodes are ${list(nodes)}.`);
@@ -19,7 +19,7 @@ export function checkRemoval(
   }
   const voters = nodes.filter(({ raft }) => raft === 'leader' || raft === 'voter');
   const hasQuorum =
-    usesEtcd || 2 * voters.filter((node) => node.online && staying.includes(node)).length > voters.length;
+    hasExternalQuorum || 2 * voters.filter((node) => node.online && staying.includes(node)).length > voters.length;
   if (!hasQuorum && withRole(staying, 'gateway').length > 1) {
     refuse('The other nodes have no Raft quorum. Start the offline ones, or remove all nodes but one with --force.');
   }

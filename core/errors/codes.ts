@@ -396,6 +396,10 @@ export const ERROR_CODES = {
     what: 'The etcd cluster given with --etcd is unreachable or refused the login.',
     remedy: 'Check its URLs, certificates and credentials; see docs/external-stores.md.',
   },
+  ZOOKEEPER_UNAVAILABLE: {
+    what: 'The ZooKeeper ensemble given with --zookeeper is unreachable or refused access.',
+    remedy: 'Check its hosts, path and credentials; see docs/zookeeper.md.',
+  },
   STORE_MEMBER_AWAY: {
     what: 'The request needs a member of the store group that is offline.',
     remedy: 'Start it. DELETE and DROP need every store online; otherwise repair would restore the data.',

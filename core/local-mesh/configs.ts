@@ -7,6 +7,7 @@ import { BROKER_URLS_MAX } from '../protocol/index.ts';
 import { outputOf, type StoreConfig } from '../store-client/index.ts';
 import { siteCaFile, type TlsConfig } from '../tls/index.ts';
 import { siteDirOf } from './certificates.ts';
+import { coordinatorIn } from './coordinators.ts';
 import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
@@ -44,7 +45,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   }));
 
   const group = groupOf(layout);
-  const { store: external, etcd } = layout.engines ?? {};
+  const [external, coordinator] = [layout.engines?.store, coordinatorIn(layout.engines)];
   const stores = layout.stores.map(
     ({ id, port }): ProcessConfig => ({
       name: id,
@@ -113,8 +114,8 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
         },
         // In a store group, one replica's acknowledgement is enough; the other catches up from the buffer, or by repair.
         ...(group === undefined || external ? {} : { replication: { consistency: 'one' } }),
-        agreement: etcd
-          ? { listen: { host: LOOPBACK, port: peerPort }, ...etcd }
+        agreement: coordinator
+          ? { listen: { host: LOOPBACK, port: peerPort }, ...coordinator.entry }
           : {
               driver: 'raft',
               listen: { host: LOOPBACK, port: peerPort },

@@ -34,8 +34,9 @@ export const endpointsSchema = z.object({
   store: storeEndpointSchema.extend({ pid: z.int() }),
   /** The embedded stores; empty if the site has an external one. */
   stores: z.array(z.object({ id: z.string(), url: z.string(), pid: z.int() })).optional(),
-  /** The members of the etcd cluster that the site uses instead of Raft. */
+  /** The members of the etcd cluster or ZooKeeper ensemble that the site uses instead of Raft. */
   etcd: z.array(z.string()).optional(),
+  zookeeper: z.array(z.string()).optional(),
   console: z.string(),
   /** The resolved `--listen` address; absent means loopback. */
   listen: z.string().optional(),

@@ -1,11 +1,16 @@
 import { mainStoreSchema, outputOf, type StoreConfig, storeTargetSchema } from '../store-client/index.ts';
+import { COORDINATOR_DRIVERS, coordinatorIn } from './coordinators.ts';
 import type { SettingsFile } from './settings.ts';
+
+/** The gateways' `agreement` section. */
+type AgreementSection = Record<string, unknown> & { endpoints?: string[] };
 
 /** The external engines of a site; none by default. */
 export interface SiteEngines {
   store?: StoreConfig | undefined;
-  /** The etcd settings, from the gateways' `agreement` section. */
-  etcd?: (Record<string, unknown> & { endpoints?: string[] }) | undefined;
+  /** At most one of these is set. */
+  etcd?: AgreementSection | undefined;
+  zookeeper?: AgreementSection | undefined;
   /** One of the gateways' `copies` is an embedded store, so embedded stores run although the main store is external. */
   keepsEmbedded?: boolean | undefined;
 }
@@ -19,10 +24,11 @@ export function siteEngines({ sections, engines = {} }: Omit<SettingsFile, 'file
   const over = (saved: object | undefined, section: unknown) =>
     Object(section).driver === undefined ? { ...saved, ...Object(section) } : section;
   const target = mainStoreSchema.safeParse(over(engines.store?.target, store)).data;
-  const etcd = over(engines.etcd && { driver: 'etcd', ...engines.etcd }, agreement);
+  const saved = coordinatorIn(engines);
+  const section = over(saved && { driver: saved.driver, ...saved.entry }, agreement);
   return {
     store: target && outputOf(target).isEmbedded ? undefined : target,
-    etcd: etcd.driver === 'etcd' ? etcd : undefined,
+    ...(COORDINATOR_DRIVERS.includes(section.driver) && { [section.driver]: section }),
     keepsEmbedded:
       storeTargetSchema
         .array()

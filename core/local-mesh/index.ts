@@ -10,6 +10,7 @@ export {
   tlsOf,
   writeConfig,
 } from './configs.ts';
+export { COORDINATOR_DRIVERS, COORDINATORS, type CoordinatorDriver, coordinatorIn } from './coordinators.ts';
 export {
   commandBrokerUrl,
   deviceBrokerUrls,
@@ -53,6 +54,8 @@ export {
   savedEnginesSchema,
   saveEngines,
   storeChoiceSchema,
+  withNewNamespace,
+  zooKeeperPathOf,
 } from './saved-engines.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
 export { loadSecrets, type MeshSecrets, RESTORE_FOLDER, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';

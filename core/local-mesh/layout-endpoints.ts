@@ -1,6 +1,7 @@
 import { readCas } from '../tls/index.ts';
 import { credentialsOf } from './built-in-users.ts';
 import { siteDirOf } from './certificates.ts';
+import { coordinatorIn } from './coordinators.ts';
 import type { Endpoints } from './endpoints.ts';
 import { embeddedStores, httpUrlOf, type MeshLayout, type MeshPart, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
@@ -18,6 +19,7 @@ interface RunningMesh {
 /** Builds the endpoints that `lattice up` and `lattice serve` print when ready. A process on another node has the pid 0. */
 export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, listenHosts }: RunningMesh): Endpoints {
   const { site, host, brokers, gateways, store, stores, engines } = layout;
+  const coordinator = coordinatorIn(engines);
   const { bindAddress, advertise, deviceHosts } = networkOf(layout);
   const url = (part: Omit<MeshPart, 'id'>): string => httpUrlOf(layout, part);
   const pid = ({ id, remoteHost }: MeshPart): number => (remoteHost === undefined ? pidOf(id) : 0);
@@ -34,7 +36,7 @@ export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, liste
     store: engines?.store
       ? { ...storeEndpointOf(engines.store), pid: 0 }
       : { url: url(stores[0]), db: store.database, pid: pid(stores[0]) },
-    ...(engines?.etcd && { etcd: engines.etcd.endpoints }),
+    ...(coordinator && { [coordinator.driver]: coordinator.entry.endpoints }),
     stores: embeddedStores(layout).map((part) => ({ id: part.id, url: url(part), pid: pid(part) })),
     console: `${url(layout.console)}/?token=${secrets.consoleToken}`,
     listen: bindAddress,

@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../config/index.ts';
 import { existsMirrored, writeMirrored } from '../files/index.ts';
@@ -10,7 +10,7 @@ export const ENGINES_FILE = 'engines.json';
 export const storeChoiceSchema = z.object({ chosenMs: z.int(), target: storeTargetSchema.optional() });
 export type StoreChoice = z.infer<typeof storeChoiceSchema>;
 
-/** The saved `--store` and `--etcd` options. Secret: it includes their credentials. */
+/** The saved `--store`, and `--etcd` or `--zookeeper`. Secret: it includes their credentials. */
 export const savedEnginesSchema = z.object({
   store: storeChoiceSchema.optional(),
   etcd: z
@@ -22,6 +22,14 @@ export const savedEnginesSchema = z.object({
       caFile: z.string().optional(),
       certFile: z.string().optional(),
       keyFile: z.string().optional(),
+    })
+    .optional(),
+  zookeeper: z
+    .object({
+      endpoints: z.array(z.string()),
+      path: z.string(),
+      username: z.string().optional(),
+      password: z.string().optional(),
     })
     .optional(),
 });
@@ -39,3 +47,16 @@ export function saveEngines(dataDir: string, engines: SavedEngines): Promise<voi
 
 /** The etcd key prefix. It separates sites that share a cluster, and a new or restored site from an old one's keys. */
 export const etcdPrefixOf = (uniqueId: string): string => `lattice/site-${uniqueId.slice(0, 8)}/`;
+
+/** The site's znode, for the same purpose. */
+export const zooKeeperPathOf = (chroot: string, uniqueId: string): string =>
+  posix.join(chroot, `site-${uniqueId.slice(0, 8)}`);
+
+/** The same engines, with another etcd prefix or ZooKeeper path. */
+export function withNewNamespace({ etcd, zookeeper, ...engines }: SavedEngines, uniqueId: string): SavedEngines {
+  return {
+    ...engines,
+    ...(etcd && { etcd: { ...etcd, prefix: etcdPrefixOf(uniqueId) } }),
+    ...(zookeeper && { zookeeper: { ...zookeeper, path: zooKeeperPathOf(posix.dirname(zookeeper.path), uniqueId) } }),
+  };
+}

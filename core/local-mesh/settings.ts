@@ -24,7 +24,7 @@ const settingsSchema = z
 export interface SettingsFile {
   file: string;
   sections: z.output<typeof settingsSchema>;
-  /** The saved --store and --etcd options. */
+  /** The saved --store, --etcd and --zookeeper options. */
   engines?: SavedEngines | undefined;
 }
 

@@ -16,6 +16,7 @@ export const siteDescriptionSchema = endpointsSchema
     ca: true,
     tlsRequired: true,
     etcd: true,
+    zookeeper: true,
   })
   .extend({
     brokers: z.array(brokers.element.omit({ pid: true, http: true })),

@@ -3,7 +3,7 @@ import { foundGatewaySchema, memberStateSchema } from './membership-status.ts';
 
 /** A gateway's view of the consensus cluster: `GET /agreement`, and part of its status. */
 export const consensusStatusSchema = z.object({
-  driver: z.enum(['raft', 'etcd']),
+  driver: z.enum(['raft', 'etcd', 'zookeeper']),
   role: z.enum(['leader', 'follower', 'candidate', 'learner', 'waiting', 'failed', 'client']),
   /** Why the role is `failed`, or why a `client` cannot use the external engine. */
   reason: z.string().optional(),

@@ -64,7 +64,7 @@ export class RoleWatch {
     const status = await this.#agreement.status().catch(() => undefined);
     if (this.#isStopped) return;
     const isMaster = this.#token !== undefined;
-    // Clock sync uses the Raft term as its term. With etcd it uses the fencing token instead, which only the leader knows.
+    // Clock sync uses the Raft term as its term. With an external engine it uses the fencing token instead, which only the leader knows.
     const told = status?.driver === 'raft' ? status : undefined;
     this.#lastTerm = Math.max(this.#lastTerm, this.#token ?? told?.term ?? 0);
     if (status !== undefined) {

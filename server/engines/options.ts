@@ -7,5 +7,6 @@ export interface EngineOptions {
   storeDatabase?: string | undefined;
   storeOrg?: string | undefined;
   etcd?: string | undefined;
+  zookeeper?: string | undefined;
   forceLayout?: boolean | undefined;
 }

@@ -5,6 +5,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
 import { removeMirrored } from '../../core/files/index.ts';
 import {
+  COORDINATOR_DRIVERS,
+  type CoordinatorDriver,
+  coordinatorIn,
   type Endpoints,
   loadEndpoints,
   readEngines,
@@ -20,9 +23,10 @@ import { systemClock } from '../../core/time/index.ts';
 import { chooseEtcd } from './etcd-choice.ts';
 import type { EngineOptions } from './options.ts';
 import { chooseStore } from './store-choice.ts';
+import { chooseZooKeeper } from './zookeeper-choice.ts';
 
 /**
- * Returns the settings with `--store` and `--etcd` applied; saves nothing. Throws USAGE, REFUSED_FOR_SAFETY, or the error of a
+ * Returns the settings with the engine options applied; saves nothing. Throws USAGE, REFUSED_FOR_SAFETY, or the error of a
  * failed connection test.
  */
 export async function withEngineOptions(
@@ -31,7 +35,7 @@ export async function withEngineOptions(
   options: EngineOptions,
   { siteId = randomUUID() as string, env = process.env } = {},
 ): Promise<SettingsFile> {
-  const { store, etcd, storeDriver, storeQueryUrl, storeDatabase, storeOrg } = options;
+  const { store, storeDriver, storeQueryUrl, storeDatabase, storeOrg } = options;
   const engines: SavedEngines = { ...settings.engines };
   const isExternal = store !== undefined && store !== 'embedded';
   if (!isExternal && (storeDriver ?? storeQueryUrl ?? storeDatabase ?? storeOrg) !== undefined)
@@ -42,26 +46,46 @@ export async function withEngineOptions(
     const chosenMs = Math.max(Math.round(systemClock.wallMs()), (engines.store?.chosenMs ?? 0) + 1);
     if (!isDeepStrictEqual(target, engines.store?.target)) engines.store = { chosenMs, ...(target && { target }) };
   }
-  if (etcd !== undefined) {
-    checkUnset(settings, 'agreement', '--etcd');
-    const previous = lastEndpoints(dataDir);
-    if (previous !== undefined && (previous.etcd === undefined) !== (etcd === 'off') && !options.forceLayout) {
-      throw new LatticeError(
-        'REFUSED_FOR_SAFETY',
-        `This site's KV store, desired configuration and audit log are in ${coordinatorOf(previous)}. To take them along, run \`lattice backup\`, restore it into a new folder, and start that with --etcd${etcd === 'off' ? ' off' : ''}. To start without them, add --force-layout, on every node.`,
-      );
-    }
-    if (etcd === 'off') delete engines.etcd;
-    else engines.etcd = await chooseEtcd(etcd, engines.etcd, siteId, env);
-  }
-  return { ...settings, engines };
+  const { etcd: _etcd, zookeeper: _zookeeper, ...others } = engines;
+  const chosen = await chooseCoordinator(dataDir, settings, options, { siteId, env });
+  return { ...settings, engines: { ...others, ...chosen } };
 }
 
-/** Saves the `--store` and `--etcd` choices, and returns notices for the user. Call before the node starts. */
+/** The saved coordinator with `--etcd` and `--zookeeper` applied. `off` concerns only the engine that it names. */
+async function chooseCoordinator(
+  dataDir: string,
+  settings: SettingsFile,
+  options: EngineOptions,
+  { siteId, env }: { siteId: string; env: NodeJS.ProcessEnv },
+): Promise<Pick<SavedEngines, CoordinatorDriver>> {
+  const saved = coordinatorIn(settings.engines);
+  const given = COORDINATOR_DRIVERS.filter((driver) => options[driver] !== undefined);
+  const [wanted, another] = given.filter((driver) => options[driver] !== 'off');
+  if (another !== undefined) throw new LatticeError('USAGE', 'A site uses either --etcd or --zookeeper, not both.');
+  for (const driver of given) checkUnset(settings, 'agreement', `--${driver}`);
+  const next = wanted ?? (saved && !given.includes(saved.driver) ? saved.driver : undefined);
+  const previous = given.length === 0 ? undefined : lastEndpoints(dataDir);
+  if (previous !== undefined && coordinatorIn(previous)?.driver !== next && !options.forceLayout) {
+    throw new LatticeError(
+      'REFUSED_FOR_SAFETY',
+      `This site's KV store, desired configuration and audit log are in ${coordinatorOf(previous)}. To take them along, run \`lattice backup\`, restore it into a new folder, and start that with --${wanted ?? `${given[0]} off`}. To start without them, add --force-layout, on every node.`,
+    );
+  }
+  const { etcd, zookeeper } = settings.engines ?? {};
+  if (wanted === 'etcd') return { etcd: await chooseEtcd(options.etcd ?? '', etcd, siteId, env) };
+  if (wanted === 'zookeeper') {
+    const isInUse = previous?.zookeeper !== undefined;
+    return { zookeeper: await chooseZooKeeper(options.zookeeper ?? '', zookeeper, { siteId, env, isInUse }) };
+  }
+  return saved && next ? { [next]: saved.entry } : {};
+}
+
+/** Saves the chosen engines, and returns notices for the user. Call before the node starts. */
 export async function adoptEngines(dataDir: string, settings: SettingsFile, keepDays?: number): Promise<string[]> {
   const { engines = {} } = settings;
   if (!isDeepStrictEqual(engines, readEngines(dataDir))) await saveEngines(dataDir, engines);
-  const { store, etcd } = siteEngines(settings);
+  const { store, ...site } = siteEngines(settings);
+  const coordinator = coordinatorIn(site);
   const previous = lastEndpoints(dataDir);
   const now = store && storeEndpointOf(store);
   const notes: string[] = [];
@@ -71,12 +95,12 @@ export async function adoptEngines(dataDir: string, settings: SettingsFile, keep
       `The store is now ${now ? storeTitle(now) : 'the embedded one'}, instead of ${storeTitle(previous.store)}. ${next}`,
     );
   }
-  if (previous !== undefined && (previous.etcd === undefined) !== (etcd === undefined)) {
-    // Delete the saved shard maps. Raft and etcd number epochs independently, so a gateway would ignore new maps as outdated.
+  if (previous !== undefined && coordinatorIn(previous)?.driver !== coordinator?.driver) {
+    // Delete the saved shard maps. The drivers number epochs independently, so a gateway would ignore new maps as outdated.
     for (const name of readdirSync(dataDir).filter((each) => /^gateway-\d+$/.test(each)))
       await removeMirrored(join(dataDir, name, 'shards.json'));
     notes.push(
-      `The site now coordinates through ${etcd ? 'etcd' : 'Raft'}. Its earlier KV store, desired configuration and audit log stay in ${coordinatorOf(previous)}.`,
+      `The site now coordinates through ${coordinator?.title ?? 'Raft'}. Its earlier KV store, desired configuration and audit log stay in ${coordinatorOf(previous)}.`,
     );
   }
   const wantsRetention = keepDays !== undefined || settings.sections['gateway']?.['retention'] !== undefined;
@@ -93,7 +117,10 @@ function checkUnset({ file, sections }: SettingsFile, key: string, option: strin
   throw new LatticeError('USAGE', `${file} sets gateway.${key}; remove it, or leave out ${option}.`);
 }
 
-const coordinatorOf = ({ etcd }: Endpoints): string => (etcd ? `etcd at ${etcd.join(', ')}` : "the gateways' Raft log");
+function coordinatorOf(endpoints: Endpoints): string {
+  const engine = coordinatorIn(endpoints);
+  return engine ? `${engine.title} at ${engine.entry.join(', ')}` : "the gateways' Raft log";
+}
 
 /** The endpoints saved by the previous start. A damaged file is ignored, since it is about to be replaced. */
 function lastEndpoints(dataDir: string): Endpoints | undefined {

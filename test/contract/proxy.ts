@@ -34,6 +34,11 @@ export class FaultyProxy {
     this.#isKeepingAnswers = true;
   }
 
+  /** Forwards responses again, except on connections that have lost one. */
+  passAnswers(): void {
+    this.#isKeepingAnswers = false;
+  }
+
   /** Discards all requests. */
   hang(): void {
     this.#isHanging = true;
@@ -64,8 +69,10 @@ export class FaultyProxy {
     const upstream = net.connect(Number(this.#target.port), this.#target.hostname);
     this.#keep(upstream);
     socket.pipe(upstream);
+    let hasDropped = false;
     upstream.on('data', (bytes) => {
-      if (!this.#isKeepingAnswers) socket.write(bytes);
+      hasDropped ||= this.#isKeepingAnswers;
+      if (!hasDropped) socket.write(bytes);
     });
     upstream.on('end', () => socket.end());
     socket.on('close', () => upstream.destroy());

@@ -4,6 +4,8 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { describe } from 'vitest';
 
+export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
+
 /** The real programs that tests use, and their Debian packages. */
 const PEERS = {
   mosquitto_pub: 'mosquitto-clients',
@@ -15,6 +17,8 @@ const PEERS = {
   '/usr/lib/postgresql': 'postgresql',
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
+  [ZOOKEEPER_JAR]: 'zookeeper',
+  java: 'default-jre-headless',
   curl: 'curl',
   openssl: 'openssl',
   tcpdump: 'tcpdump',

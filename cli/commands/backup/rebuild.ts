@@ -7,7 +7,7 @@ import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/files/index.ts';
 import {
-  etcdPrefixOf,
+  coordinatorIn,
   planMesh,
   readCounts,
   readEngines,
@@ -15,6 +15,7 @@ import {
   SITE,
   saveCounts,
   saveEngines,
+  withNewNamespace,
 } from '../../../core/local-mesh/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
@@ -59,9 +60,9 @@ export async function rebuildFolder(
     if (record.type === 'revision') revision = record.revision;
   }
   await write('gateway-1/state/checkpoint', Buffer.concat(state));
-  // Uses a new etcd prefix, so that loading the backup's keys at the first start does not overwrite the original site's.
-  const { etcd, ...engines } = readEngines(dataDir);
-  if (etcd) await saveEngines(dataDir, { ...engines, etcd: { ...etcd, prefix: etcdPrefixOf(randomUUID()) } });
+  // Uses a new etcd prefix or ZooKeeper path, so that the backup's keys stay apart from the original site's.
+  const engines = readEngines(dataDir);
+  if (coordinatorIn(engines)) await saveEngines(dataDir, withNewNamespace(engines, randomUUID()));
   const counts = isSingleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
   await saveCounts(dataDir, counts);
   const { brokers, gateways } = planMesh({ ...counts, devices: 0, demo: false });

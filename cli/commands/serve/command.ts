@@ -35,7 +35,7 @@ export function addServeCommand(program: Command): void {
     .option('--roles <list>', `parts to run (default: last used, else ${ROLES.join()})`, parseRoles)
     .option(
       '--force-layout',
-      'take over a `lattice up` folder that has several brokers or gateways, or change between Raft and etcd',
+      'take over a `lattice up` folder that has several brokers or gateways, or change between Raft, etcd and ZooKeeper',
       false,
     )
     .addOption(encryptionOption())
@@ -51,6 +51,7 @@ ${ENGINES_HELP}
 Examples:
   $ lattice serve --listen 0.0.0.0
   $ lattice serve --listen 0.0.0.0 --store http://db:8428 --etcd http://db1:2379,http://db2:2379,http://db3:2379
+  $ lattice serve --listen 0.0.0.0 --zookeeper zk1:2181,zk2:2181,zk3:2181/lattice
   $ lattice serve --listen 0.0.0.0 --floating-address 192.168.1.50
   $ lattice serve --listen 0.0.0.0 --ack replicated
   $ lattice serve --join TOKEN

@@ -92,7 +92,7 @@ async function caughtUp(node: SiteNode): Promise<void> {
     const gateways = nodes.filter(({ roles }) => roles.includes('gateway'));
     const voters = gateways.filter(({ raft }) => raft === 'leader' || raft === 'voter');
     const isInRaft =
-      node.parts.agreement?.driver === 'etcd' ||
+      (node.parts.agreement?.driver ?? 'raft') !== 'raft' ||
       (gateways.every(({ raft }) => raft !== undefined) && (gateways.length < 3 || voters.length >= 3));
     if ((isInRaft || !node.own.roles.includes('gateway')) && nodes.every(({ history }) => history !== 'copying'))
       return;

@@ -1,5 +1,5 @@
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
+import { coordinatorIn, deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 
@@ -15,6 +15,7 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
     return nodes === undefined || isLoopback(own) || own === endpoints.listen ? withHost(url, host) : url;
   };
   const { isEmbedded } = outputOf(store);
+  const coordinator = coordinatorIn(endpoints);
   const storeLine = isEmbedded
     ? `${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})`
     : `${storeTitle(store)}   (database ${store.db}${store.queryUrl ? `, queried at ${store.queryUrl}` : ''})`;
@@ -24,7 +25,7 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
   Console      ${shown(console)}
   MQTT         ${deviceBrokerUrls(endpoints).join('   ')}
   WebSocket    ${brokers.map((each) => `${isTls ? 'wss' : 'ws'}://${hostPort(each.isRemote ? each.host : host, each.wsPort)}`).join('   ')}
-  Store        ${storeLine}${endpoints.etcd ? `\n  etcd         ${endpoints.etcd.join('   ')}` : ''}
+  Store        ${storeLine}${coordinator ? `\n  ${coordinator.title.padEnd(13)}${coordinator.entry.join('   ')}` : ''}
   TLS          ${tlsLines(endpoints, host, command).join('\n               ')}
   Username     ${username}
   Password     ${password}

@@ -25,7 +25,7 @@ export function addUpCommand(program: Command, entry: string): void {
     )
     .option(
       '--force-layout',
-      'allow changing the number of brokers, gateways or stores, or between Raft and etcd',
+      'allow changing the number of brokers, gateways or stores, or between Raft, etcd and ZooKeeper',
       false,
     )
     .option('--devices <n>', "number of simulated devices, 0 to 20000, besides the demo's others", whole(0, 20_000), 20)

@@ -7,6 +7,7 @@ import type { CallOptions, Coordinator, KeyRange } from '../../cluster/coordinat
 import { checked } from '../errors.ts';
 
 const TIMEOUT_MS_MAX = 60_000;
+const DEDUPLICATING = ['raft', 'zookeeper'];
 const timeout = z.coerce.number().int().min(1).default(5_000);
 const requestName = z.string().regex(/^[\x21-\x7e]{1,64}\/\d{1,15}$/, 'client/sequence');
 
@@ -31,6 +32,7 @@ export function callOptions(headers: IncomingHttpHeaders): CallOptions & { timeo
 /** Like callOptions, but throws COORDINATION_TIMEOUT for a retry that the driver cannot deduplicate. */
 export async function changeOptions(coordinator: Coordinator, headers: IncomingHttpHeaders): Promise<CallOptions> {
   const options = callOptions(headers);
-  if (headers[REPEATED_HEADER] !== 'true' || (await coordinator.status()).driver === 'raft') return options;
+  if (headers[REPEATED_HEADER] !== 'true' || DEDUPLICATING.includes((await coordinator.status()).driver))
+    return options;
   throw new LatticeError('COORDINATION_TIMEOUT', 'The outcome is unknown; the request may already have been applied.');
 }

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { keyPinSchema } from '../../../core/net/links/index.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { STEADY_TICK_MS } from '../consensus/index.ts';
-import { etcdDriverSchema } from '../coordination/index.ts';
+import { etcdDriverSchema, zooKeeperDriverSchema } from '../coordination/index.ts';
 import { addressSchema } from '../transport/index.ts';
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
@@ -91,8 +91,8 @@ const raftDriverSchema = z.strictObject({
     ),
 });
 
-/** Consensus through etcd, where each gateway also publishes its address. */
-const throughEtcdSchema = etcdDriverSchema.safeExtend({
+/** With an external engine, each gateway publishes its address there. */
+const externalShape = {
   listen: listenSchema
     .extend({ port: listenSchema.shape.port.default(0).describe('TCP port; 0 picks a free one.') })
     .prefault({})
@@ -103,9 +103,13 @@ const throughEtcdSchema = etcdDriverSchema.safeExtend({
     .optional()
     .describe('The host at which other gateways reach this one. Default: from `listen`.'),
   tls: raftDriverSchema.shape.tls,
-});
+};
 
-export const consensusSchema = z.discriminatedUnion('driver', [raftDriverSchema, throughEtcdSchema]);
+export const consensusSchema = z.discriminatedUnion('driver', [
+  raftDriverSchema,
+  etcdDriverSchema.safeExtend(externalShape),
+  zooKeeperDriverSchema.safeExtend(externalShape),
+]);
 export type ConsensusConfig = z.output<typeof consensusSchema>;
-export type EtcdConsensusConfig = z.output<typeof throughEtcdSchema>;
+export type ExternalConsensusConfig = Exclude<ConsensusConfig, { driver: 'raft' }>;
 export type RaftDriverConfig = z.output<typeof raftDriverSchema>;

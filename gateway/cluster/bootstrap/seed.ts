@@ -4,7 +4,7 @@ import { readProtectedFileSync, removeIfThere, writeProtectedFile } from '../../
 import type { KeyValue } from '../coordination/index.ts';
 import { snapshotPieces } from '../coordination/state/index.ts';
 
-/* A seed is the KV state with which a new Raft group starts. Every initial member needs the same one. */
+/* A seed is the KV state with which a new Raft group or an external engine starts. Every initial member needs the same one. */
 const seedPath = (dataDir: string): string => join(dataDir, 'kv-seed');
 
 /** Added to the backup's revision. Revisions are fencing tokens, so any issued after the backup must not be issued again. */

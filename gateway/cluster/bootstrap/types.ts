@@ -23,7 +23,7 @@ export interface ConsensusOptions {
 
 /** This gateway's part in the site's consensus: KV store, leadership and membership. */
 export interface Consensus {
-  readonly driver: 'raft' | 'etcd';
+  readonly driver: ConsensusStatus['driver'];
   readonly coordinator: Coordinator;
   /** The connections to other gateways, also used for RPC. */
   readonly transport: Transport;
@@ -38,7 +38,7 @@ export interface Consensus {
   onLeadership(listener: (fencingToken: number | undefined) => void): () => void;
   /** Calls the listener with the member names, now and on every change. Returns an unsubscribe function. */
   onMembers(listener: (names: string[]) => void): () => void;
-  /** Changes the group's membership. Rejects with MEMBER_CHANGE_REFUSED if the change is refused, as it always is with etcd. */
+  /** Changes the group's membership. Rejects with MEMBER_CHANGE_REFUSED if the change is refused, as it always is with an external engine. */
   changeMembers(changes: MemberChange[], timeoutMs: number): Promise<ConsensusStatus['members']>;
   /** Transfers leadership to another gateway. Rejects with MEMBER_CHANGE_REFUSED or COORDINATION_TIMEOUT. */
   transferTo(name: string, timeoutMs: number): Promise<void>;

@@ -1,4 +1,5 @@
 export { etcdDriverSchema, openEtcdCoordinator } from './drivers/etcd/index.ts';
+export { checkZooKeeper, openZooKeeperCoordinator, zooKeeperDriverSchema } from './drivers/zookeeper/index.ts';
 export {
   claimFence,
   Election,

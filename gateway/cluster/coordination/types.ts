@@ -1,6 +1,6 @@
 /*
  * The coordination interface: a small linearizable KV store with leases, transactions and watches, in etcd's terms. Built-in
- * Raft, etcd and the test fake implement it and share one contract test suite.
+ * Raft, etcd, ZooKeeper and the test fake implement it and share one contract test suite.
  */
 
 /** A key with its value, as of some revision. */
@@ -86,7 +86,7 @@ export interface CallOptions {
   signal?: AbortSignal;
   /**
    * Idempotency key of a forwarded change, which is then applied once however often, and at whichever gateway, it is retried. A
-   * client counts from 1 and has at most 48 in flight. Only built-in Raft supports it; other drivers ignore it.
+   * client counts from 1 and has at most 48 in flight. Built-in Raft and ZooKeeper support it; etcd ignores it.
    */
   requestId?: { client: string; sequence: number };
 }

@@ -6,7 +6,7 @@ import type { Consensus, ConsensusConfig } from '../../cluster/bootstrap/index.t
 import { parseAddress } from '../../cluster/transport/index.ts';
 import { Sites } from './sites.ts';
 
-/** Sets up multi-site transactions. With the etcd driver, only the local site takes part. */
+/** Sets up multi-site transactions. With etcd or ZooKeeper, only the local site takes part. */
 export function openSites(
   config: ConsensusConfig,
   agreement: Consensus,

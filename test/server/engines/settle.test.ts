@@ -155,3 +155,52 @@ it("removes the gateways' shard maps and their mirrors when the coordinator chan
   expect(await adoptEngines(dataDir, raft)).toEqual([expect.stringContaining('through Raft')]);
   expect(readdirSync(folder)).toEqual([]);
 });
+
+describe('--zookeeper', () => {
+  const zookeeper = {
+    endpoints: ['127.0.0.1:1', '[::1]:2181'],
+    path: '/apps/site-1234',
+    username: 'ada',
+    password: 'hunter2',
+  };
+  const onZooKeeper = async (): Promise<void> => {
+    await adoptEngines(dataDir, { ...loadSettings(dataDir), engines: { zookeeper } });
+    await started(loadSettings(dataDir));
+  };
+
+  it('is remembered with its chroot and credentials, and reaches the gateways', async () => {
+    await onZooKeeper();
+    const same = ['127.0.0.1:1, [::1]', '127.0.0.1:1,[::1]:2181/apps/'].map((hosts) => ({ zookeeper: hosts }));
+    for (const options of [{}, { etcd: 'off' }, ...same])
+      expect((await choose(options)).engines).toEqual({ zookeeper });
+    const { endpoints, configs } = await started(await choose({}));
+    expect(endpoints.zookeeper).toEqual(zookeeper.endpoints);
+    const gateway = configs.find(({ kind }) => kind === 'gateway');
+    expect(gateway?.config['agreement']).toMatchObject({ driver: 'zookeeper', ...zookeeper });
+  });
+
+  it('does not leave the KV store behind', async () => {
+    await onZooKeeper();
+    for (const options of [{ zookeeper: 'off' }, { etcd: 'http://127.0.0.1:1' }, { zookeeper: '127.0.0.1:1/other' }])
+      await expect(choose(options)).rejects.toMatchObject({ code: 'REFUSED_FOR_SAFETY' });
+    expect((await choose({ zookeeper: 'off', forceLayout: true })).engines).toEqual({});
+  });
+
+  it('names the cause of a failure, and never the password', async () => {
+    const faults: [EngineOptions, string, RegExp][] = [
+      [{ zookeeper: '127.0.0.1:1', etcd: 'http://127.0.0.1:1' }, 'USAGE', /not both/],
+      [{ zookeeper: 'http://127.0.0.1:1' }, 'USAGE', /needs HOST:PORT/],
+      [{ zookeeper: 'ada:hunter2@127.0.0.1:1' }, 'USAGE', /needs HOST:PORT/],
+      [{ zookeeper: '127.0.0.1:1,' }, 'USAGE', /needs HOST:PORT/],
+      [{ zookeeper: '127.0.0.1:70000' }, 'USAGE', /port from 1 to 65535/],
+      [{ zookeeper: '127.0.0.1:1/a,127.0.0.1:2/a' }, 'USAGE', /path must be/],
+      [{ zookeeper: `127.0.0.1:${await freePort()}` }, 'ZOOKEEPER_UNAVAILABLE', /ECONNREFUSED/],
+      [{ zookeeper: new URL(await mock({})).host }, 'ZOOKEEPER_UNAVAILABLE', /not ZooKeeper's/],
+    ];
+    for (const [options, code, message] of faults) {
+      const error = await choose(options).catch((thrown) => thrown);
+      expect(error).toMatchObject({ code, message: expect.stringMatching(message) });
+      expect(error.toLine()).not.toContain('hunter2');
+    }
+  });
+});

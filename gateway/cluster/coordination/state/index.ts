@@ -1,6 +1,7 @@
 export {
   type Command,
   type CommandResult,
+  decodeRequest,
   encodeRequest,
   isCommand,
   type Request,

@@ -21,7 +21,10 @@ export function Nodes({ overview }: { overview: Overview }) {
     <Card
       title="Components"
       id="nodes"
-      hint={consensus && (consensus.driver === 'etcd' ? `${leader}, on etcd` : `${leader}, term ${consensus.term}`)}
+      hint={
+        consensus &&
+        (consensus.driver === 'raft' ? `${leader}, term ${consensus.term}` : `${leader}, on ${consensus.driver}`)
+      }
     >
       <Table
         label="Components"

@@ -1,2 +1,2 @@
-export { GroupMachine, type RangeQuery, requestKey } from './group-machine.ts';
+export { GroupMachine, type RangeQuery, requestKey } from '../log/index.ts';
 export { RaftCoordinator } from './raft-coordinator.ts';

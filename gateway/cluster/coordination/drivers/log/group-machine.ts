@@ -25,7 +25,7 @@ export interface GroupMachineOptions {
 }
 
 /**
- * Adapts the coordination state machine to a Raft group and adds the leader's duties: expiring leases and compacting history.
+ * Adapts the coordination state machine to a replicated log and adds the leader's duties: expiring leases and compacting history.
  * Only these use the clock, and their decisions go through the log.
  */
 export class GroupMachine implements StateMachine, LeaderDuties {

@@ -4,7 +4,7 @@ import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
 import { AdvertisedAddresses } from './advertised-addresses.ts';
-import type { EtcdConsensusConfig } from './config.ts';
+import type { ExternalConsensusConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
@@ -13,9 +13,9 @@ const ELECTION = 'site-leader';
 const RETRY_MS = 1_000;
 const STATUS_TIMEOUT_MS = 1_000;
 
-/** Consensus through an etcd cluster, which the site's gateways use for leader election and discovery. */
-export class EtcdConsensus implements Consensus {
-  readonly driver = 'etcd';
+/** Consensus through etcd or ZooKeeper, which the site's gateways use for leader election and discovery. */
+export class ExternalConsensus implements Consensus {
+  readonly driver: ExternalConsensusConfig['driver'];
   readonly coordinator: Coordinator;
   readonly transport: TcpTransport;
   readonly #addresses: AdvertisedAddresses;
@@ -25,11 +25,8 @@ export class EtcdConsensus implements Consensus {
   #campaigning: Promise<void> = Promise.resolve();
   #latest = { term: 0, revision: 0 };
 
-  constructor(
-    coordinator: Coordinator,
-    config: Pick<EtcdConsensusConfig, 'listen' | 'tls' | 'advertise'>,
-    options: ConsensusOptions,
-  ) {
+  constructor(coordinator: Coordinator, config: ExternalConsensusConfig, options: ConsensusOptions) {
+    this.driver = config.driver;
     this.coordinator = coordinator;
     this.transport = connectionsOf(config, options);
     this.#addresses = new AdvertisedAddresses({
@@ -91,13 +88,16 @@ export class EtcdConsensus implements Consensus {
   }
 
   async changeMembers(): Promise<never> {
-    throw new LatticeError('MEMBER_CHANGE_REFUSED', 'This cluster uses etcd; change its members with etcdctl.');
+    throw new LatticeError(
+      'MEMBER_CHANGE_REFUSED',
+      `This cluster uses ${this.driver}; change its members with that engine's tools.`,
+    );
   }
 
   async transferTo(): Promise<never> {
     throw new LatticeError(
       'MEMBER_CHANGE_REFUSED',
-      'This cluster uses etcd; leadership passes to the next candidate when the leader stops.',
+      `This cluster uses ${this.driver}; leadership passes to the next candidate when the leader stops.`,
     );
   }
 

@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Coordinator } from '../coordination/index.ts';
 import { readSnapshot } from '../coordination/state/index.ts';
-import { readSeed, removeSeed } from './seed.ts';
-import type { ConsensusOptions } from './types.ts';
 
 /**
  * Holds the hash of the backup's keys while they are loaded into etcd, so that other gateways, or this one after a restart, can
@@ -10,14 +8,10 @@ import type { ConsensusOptions } from './types.ts';
  */
 const LOADING_KEY = 'lattice/gateways-seed';
 const KEYS_IN_FLIGHT = 64;
+const LOAD_TIMEOUT_MS = 30_000;
 
-/** Loads a restored backup's keys into etcd, unless the site's key prefix already holds other data. Rejects with etcd's errors. */
-export async function seedEtcd(
-  etcd: Coordinator,
-  { dataDir, log }: Pick<ConsensusOptions, 'dataDir' | 'log'>,
-): Promise<void> {
-  const seed = readSeed(dataDir);
-  if (seed === undefined) return;
+/** Loads a restored backup's keys into etcd. Returns false if the site's key prefix already holds other data. */
+export async function seedEtcd(etcd: Coordinator, seed: Buffer): Promise<boolean> {
   const hash = createHash('sha256').update(seed).digest('hex');
   if ((await etcd.range({ prefix: '' }, { limit: 1 })).keyValues.length === 0) {
     await etcd.transaction({
@@ -38,8 +32,12 @@ export async function seedEtcd(
       );
     }
     await etcd.put(LOADING_KEY, `loaded ${hash}`);
-  } else if (state !== `loaded ${hash}`) {
-    log.warn("etcd already has keys under this site's prefix; they are kept, and the backup's are not loaded");
   }
-  await removeSeed(dataDir);
+  return state === hash || state === `loaded ${hash}`;
+}
+
+/** Waits for the driver, which starts an empty log from the seed. Returns false if the log had other data. */
+export async function seedZooKeeper(zooKeeper: Coordinator, seed: Buffer): Promise<boolean> {
+  const { revision } = await zooKeeper.range({ key: ' ' }, { timeoutMs: LOAD_TIMEOUT_MS });
+  return revision >= readSnapshot(seed).revision;
 }

@@ -1,0 +1,18 @@
+import type { Clock } from '../../../../../core/time/index.ts';
+import type { Coordinator } from '../../types.ts';
+import type { ZooKeeperDriverConfig } from './config.ts';
+import type { ZooKeeperDeps } from './log.ts';
+
+export { zooKeeperDriverSchema } from './config.ts';
+
+/** Loads the driver on demand. */
+export async function openZooKeeperCoordinator(
+  config: ZooKeeperDriverConfig,
+  deps: ZooKeeperDeps,
+): Promise<Coordinator> {
+  return new (await import('./coordinator.ts')).ZooKeeperCoordinator(config, deps);
+}
+
+export async function checkZooKeeper(config: ZooKeeperDriverConfig, clock: Clock): Promise<void> {
+  await (await import('./probes.ts')).checkAccess(config, clock);
+}

@@ -1,0 +1,92 @@
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { openSite } from '../../../cli/clients/site.ts';
+import { coordinatorContract } from '../../contract/coordinator.ts';
+import { recipesContract } from '../../contract/recipes.ts';
+import {
+  inspect,
+  zooKeeperCluster,
+  zooKeeperDriverTests,
+} from '../../gateway/cluster/coordination/zookeeper-driver.ts';
+import { Ensemble } from '../../gateway/cluster/coordination/zookeeper-server.ts';
+import { eventually } from '../../support/eventually.ts';
+import type { TestMesh } from '../../support/mesh.ts';
+import { describeWithPeers, ZOOKEEPER_JAR } from '../../support/peers.ts';
+import { command, newNode, Readings } from './site.ts';
+
+// The driver's suites are here so that they share the ensemble.
+describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
+  let ensemble: Ensemble;
+  beforeAll(async () => {
+    ensemble = await Ensemble.start();
+  });
+  afterAll(() => ensemble?.stop());
+
+  coordinatorContract('ZooKeeper', () => zooKeeperCluster(ensemble));
+  recipesContract('ZooKeeper', () => zooKeeperCluster(ensemble));
+  zooKeeperDriverTests(() => ensemble);
+
+  describe('a site', () => {
+    const readings = new Readings();
+    let first: TestMesh;
+    let second: TestMesh;
+    let restored: TestMesh;
+
+    beforeAll(async () => {
+      [first, second, restored] = [await newNode(), await newNode(), await newNode()];
+      first.env = { LATTICE_ZOOKEEPER_USERNAME: 'greenhouse', LATTICE_ZOOKEEPER_PASSWORD: 'secret' };
+      await first.up('--zookeeper', `${ensemble.endpoints.join()}/apps/lattice`);
+      await second.up('--join', JSON.parse(await command(first, 'token create --json')).token);
+    });
+    afterAll(() => Promise.all([first, second, restored].map((node) => node?.destroy())));
+
+    it('gives a joining node the ensemble, and keeps its znodes private', async () => {
+      expect(second.endpoints.zookeeper).toEqual(ensemble.endpoints);
+      await expect((await inspect(ensemble)).children('/apps/lattice')).rejects.toThrow(/NO_AUTH/);
+    });
+
+    it("stores every reading and KV write once while ZooKeeper's leader is killed", async () => {
+      const client = openSite({ data: first.dataDir, json: false }).coordinator;
+      await readings.publish(first, 5);
+      let isLoaded = true;
+      let writes = 0;
+      const load = Promise.all([
+        (async () => {
+          while (isLoaded) await client.put('counter', String(++writes), { timeoutMs: 60_000 });
+        })(),
+        (async () => {
+          while (isLoaded && readings.rounds < 150) await readings.publish(second, 1);
+        })(),
+      ]);
+      await expect.poll(() => writes).toBeGreaterThan(10);
+      await ensemble.killLeader();
+      const atKill = writes;
+      await expect.poll(() => writes).toBeGreaterThan(atKill + 10);
+      isLoaded = false;
+      await load;
+      await readings.publish(first, 5);
+      expect(await client.get('counter')).toMatchObject({ value: String(writes), version: writes });
+      await client.close();
+      await readings.balanced(first);
+      await readings.charted(second);
+      expect(await eventually(() => command(second, 'status'))).toMatch(
+        /Cluster \(zookeeper\) +gateway-\d is the leader/,
+      );
+    });
+
+    it("restores a backup under a new path, above the original's fencing tokens", async () => {
+      await command(first, 'kv put plan summer');
+      const token = Number(await command(first, 'lock job -- printenv LATTICE_FENCING_TOKEN'));
+      const file = join(first.dataDir, 'site.backup');
+      await command(first, `backup ${file}`);
+      await command(first, 'kv put plan winter');
+      await Promise.all([first.interrupt(), second.interrupt()]);
+      await command(restored, `restore ${file}`);
+      await restored.up();
+      expect(restored.endpoints.zookeeper).toEqual(ensemble.endpoints);
+      expect(await command(restored, 'kv get plan')).toContain('summer');
+      expect(Number(await command(restored, 'lock job -- printenv LATTICE_FENCING_TOKEN'))).toBeGreaterThan(token);
+      await eventually(() => command(restored, 'doctor'));
+    });
+  });
+});
