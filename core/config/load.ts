@@ -37,7 +37,7 @@ export function parseConfig<Schema extends z.ZodType>(
   const document = parseDocument(text, { prettyErrors: true, lineCounter });
   const invalid = (faults: string[]): LatticeError => new LatticeError(code, faultText(source, faults));
   if (document.errors.some((error) => error.code === 'RESOURCE_EXHAUSTION')) throw invalid([TOO_DEEP]);
-  if (document.errors.length > 0) throw invalid(document.errors.map((error) => error.message));
+  if (document.errors.length > 0) throw invalid(document.errors.map(({ message }) => withoutSecrets(message)));
   let value: unknown;
   try {
     value = document.toJS() ?? {};
@@ -58,6 +58,11 @@ export function parseConfig<Schema extends z.ZodType>(
       ({ path, message }) => `${withLines ? lineOf(path) : ''}${path.map(String).join('.') || '(top)'}: ${message}`,
     ),
   );
+}
+
+/** A syntax error quotes its lines, and ends up in logs. If they may hold a secret, only the position is kept. */
+function withoutSecrets(message: string): string {
+  return /@|:\/\/|password|token|secret|key\b/i.test(message) ? message.replace(/:?\n.*/s, '') : message;
 }
 
 function faultText(source: string, faults: string[]): string {

@@ -27,6 +27,10 @@ describe('configuration', () => {
     expect(() => parseConfig('a: [1, 2', schema, 'x.yaml')).toThrow(/x\.yaml has .*line 1/s);
   });
 
+  it.each(["url: 'postgres://u:hunter@db/x", 'a: { password: hunter'])('does not quote the secret in %s', (text) => {
+    expect(() => parseConfig(text, schema, 'x.yaml')).toThrow(/^(?!.*hunter).*line 1/s);
+  });
+
   it('names the file that cannot be read', () => {
     expect(() => loadConfig('/nowhere/x.yaml', schema)).toThrow(expect.objectContaining({ code: 'CONFIG_UNREADABLE' }));
   });
