@@ -16,7 +16,7 @@ export function isDigit(byte: number): boolean {
   return byte >= ZERO && byte <= NINE;
 }
 
-const FLOAT = /^-?(\d+\.?\d*|\.\d+)([eE][+-]?\d*)?$/;
+const FLOAT = /^-?(\d+(?:\.\d*)?|\.\d+)([eE][+-]?\d*)?$/;
 
 export type FloatFault = 'syntax' | 'value';
 
