@@ -17,6 +17,9 @@ export interface SerialSettings {
 
 const RAW = ['raw', '-echo', '-iexten', 'clocal', 'cread', '-crtscts'];
 const PARITY = { none: ['-parenb'], even: ['parenb', '-parodd', 'inpck'], odd: ['parenb', 'parodd', 'inpck'] };
+const [EXIT_LOCKED, EXIT_NOT_FOUND] = [75, 127];
+/** Two readers of one port would each get part of its bytes. The lock is skipped on a system without flock(1). */
+const SET_UP = `flock -n 0 2>/dev/null; [ $? != 1 ] || exit ${EXIT_LOCKED}; exec stty "$@"`;
 const STTY_TIMEOUT_MS = 5_000;
 const CAUSES: Record<string, string> = {
   ENOENT: 'it does not exist; is the device plugged in?',
@@ -25,27 +28,34 @@ const CAUSES: Record<string, string> = {
 };
 
 /**
- * Opens a serial port in raw mode. It uses stty(1) and needs no native add-on. The stream emits `close` when the device is
+ * Opens and locks a serial port, in raw mode. It uses stty(1) and needs no native add-on. The stream emits `close` when the device is
  * unplugged, and `destroy()` releases the port. Rejects with SERIAL_UNAVAILABLE.
  */
 export async function openSerial(path: string, settings: SerialSettings): Promise<Duplex> {
-  let fd: number | undefined;
-  try {
+  const held = new Set<number>();
+  const release = (): void => held.forEach((fd) => void closeSync(fd));
+  const openPort = async (): Promise<number> => {
     // Without O_NONBLOCK, open(2) waits for a modem's carrier.
-    fd = await promisify(open)(path, constants.O_RDWR | constants.O_NOCTTY | constants.O_NONBLOCK);
-    if (!isatty(fd)) throw new Error('it is not a serial port');
+    const fd = await promisify(open)(path, constants.O_RDWR | constants.O_NOCTTY | constants.O_NONBLOCK);
+    held.add(fd);
+    return fd;
+  };
+  try {
+    const lock = await openPort();
+    if (!isatty(lock)) throw new Error('it is not a serial port');
     // A pseudo-terminal, such as socat's, has no framing and refuses to set one.
     const isVirtual = (await realpath(path)).startsWith('/dev/pts/');
-    await stty(fd, [`${settings.baudRate}`, ...RAW, ...(isVirtual ? [] : framing(settings))]);
+    await stty(lock, [`${settings.baudRate}`, ...RAW, ...(isVirtual ? [] : framing(settings))]);
+    // libuv normally reopens a terminal, which would drop a lock, and then closes only its own descriptor.
+    const fd = await openPort();
     const port = new ReadStream(fd);
-    // libuv normally reopens a terminal. The first descriptor would keep an unplugged adapter's name in use.
-    if ((port as unknown as { _handle: { fd: number } })._handle.fd === fd) fd = undefined;
-    return port.on('end', () => port.destroy()).on('error', () => port.destroy());
+    if ((port as unknown as { _handle: { fd: number } })._handle.fd === fd) held.delete(fd);
+    const close = (): void => void port.destroy();
+    return port.once('close', release).on('end', close).on('error', close);
   } catch (cause) {
+    release();
     const reason = CAUSES[errnoOf(cause) ?? ''] ?? `${messageOf(cause)}.`;
     throw new LatticeError('SERIAL_UNAVAILABLE', `Cannot open ${path}: ${reason}`, { cause });
-  } finally {
-    if (fd !== undefined) closeSync(fd);
   }
 }
 
@@ -54,13 +64,17 @@ function framing({ dataBits = 8, parity = 'none', stopBits = 1 }: SerialSettings
 }
 
 async function stty(fd: number, settings: string[]): Promise<void> {
-  const child = spawn('stty', settings, { stdio: [fd, 'ignore', 'pipe'], timeout: STTY_TIMEOUT_MS });
+  const child = spawn('/bin/sh', ['-c', SET_UP, 'sh', ...settings], {
+    stdio: [fd, 'ignore', 'pipe'],
+    timeout: STTY_TIMEOUT_MS,
+  });
   let complaint = '';
   child.stderr?.on('data', (text) => {
     complaint += text;
   });
-  const [code] = await once(child, 'close').catch((error: unknown) => {
-    throw new Error(`cannot run stty (${messageOf(error)})`);
-  });
-  if (code !== 0) throw new Error(`it does not accept ${settings[0]} baud or this framing (${complaint.split('\n')[0]})`);
+  const [code] = await once(child, 'close');
+  if (code === EXIT_LOCKED) throw new Error('another program or input is using it');
+  if (code === EXIT_NOT_FOUND) throw new Error('stty is not installed');
+  if (code !== 0)
+    throw new Error(`it does not accept ${settings[0]} baud or this framing (${complaint.split('\n')[0]})`);
 }
