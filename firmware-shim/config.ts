@@ -7,6 +7,7 @@ import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
+import { checkInputs, inputsShape } from './inputs/config.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
 
 const MIB = 1024 * 1024;
@@ -75,6 +76,7 @@ export const shimConfigSchema = z
       })
       .prefault({})
       .describe('GPIO lines, each a line number or an object.'),
+    ...inputsShape,
     rebootCommand: z.array(z.string().min(1)).min(1).optional().describe('Command that enables remote reboot.'),
     time: z
       .strictObject({
@@ -112,6 +114,7 @@ export const shimConfigSchema = z
     area: z.string().max(128).optional().describe('Location of the device, for display.'),
   })
   .superRefine((config, context) => {
+    checkInputs(config, context);
     if (config.password !== undefined && config.username === undefined) {
       context.addIssue({ code: 'custom', path: ['username'], message: 'a password requires a username' });
     }

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { Recorder } from '../core/device/uplink/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
-import type { Values } from '../core/protocol/index.ts';
+import { type Declared, declaring, type Values } from '../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../core/time/index.ts';
 import type { ShimConfig } from './config.ts';
 import { GpioInputs } from './gpio/index.ts';
@@ -17,7 +17,7 @@ export interface SamplingDeps {
   clock: Clock;
   log: Logger;
   settings: () => Settings;
-  recorder: Pick<Recorder, 'recordOwn'>;
+  recorder: Pick<Recorder, 'record' | 'recordOwn'>;
 }
 
 /** How late a sample may be before the shim counts as unhealthy; it allows for slow drivers and SD cards. */
@@ -27,7 +27,7 @@ const LATE_MS_MAX = 30_000;
 export class Sampling {
   readonly #config: ShimConfig;
   readonly #deps: SamplingDeps;
-  readonly #names: SensorNames;
+  readonly names: SensorNames;
   readonly #sensors: Sensors;
   readonly #inputs: GpioInputs;
   readonly #reporting = new Reporting();
@@ -42,7 +42,7 @@ export class Sampling {
     const { fs, clock, log } = deps;
     this.#config = config;
     this.#deps = deps;
-    this.#names = names;
+    this.names = names;
     this.#doneMs = clock.monotonicMs();
     this.#sensors = new Sensors({
       fs,
@@ -81,6 +81,13 @@ export class Sampling {
     return { ...this.#latest, ...values };
   }
 
+  /** Records the values of a serial port, command or Modbus unit. `tsMs` defaults to now. Never rejects. */
+  recordInput(read: Values, declared?: Declared, tsMs?: number): Promise<void> {
+    const values = calibrated(read, this.#deps.settings());
+    if (tsMs === undefined) this.#latest = { ...this.#latest, ...values };
+    return this.#record(values, tsMs !== undefined, declared, tsMs);
+  }
+
   start(): void {
     if (this.#isStopping) return;
     if (this.#timer === undefined) this.#inputs.start();
@@ -113,12 +120,14 @@ export class Sampling {
     return sample;
   }
 
-  async #record(values: Values, isAll = false): Promise<void> {
+  async #record(values: Values, isAll = false, declared?: Declared, tsMs?: number): Promise<void> {
     const { clock, settings, recorder, log } = this.#deps;
     const selected = this.#reporting.select(values, isAll ? {} : settings(), clock.monotonicMs());
     try {
-      if (Object.keys(selected).length > 0) await recorder.recordOwn(selected);
-      await this.#names.save();
+      const stated = declaring(selected, declared);
+      if (Object.keys(selected).length > 0)
+        await (tsMs === undefined ? recorder.recordOwn(stated) : recorder.record(stated, tsMs));
+      await this.names.save();
       this.#doneMs = clock.monotonicMs();
     } catch (error) {
       log.error({ code: codeOf(error), err: messageOf(error) }, 'could not write a reading to disk');

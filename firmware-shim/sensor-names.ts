@@ -1,7 +1,10 @@
 import { z } from 'zod';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
-import { READING_LIMITS } from '../core/protocol/index.ts';
+import { PAYLOAD_LIMITS, READING_LIMITS } from '../core/protocol/index.ts';
+
+/** Starts the key of a field from a serial port or command. */
+export const INPUT_PREFIX = 'input ';
 
 const savedSchema = z.array(z.tuple([z.string(), z.string()]));
 
@@ -14,6 +17,7 @@ export class SensorNames {
   readonly #names: Map<string, string>;
   readonly #path: string | undefined;
   #isSaved = true;
+  #saving: Promise<unknown> = Promise.resolve();
 
   constructor(names: readonly (readonly [string, string])[] = [], path?: string) {
     this.#names = new Map(names);
@@ -34,12 +38,17 @@ export class SensorNames {
     return this.#names;
   }
 
-  /** Returns the sensor's metric name, assigning one if needed; undefined if there are too many. `present` has all connected sensors. */
-  nameOf(sensor: string, metric: string, present: ReadonlySet<string>): string | undefined {
+  /**
+   * Returns the sensor's metric name, assigning one if needed; undefined if there are too many. `present` has all connected
+   * sensors. The fields of inputs have a limit of their own, and are never replaced.
+   */
+  nameOf(sensor: string, metric: string, present?: ReadonlySet<string>): string | undefined {
     const known = this.#names.get(sensor);
     if (known !== undefined) return known;
-    if (this.#names.size >= READING_LIMITS.metricsMax) {
-      const absent = [...this.#names.keys()].find((other) => !present.has(other));
+    const isInput = sensor.startsWith(INPUT_PREFIX);
+    const others = [...this.#names.keys()].filter((other) => other.startsWith(INPUT_PREFIX) === isInput);
+    if (others.length >= (isInput ? PAYLOAD_LIMITS.fieldsMax : READING_LIMITS.metricsMax)) {
+      const absent = others.find((other) => present?.has(other) === false);
       if (absent === undefined) return undefined;
       this.#names.delete(absent);
     }
@@ -53,10 +62,14 @@ export class SensorNames {
 
   /** Persists new names. After a disk error, the next call retries. */
   async save(): Promise<void> {
-    if (this.#isSaved || this.#path === undefined) return;
+    const path = this.#path;
+    if (this.#isSaved || path === undefined) return;
     this.#isSaved = true;
+    // One write at a time, so that an earlier list cannot replace a later one.
+    const written = this.#saving.then(() => writeProtectedFile(path, `${JSON.stringify([...this.#names])}\n`));
+    this.#saving = written.catch(() => {});
     try {
-      await writeProtectedFile(this.#path, `${JSON.stringify([...this.#names])}\n`);
+      await written;
     } catch (error) {
       this.#isSaved = false;
       throw error;

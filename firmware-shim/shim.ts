@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { assertUnreserved } from '../core/auth/index.ts';
 import { ShadowClient } from '../core/device/link/index.ts';
 import { readDeviceTls } from '../core/device/tls/index.ts';
 import { openUplink, type Uplink } from '../core/device/uplink/index.ts';
@@ -12,6 +14,7 @@ import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';
 import { VERSION } from '../core/version.ts';
 import { openShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
+import { inputNames } from './inputs/config.ts';
 import { Sampling } from './sampling.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
 import { openSettings } from './settings.ts';
@@ -35,7 +38,7 @@ const SAMPLE_TIMEOUT_MS = 1_000;
 const BOOT_ID_FILE = 'proc/sys/kernel/random/boot_id';
 
 /**
- * Starts a shim: sensors and the socket feed the log, which is published to the broker. Rejects with DATA_LOCKED, DISK_FULL and
+ * Starts a shim: sensors, inputs and the socket feed the log, which is published to the broker. Rejects with DATA_LOCKED, DISK_FULL and
  * others.
  */
 export async function startShim(
@@ -53,6 +56,8 @@ export async function startShim(
 ): Promise<Shim> {
   const { log: logger, clock = systemClock, random = systemRandom(), recentLog = () => [] } = deps;
   const fs = nodeSensorFs(config.sysfsRoot);
+  // A shim that has run under such a name keeps it.
+  if (config.siteKey !== undefined && !existsSync(join(config.dataDir, 'readings'))) assertUnreserved(config.device);
   await useEncryption(config);
   const tls = config.brokers.some(isTlsUrl) ? readDeviceTls(config) : undefined;
   const meta: DeviceMeta = {
@@ -84,8 +89,10 @@ export async function startShim(
         updater?.linkDown();
       },
       refused: (error) => {
-        logger.warn({ code: error.code, err: error.message }, 'no connection');
-        deps.onStatus?.(`${error.code}: ${error.message}`);
+        const isDerived = error.code === 'AUTH_FAILED' && config.siteKey !== undefined;
+        const hint = isDerived ? ` If a user is named ${config.device}, set "device" to another name.` : '';
+        logger.warn({ code: error.code, err: error.message + hint }, 'no connection');
+        deps.onStatus?.(`${error.code}: ${error.message}${hint}`);
       },
       heard: (kind, payload) => (kind === 'cmd' ? calls.take(payload) : shadow.heard(kind, payload)),
     },
@@ -111,6 +118,16 @@ export async function startShim(
     recorder,
     settings: () => settings.current,
   });
+  const inputs =
+    inputNames(config).length === 0
+      ? undefined
+      : await (await import('./inputs/index.ts')).openInputs(config, {
+          clock,
+          log: logger,
+          names: sampling.names,
+          latestMs: () => timestamps.latestMs(),
+          record: (...given) => sampling.recordInput(...given),
+        });
   const shadow = new ShadowClient({
     state: () => ({
       ...(settings.current as ShadowState),
@@ -134,6 +151,7 @@ export async function startShim(
     fs,
     meta,
     recentLog,
+    outputs: inputs?.outputs,
     nowMs: () => timestamps.nowMs(),
     read: () => sampling.readNow(),
     answer: uplink.answer,
@@ -147,13 +165,14 @@ export async function startShim(
           path: config.socketPath,
           isForGroup: config.socketGroup,
           accept: async (line) => {
-            const { values, tsMs } = parseInput(line, timestamps.latestMs());
-            await recorder.record(values, tsMs);
+            const readings = parseInput(line, timestamps.latestMs());
+            await Promise.all(readings.map(({ values, tsMs }) => recorder.record(values, tsMs)));
           },
         });
   updater?.start();
   uplink.start();
   sampling.start();
+  inputs?.start();
 
   let stopping: Promise<void> | undefined;
   const stop = async (): Promise<void> => {
@@ -161,7 +180,7 @@ export async function startShim(
     await updater?.stop();
     await shadow.stop();
     await calls.stop();
-    await waitAtMost(clock, SAMPLE_TIMEOUT_MS, sampled);
+    await waitAtMost(clock, SAMPLE_TIMEOUT_MS, Promise.all([sampled, inputs?.stop()]));
     await socket?.close();
     await uplink.stop(DRAIN_TIMEOUT_MS);
   };

@@ -1,7 +1,7 @@
 import type { MqttClient } from 'mqtt';
-import { AccountDirectory, type AccountRecord, isProcessName } from '../auth/index.ts';
+import { AccountDirectory, type AccountRecord, assertUnreserved } from '../auth/index.ts';
 import { LatticeError } from '../errors/index.ts';
-import { isMeshName, isProbe } from '../protocol/index.ts';
+import { isMeshName } from '../protocol/index.ts';
 import type { Clock } from '../time/index.ts';
 import { readRetained } from './retained.ts';
 
@@ -25,9 +25,7 @@ export abstract class AccountEditor {
   /** Throws USAGE for an invalid or reserved name, ACCOUNT_EXISTS for one in use. */
   assertAvailable(name: string): void {
     assertName(name);
-    if (isReservedName(name)) {
-      throw new LatticeError('USAGE', `The name ${name} is reserved for the mesh's own processes.`);
-    }
+    assertUnreserved(name);
     if (this.directory.users.has(name)) throw new LatticeError('ACCOUNT_EXISTS', `There is a user named ${name}.`);
     if (this.directory.records.get(name)?.isRemoved === false) {
       throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${name}.`);
@@ -80,10 +78,6 @@ export abstract class AccountEditor {
   protected atEach<T>(request: (client: MqttClient) => Promise<T>): Promise<T[]> {
     return Promise.race([Promise.all(this.clients.map(request)), ...this.disconnects]);
   }
-}
-
-export function isReservedName(name: string): boolean {
-  return isProcessName(name) || isProbe(name);
 }
 
 /** Throws USAGE. Names become topic levels, URL path segments and command arguments. */

@@ -1,6 +1,7 @@
+export { isReservedName } from '../auth/index.ts';
 export { ACCOUNTS_FILE, AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
 export { type Audit, addDevice, forgetDevice, type IssueOptions, removeDevice, rotateDevice } from './devices.ts';
-export { AccountEditor, assertName, isReservedName } from './editor.ts';
+export { AccountEditor, assertName } from './editor.ts';
 export { followAccounts } from './follower.ts';
 export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';
 export { type AccountScope, accountFilters, applyAccountMessage, issuedSinceIn } from './messages.ts';

@@ -1,4 +1,6 @@
 import { z } from 'zod';
+import { LatticeError } from '../errors/index.ts';
+import { isProbe } from '../protocol/index.ts';
 
 /**
  * A `device` publishes and subscribes below its own name; a `gateway` serves shards and writes the store; a `console` reads
@@ -20,6 +22,16 @@ export interface Identity {
 /** Whether the name is reserved for the mesh's own processes and commands. */
 export function isProcessName(name: string): boolean {
   return /^(console|store|lattice-admin|(broker|gateway|store)-\d+)$/.test(name);
+}
+
+export function isReservedName(name: string): boolean {
+  return isProcessName(name) || isProbe(name);
+}
+
+/** Throws USAGE. */
+export function assertUnreserved(name: string): void {
+  if (isReservedName(name))
+    throw new LatticeError('USAGE', `The name ${name} is reserved for the mesh's own processes.`);
 }
 
 /** A person's account in a configuration file. Machines have none: their passwords are derived from the site key. */

@@ -10,7 +10,16 @@ export {
   escapeUsername,
   recordSchema as accountRecordSchema,
 } from './account-record.ts';
-export { type Account, accountSchema, type Identity, isProcessName, ROLES, type Role } from './accounts.ts';
+export {
+  type Account,
+  accountSchema,
+  assertUnreserved,
+  type Identity,
+  isProcessName,
+  isReservedName,
+  ROLES,
+  type Role,
+} from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';
 export {

@@ -700,8 +700,8 @@ export const ERROR_CODES = {
     remedy: 'Check the cable, the path (`ls /dev/serial/by-id`), and that the user is in the group dialout.',
   },
   SOCKET_INPUT: {
-    what: "A local program sent an invalid reading to the shim's socket.",
-    remedy: 'Send InfluxDB line protocol or one JSON object per line.',
+    what: "A line for the shim's socket, or from a serial port or command, is invalid or ambiguous.",
+    remedy: 'Send name=value pairs, InfluxDB line protocol or one JSON object per line.',
   },
   DEVICE_UNKNOWN: {
     what: 'No device with that name has published its status; the call was not sent.',

@@ -1,12 +1,16 @@
 import { DECLARE_KEY, type Declared } from '../protocol/index.ts';
 import type { Point, Poll } from './descriptor.ts';
 
-/** Returns the function that makes a device's `state` payloads. `isUnheard` is for the nulls of a device that did not answer. */
-export function stateEncoder(points: readonly Point[]): (values: Poll['values'], isUnheard?: boolean) => string {
+export function declaredOf(points: readonly Point[]): Declared {
   const by = <Key extends 'unit' | 'role'>(key: Key): Record<string, NonNullable<Point[Key]>> =>
     Object.fromEntries(points.flatMap((point) => (point[key] === undefined ? [] : [[point.name, point[key]]])));
   const textNames = points.flatMap(({ name, isText }) => (isText ? name : []));
-  const declared: Declared = { units: by('unit'), roles: by('role'), ...(textNames.length > 0 && { textNames }) };
+  return { units: by('unit'), roles: by('role'), ...(textNames.length > 0 && { textNames }) };
+}
+
+/** Returns the function that makes a device's `state` payloads. `isUnheard` is for the nulls of a device that did not answer. */
+export function stateEncoder(points: readonly Point[]): (values: Poll['values'], isUnheard?: boolean) => string {
+  const declared = declaredOf(points);
   return (values, isUnheard) =>
     JSON.stringify({ ...values, [DECLARE_KEY]: isUnheard ? { ...declared, isUnheard } : declared });
 }

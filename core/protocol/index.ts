@@ -151,11 +151,14 @@ export {
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
 export { DECLARE_KEY, type Declared } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
+export { declarationOf, declaring } from './payload/flat.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
-export { isUnixMs, sampleTime } from './payload/normalise.ts';
+export { isUnixMs, normaliseSample, sampleTime } from './payload/normalise.ts';
+export { decodeState } from './payload/own-topics.ts';
 export { parsePairs } from './payload/pairs.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
+export { excerptOf, type LineFormat, parsePrinted } from './payload/printed.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';
@@ -196,6 +199,7 @@ export {
   parseReading,
   READING_LIMITS,
   type Reading,
+  type StatedValues,
   TIME_QUALITIES,
   type TimeQuality,
   type Values,

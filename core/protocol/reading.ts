@@ -33,6 +33,9 @@ export interface Reading {
 /** null for an unavailable metric. */
 export type Values = Readonly<Record<string, MetricValue | null>>;
 
+/** Values, and perhaps their description; see payload/declared.ts. */
+export type StatedValues = Readonly<Record<string, MetricValue | null | object>>;
+
 export const READING_LIMITS = {
   payloadBytesMax: 64 * 1024,
   metricsMax: 64,
@@ -110,7 +113,7 @@ export function valuesOf({ metrics, unavailable }: Pick<Reading, 'metrics' | 'un
 }
 
 /** Encodes a `state` payload, omitting non-finite numbers. */
-export function encodeReading(reading: Omit<Reading, 'metrics' | 'unavailable'> & { metrics: Values }): string {
+export function encodeReading(reading: Omit<Reading, 'metrics' | 'unavailable'> & { metrics: StatedValues }): string {
   const json: Record<string, unknown> = {};
   if (reading.tsMs !== undefined) json['ts'] = reading.tsMs;
   if (reading.seq !== undefined) json['seq'] = reading.seq;
@@ -119,7 +122,11 @@ export function encodeReading(reading: Omit<Reading, 'metrics' | 'unavailable'> 
   for (const [name, value] of Object.entries(reading.metrics)) {
     if (typeof value !== 'number' || Number.isFinite(value)) json[name] = value;
   }
-  return JSON.stringify(json);
+  const text = JSON.stringify(json);
+  if (!/^\{"\d/.test(text)) return text;
+  // An object puts a name such as "1" first, but buffered records are recognized by their header.
+  const { ts, seq, boot, tq, ...values } = json;
+  return `${JSON.stringify({ ts, seq, boot, tq }).slice(0, -1)},${JSON.stringify(values).slice(1)}`;
 }
 
 function parseJson(payload: Uint8Array): unknown {

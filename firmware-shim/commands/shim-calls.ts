@@ -8,7 +8,7 @@ import { messageOf } from '../../core/errors/index.ts';
 import type { DeviceMeta, DeviceReply, Values } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
-import { GpioOutputs } from '../gpio/index.ts';
+import { GpioOutputs, type Output } from '../gpio/index.ts';
 import type { SensorFs } from '../sensor-fs.ts';
 
 export interface ShimCallsDeps {
@@ -20,6 +20,8 @@ export interface ShimCallsDeps {
   /** Reads the sensors, and also publishes the values. */
   read: () => Promise<Values>;
   recentLog: (linesMax: number) => readonly string[];
+  /** Outputs besides the GPIO lines. */
+  outputs: ReadonlyMap<string, Output> | undefined;
   answer: (reply: DeviceReply) => Promise<void>;
 }
 
@@ -33,12 +35,12 @@ export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Pr
   const { clock, log, fs, meta, nowMs, read, recentLog, answer } = deps;
   const { rebootCommand, gpio, dataDir } = config;
   const records = await CallLog.open(join(dataDir, 'calls'), clock);
-  const outputs = new GpioOutputs({ lines: gpio.outputs, clock });
+  const outputs = new GpioOutputs({ lines: gpio.outputs, others: deps.outputs, clock });
   const methods = builtInMethods({
     identify: async () => ({ ...meta, host: hostname(), ...(await boardOf(fs)) }),
     read,
     logs: recentLog,
-    ...(Object.keys(gpio.outputs).length === 0
+    ...(Object.keys(gpio.outputs).length === 0 && !deps.outputs?.size
       ? {}
       : { setGpio: (output, value, pulseMs) => outputs.set(output, value, pulseMs) }),
     ...(rebootCommand === undefined ? {} : { reboot: () => reboot(rebootCommand, log) }),

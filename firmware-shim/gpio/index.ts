@@ -1,3 +1,3 @@
 export { GpioInputs } from './inputs.ts';
 export { gpioInputLineSchema, gpioLineSchema } from './line.ts';
-export { GpioOutputs } from './outputs.ts';
+export { GpioOutputs, type Output } from './outputs.ts';

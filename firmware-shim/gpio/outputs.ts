@@ -5,9 +5,13 @@ import { type Clock, delay } from '../../core/time/index.ts';
 import type { GpioLine } from './line.ts';
 import { setArguments, type ToolsVersion, toolsVersion } from './tools.ts';
 
+export type Output = (isOn: boolean) => Promise<void>;
+
 export interface GpioOutputsOptions {
   /** Keyed by output name. */
   lines: Readonly<Record<string, GpioLine>>;
+  /** Outputs that are not GPIO lines, by name. */
+  others?: ReadonlyMap<string, Output> | undefined;
   clock: Clock;
   /** The libgpiod tools' folder, with a trailing slash. Default: search PATH. */
   folder?: string;
@@ -31,20 +35,21 @@ export class GpioOutputs {
 
   /** With `pulseMs`, resolves when the pulse ends. Rejects with DEVICE_ARGUMENTS_INVALID or DEVICE_CALL_FAILED. */
   async set(name: string, value: boolean, pulseMs: number | undefined): Promise<void> {
-    const { lines, clock } = this.#options;
+    const { lines, others, clock } = this.#options;
     const line = Object.hasOwn(lines, name) ? lines[name] : undefined;
-    if (line === undefined) {
-      const names = Object.keys(lines).join(', ');
+    const output = line === undefined ? others?.get(name) : (isOn: boolean) => this.#hold(name, line, isOn);
+    if (output === undefined) {
+      const names = [...Object.keys(lines), ...(others?.keys() ?? [])].join(', ');
       throw new LatticeError(
         'DEVICE_ARGUMENTS_INVALID',
         `Unknown output "${name}"; configured outputs: ${names || 'none'}.`,
       );
     }
     const done = (this.#working.get(name) ?? Promise.resolve()).then(async () => {
-      await this.#hold(name, line, value);
+      await output(value);
       if (pulseMs === undefined) return;
       await delay(clock, pulseMs, this.#stopping.signal);
-      await this.#hold(name, line, !value);
+      await output(!value);
     });
     this.#working.set(
       name,

@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer';
+
 const NEWLINE = 0x0a;
 /** Marks an oversized line; a symbol cannot collide with real text. */
 export const TOO_LONG = Symbol('too long');
@@ -42,10 +44,16 @@ export class LineSplitter {
   }
 
   #line(): string | typeof TOO_LONG {
-    const line = this.#isTooLong ? TOO_LONG : Buffer.concat(this.#parts).toString('utf8').trim();
+    const line = this.#isTooLong ? TOO_LONG : textOf(Buffer.concat(this.#parts));
     this.#parts = [];
     this.#bytes = 0;
     this.#isTooLong = false;
     return line;
   }
+}
+
+/** Reads UTF-8, or else the Latin-1 signs in units such as °C and µg/m³. Other invalid bytes become U+FFFD. */
+export function textOf(bytes: Buffer): string {
+  const latin1 = isUtf8(bytes) ? undefined : bytes.toString('latin1');
+  return (latin1 === undefined || /[^\0-\x7f°²³µ]/.test(latin1) ? bytes.toString('utf8') : latin1).trim();
 }

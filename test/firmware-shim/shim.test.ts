@@ -80,6 +80,10 @@ describe('a shim in this process', () => {
     expect(broker.received.at(-1)).toMatchObject({ kind: 'availability', payload: 'offline' });
   });
 
+  it('does not derive a login for a reserved name', async () => {
+    await expect(start({ device: 'store', siteKey: 'key' })).rejects.toThrow('store is reserved');
+  });
+
   it('follows its shadow, persists the settings, and reports those it refuses', async () => {
     const tell = (desired: object, version: number) =>
       broker.say('mesh/v1/home/pi/shadow/update/delta', JSON.stringify({ version, state: desired }));

@@ -59,7 +59,7 @@ it('records an SCD4x once, when it has finished, and the other sensors meanwhile
     clock,
     log: pino({ enabled: false }),
     settings: () => ({}),
-    recorder: { recordOwn: async (values) => void recorded.push(values) },
+    recorder: { record: async () => {}, recordOwn: async (values) => void recorded.push(values as Values) },
   });
   await after(2_000, sampling.readNow());
   await after(13_000, sampling.readNow());

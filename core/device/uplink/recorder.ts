@@ -1,4 +1,4 @@
-import type { Values } from '../../protocol/index.ts';
+import type { StatedValues } from '../../protocol/index.ts';
 import type { DurableLog } from '../../wal/index.ts';
 import type { LiveReadings } from './live-readings.ts';
 import { encodeRecord, type Timestamps } from './time/index.ts';
@@ -21,14 +21,14 @@ export class Recorder {
   }
 
   /** Resolves once the values are synced to disk. `stampMs` defaults to now. Rejects as DurableLog.append does. */
-  async record(values: Values, stampMs?: number): Promise<void> {
+  async record(values: StatedValues, stampMs?: number): Promise<void> {
     const stamp = stampMs === undefined ? this.#timestamps.now() : { tsMs: stampMs, timeQuality: 'est' as const };
     await this.#log.append(encodeRecord(values, stamp));
     this.recorded++;
   }
 
   /** Records the machine's own sensor values, which need no durability acknowledgement. */
-  async recordOwn(values: Values): Promise<void> {
+  async recordOwn(values: StatedValues): Promise<void> {
     if (this.#live === undefined) return this.record(values);
     this.#live.add(encodeRecord(values, this.#timestamps.now()).toString('utf8'));
     this.recorded++;

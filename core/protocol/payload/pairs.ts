@@ -29,12 +29,9 @@ const ENCODED_SPACE = /(?<!\de|:\d\d(?:\.\d{1,9})?)\+/gi;
  * such as a log line.
  */
 export function parsePairs(text: string): Record<string, unknown> | undefined {
-  const sign = text.includes('=') ? '=' : ':';
-  const isForm = FORM.test(text) && !/[,;]\p{L}[^=&]{0,99}=/u.test(text);
-  const pairs = isForm ? formPairs(text) : splitPairs(text, sign);
-  const entries = pairs?.map(([key = '', value = '']): [string, unknown] => [key.trim(), valueFrom(value)]);
+  const entries = splitPairs(text)?.map(([key = '', value = '']): [string, unknown] => [key.trim(), valueFrom(value)]);
   if (entries === undefined || !entries.some(([, value]) => isMeasured(value))) return undefined;
-  return sign === '=' || entries.every(([, value]) => isMeasured(value)) ? objectOf(entries) : undefined;
+  return text.includes('=') || entries.every(([, value]) => isMeasured(value)) ? objectOf(entries) : undefined;
 }
 
 function formPairs(text: string): string[][] {
@@ -44,8 +41,10 @@ function formPairs(text: string): string[][] {
     .map((pair) => pair.split('=').map((part) => percentDecode(part.replace(ENCODED_SPACE, ' '))));
 }
 
-function splitPairs(text: string, sign: '=' | ':'): string[][] | undefined {
-  for (const { separator, pair } of SYNTAXES[sign]) {
+/** The unparsed keys and values. */
+export function splitPairs(text: string): string[][] | undefined {
+  if (FORM.test(text) && !/[,;]\p{L}[^=&]{0,99}=/u.test(text)) return formPairs(text);
+  for (const { separator, pair } of SYNTAXES[text.includes('=') ? '=' : ':']) {
     const pairs = text.split(separator).map((part) => pair.exec(part.trim())?.slice(1));
     if (pairs.every((each) => each !== undefined)) return pairs;
   }

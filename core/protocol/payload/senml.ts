@@ -1,5 +1,6 @@
 import { assertNesting, LatticeError, messageOf } from '../../errors/index.ts';
 import { metricOf } from '../metrics.ts';
+import { DECLARE_KEY, readDeclared } from './declared.ts';
 import { senmlSamples } from './senml-records.ts';
 import { inTableUnits } from './units.ts';
 
@@ -41,15 +42,17 @@ export function encodeSenml(source: { site: string; device: string }, readings: 
 }
 
 function valuesOf(reading: ReadingJson): ReadingJson[] {
-  const metrics = Object.entries(reading).filter(([name]) => !HEADER.has(name));
-  const unavailable = metrics.filter(([, value]) => value === null).map(([name]) => name);
+  const metrics = Object.entries(reading).filter(([name]) => !HEADER.has(name) && name !== DECLARE_KEY);
+  const units = new Map(Object.entries(readDeclared(reading)?.units ?? {}));
+  // The list is separated by spaces, so a name with one gets a record of its own.
+  const unavailable = metrics.filter(([name, value]) => value === null && !name.includes(' ')).map(([name]) => name);
   return [
-    ...metrics.filter(([, value]) => value !== null),
+    ...metrics.filter(([name]) => !unavailable.includes(name)),
     ...(unavailable.length === 0 ? [] : [[UNAVAILABLE, unavailable.join(' ')] as const]),
   ].map(([n, value]) => {
     if (typeof value === 'boolean') return { n, vb: value };
     if (typeof value === 'string') return { n, vs: value };
-    const u = metricOf(n)?.senmlUnit;
+    const u = units.get(n) ?? metricOf(n)?.senmlUnit;
     return { n, ...(u === undefined ? {} : { u }), v: value };
   });
 }

@@ -21,7 +21,8 @@ const taken: object[] = [];
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lattice-examples-'));
   path = join(folder, 'readings.sock');
-  const accept = async (line: string): Promise<void> => void taken.push(parseInput(line, Date.now()).values);
+  const accept = async (line: string): Promise<void> =>
+    void taken.push(...parseInput(line, Date.now()).map(({ values }) => values));
   server = await listenOnSocket({ path, accept });
 });
 afterAll(async () => {
@@ -51,6 +52,6 @@ describeWithPeers('the example in C', ['cc'], () => {
     await run('cc', ['-Wall', '-Werror', '-o', program, example('reading.c')]);
     await run(program, [path, 'soil_moisture', '41.5']);
     expect(taken.pop()).toEqual({ soil_moisture: 41.5 });
-    await expect(run(program, [path, 'no metric', '1'])).rejects.toThrow('READING_SCHEMA');
+    await expect(run(program, [path, 'seq', '1'])).rejects.toThrow('READING_SCHEMA');
   });
 });

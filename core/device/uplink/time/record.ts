@@ -1,4 +1,4 @@
-import { encodeReading, READING_LIMITS, type TimeQuality, type Values } from '../../../protocol/index.ts';
+import { encodeReading, READING_LIMITS, type StatedValues, type TimeQuality } from '../../../protocol/index.ts';
 import type { LastRecord } from './time-lines.ts';
 
 /*
@@ -27,7 +27,7 @@ const US_PER_MS = 1_000;
 const UNSTAMPED = /^\{"@":\["([0-9a-z-]{1,36})",(\d{1,13}(?:\.\d{1,3})?)\],/;
 const STAMP = /^\{(?:"ts":(\d{1,15}),)?"tq":"(sync|est|none)"/;
 
-export function encodeRecord(metrics: Values, { moment, ...stamp }: Stamp): Buffer {
+export function encodeRecord(metrics: StatedValues, { moment, ...stamp }: Stamp): Buffer {
   const payload = encodeReading({ ...stamp, seq: undefined, boot: undefined, metrics });
   if (moment === undefined) return Buffer.from(payload);
   // Round down to whole microseconds. A reading is timestamped from the first clock sync at or after its monotonic time, so

@@ -1,0 +1,105 @@
+import { spawn } from 'node:child_process';
+import { messageOf } from '../../core/errors/index.ts';
+import { excerptOf, type NormalReading, READING_LIMITS, valuesOf } from '../../core/protocol/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import { textOf } from '../socket/line-splitter.ts';
+import { readingsOf } from '../socket/parse-input.ts';
+import type { CommandConfig } from './config.ts';
+import type { Input } from './input.ts';
+
+const OUTPUT_BYTES_MAX = READING_LIMITS.payloadBytesMax;
+const STDERR_LENGTH_MAX = 1_024;
+
+/** Runs the command at its interval until the signal aborts. */
+export async function repeatCommand(input: Input, config: CommandConfig, signal: AbortSignal): Promise<void> {
+  const { clock } = input.deps;
+  while (!signal.aborted) {
+    const dueMs = clock.monotonicMs() + config.intervalMs;
+    const { output, ended } = execute(config, clock, signal);
+    try {
+      await Promise.all(parse(await output, input, config).map((reading) => input.take(reading)));
+    } catch (error) {
+      if (!signal.aborted) await input.fail(messageOf(error), (error as Error).cause);
+    }
+    // A process that is stuck in a driver survives SIGKILL, and must not get company.
+    if (!signal.aborted) await ended;
+    await delay(clock, Math.max(0, dueMs - clock.monotonicMs()), signal);
+  }
+}
+
+function execute({ run, timeoutMs }: CommandConfig, clock: Clock, signal: AbortSignal) {
+  const [program = '', ...args] = typeof run === 'string' ? ['/bin/sh', '-c', run] : run;
+  const ended = Promise.withResolvers<void>();
+  const output = new Promise<string>((resolve, reject) => {
+    // Without systemd's socket, the command cannot feed the watchdog in the shim's name.
+    const env = { ...process.env, NOTIFY_SOCKET: undefined };
+    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env });
+    const chunks: Buffer[] = [];
+    let [bytes, complaint, hasExited] = [0, '', false];
+    const killGroup = (): void => {
+      try {
+        if (child.pid !== undefined && !hasExited) process.kill(-child.pid, 'SIGKILL');
+      } catch {
+        // The group has ended.
+      }
+    };
+    const abort = (problem: string): void => {
+      reject(new Error(`The command ${problem}.`));
+      killGroup();
+      child.stdout.destroy();
+      child.stderr.destroy();
+    };
+    const stop = (): void => abort('was stopped');
+    const timeout = clock.setTimer(timeoutMs, () => abort(`was killed after ${timeoutMs / 1_000} s`));
+    signal.addEventListener('abort', stop);
+    child.on('error', (error) => reject(new Error(`The command cannot start: ${messageOf(error)}.`)));
+    child.on('exit', () => {
+      // Ends what it left in the background, which would pile up and hold the output open.
+      killGroup();
+      hasExited = true;
+    });
+    child.on('close', (code, killedBy) => {
+      timeout.cancel();
+      signal.removeEventListener('abort', stop);
+      ended.resolve();
+      if (code === 0) resolve(textOf(Buffer.concat(chunks)));
+      else reject(new Error(`The command ended with ${killedBy ?? `exit code ${code}`}.`, { cause: complaint.trim() }));
+    });
+    child.stdout.on('data', (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes <= OUTPUT_BYTES_MAX) chunks.push(chunk);
+      else abort(`printed more than ${OUTPUT_BYTES_MAX} bytes`);
+    });
+    child.stderr.on('data', (text) => {
+      complaint = (complaint + text).slice(-STDERR_LENGTH_MAX);
+    });
+  });
+  return { output, ended: ended.promise };
+}
+
+/** Reads one JSON document, or else each line. Throws if there is no reading, or a metric has two values for one time. */
+function parse(output: string, input: Input, { columns }: CommandConfig): NormalReading[] {
+  const isDocument = /^(?:\{|\[\s*[{\d]).*[}\]]$/s.test(output);
+  const lines = (isDocument ? [output] : output.split(/[\r\n]/)).map((line) => line.trim());
+  const refusals: string[] = [];
+  const readings = lines.flatMap((line) => {
+    try {
+      return /^(?:#|$)/.test(line) ? [] : readingsOf(line, input.deps.latestMs(), { columns, name: input.name });
+    } catch (error) {
+      refusals.push(messageOf(error));
+      return [];
+    }
+  });
+  if (readings.length === 0) throw new Error(refusals.at(-1) ?? 'The command printed nothing.');
+  for (const refusal of refusals) input.skip(refusal);
+  const seen = new Set<string>();
+  for (const reading of readings) {
+    for (const name of Object.keys(valuesOf(reading))) {
+      const key = `${reading.tsMs} ${name}`;
+      if (seen.has(key))
+        throw new Error(`The command printed several values for ${excerptOf(name)}; give each a name.`);
+      seen.add(key);
+    }
+  }
+  return readings;
+}

@@ -1,0 +1,84 @@
+import type { Logger } from 'pino';
+import { type Declared, declarationOf, type NormalReading, type Values, valuesOf } from '../../core/protocol/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import { INPUT_PREFIX, type SensorNames } from '../sensor-names.ts';
+
+export interface InputDeps {
+  clock: Clock;
+  log: Logger;
+  names: SensorNames;
+  /** Now, or Number.MAX_SAFE_INTEGER while the clock is unset. */
+  latestMs: () => number;
+  /** Never rejects. `tsMs` defaults to now. */
+  record: (values: Values, declared?: Declared, tsMs?: number) => Promise<void>;
+}
+
+const OK = 'ok';
+export const WAITING = 'Waiting for a reading.';
+const STATUS_LENGTH_MAX = 250;
+const WARN_EVERY_MS = 60_000;
+
+/** Names the metrics of one serial port, command or Modbus unit, and publishes its state as the text `NAME_status`. */
+export class Input {
+  readonly name: string;
+  readonly deps: InputDeps;
+  readonly #key: string;
+  #status: string | undefined;
+  #skipped = 0;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(name: string, deps: InputDeps) {
+    this.name = name;
+    this.deps = deps;
+    this.#key = `${INPUT_PREFIX}${name} `;
+  }
+
+  get isOk(): boolean {
+    return this.#status === OK;
+  }
+
+  /** Records a reading. A field whose name another sensor already has gets a number, as in `temperature_2`. */
+  take(reading: NormalReading): Promise<void> {
+    for (const { field, reason } of reading.issues ?? []) this.skip(`${field} ${reason}.`);
+    const renamed = <T>(byField: Readonly<Record<string, T>> = {}): Record<string, T> =>
+      Object.fromEntries(
+        Object.entries(byField).flatMap(([field, value]) => {
+          const name = this.deps.names.nameOf(this.#key + field, field);
+          if (name === undefined) this.skip(`${field} exceeds the limit on metric names.`);
+          return name === undefined ? [] : [[name, value]];
+        }),
+      );
+    const declared = declarationOf(reading);
+    const values = renamed(valuesOf(reading));
+    return this.report(values, undefined, declared && { units: renamed(declared.units) }, reading.tsMs);
+  }
+
+  /** Makes the metrics unavailable, including those from before a restart. `stderr` may hold secrets, and is only logged. */
+  async fail(problem: string, stderr?: unknown): Promise<void> {
+    if (problem.slice(0, STATUS_LENGTH_MAX) === this.#status) return;
+    if (typeof stderr === 'string' && stderr !== '') this.deps.log.warn({ input: this.name, stderr }, 'error output');
+    const own = [...this.deps.names.entries()].filter(([key]) => key.startsWith(this.#key));
+    await this.report(Object.fromEntries(own.map(([, name]) => [name, null])), problem);
+  }
+
+  async report(values: Values, problem: string | undefined, declared?: Declared, tsMs?: number): Promise<void> {
+    const { log, record } = this.deps;
+    const status = problem?.slice(0, STATUS_LENGTH_MAX) ?? OK;
+    const changed = status === this.#status ? {} : { [`${this.name}_status`]: status };
+    const level = status === OK || status === WAITING ? 'info' : 'warn';
+    if (status !== this.#status) log[level]({ input: this.name, status }, 'the status of an input changed');
+    this.#status = status;
+    // The status is current, even if the values have an earlier timestamp.
+    if (tsMs === undefined) await record({ ...values, ...changed }, declared);
+    else await Promise.all([record(values, declared, tsMs), record(changed)]);
+  }
+
+  /** Counts a line or field that was not stored, and logs one a minute. */
+  skip(reason: string): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    this.#skipped++;
+    if (nowMs - this.#warnedMs < WARN_EVERY_MS) return;
+    this.#warnedMs = nowMs;
+    this.deps.log.warn({ input: this.name, reason, skippedTotal: this.#skipped }, 'skipped invalid input');
+  }
+}

@@ -1,0 +1,51 @@
+import { parseConfig } from '../../core/config/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
+import { loadMap } from '../../core/modbus/index.ts';
+import { declaredOf, type Poll, type ScheduledJob, Scheduler } from '../../core/polling/index.ts';
+import { type ModbusSettings, modbus } from '../../core/polling/modbus/index.ts';
+import type { Output } from '../gpio/index.ts';
+import type { ModbusConfig } from './config.ts';
+import { Input, type InputDeps } from './input.ts';
+
+/** A write is dropped if the bus stays busy for this long. */
+const WRITE_WAIT_MS = 5_000;
+
+/** Validates a unit, and reads its map. Throws CONFIG_UNREADABLE and CONFIG_INVALID. */
+export function modbusSettings(name: string, { url, map }: Pick<ModbusConfig, 'url' | 'map'>): ModbusSettings {
+  const settings = { url, map: typeof map === 'string' ? loadMap(map) : map };
+  return parseConfig(JSON.stringify(settings), modbus.schema, `The Modbus unit ${name}`);
+}
+
+/** A point's metric, and its output if it is a writable switch, is named `UNIT.POINT`. Throws as `modbusSettings` does. */
+export function openModbus(units: Record<string, ModbusConfig>, deps: InputDeps) {
+  const outputs = new Map<string, Output>();
+  const scheduled = new Map<string, ScheduledJob>();
+  const jobs = Object.entries(units).map(([unit, config]) => {
+    const input = new Input(unit, deps);
+    const settings = modbusSettings(unit, config);
+    const points = modbus.pointsOf(settings);
+    const declared = declaredOf(points.map((point) => ({ ...point, name: `${unit}.${point.name}` })));
+    const onPoll = (result: Poll | Error): void => {
+      const { values, errors }: Poll = result instanceof Error ? { values: {}, errors: [messageOf(result)] } : result;
+      const named = points.map(({ name }) => [`${unit}.${name}`, values[name] ?? null]);
+      void input.report(Object.fromEntries(named), errors.join(' ') || undefined, declared);
+    };
+    for (const { name } of points.filter(({ writable }) => writable === 'switch')) {
+      outputs.set(`${unit}.${name}`, async (isOn) => {
+        const job = scheduled.get(unit) as ScheduledJob;
+        await job.write(name, isOn, deps.clock.monotonicMs() + WRITE_WAIT_MS);
+        // Publishes the new state. `onPoll` gets a failure.
+        job.read(deps.clock.monotonicMs() + WRITE_WAIT_MS).catch(() => {});
+      });
+    }
+    return { unit, poller: modbus, settings, everyMs: config.intervalMs, onPoll };
+  });
+  return {
+    outputs,
+    start(): void {
+      const scheduler = new Scheduler(deps.clock);
+      for (const job of jobs) scheduled.set(job.unit, scheduler.add(job));
+    },
+    stop: () => Promise.all([...scheduled.values()].map((job) => job.remove())),
+  };
+}
