@@ -1,6 +1,13 @@
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
-import { AccountEditor, readAccounts, writeAccount } from '../../core/accounts/index.ts';
+import {
+  AccountEditor,
+  applyAccountMessage,
+  cachesOfMesh,
+  readAccounts,
+  writeAccount,
+} from '../../core/accounts/index.ts';
 import {
   type Account,
   AccountDirectory,
@@ -27,6 +34,7 @@ import { adminAccount } from '../../gateway/admin/accounts.ts';
 import { ADMIN } from '../../gateway/admin/operations.ts';
 import type { SiteKeys } from '../../gateway/admin/site-keys.ts';
 import { isContext } from './contexts.ts';
+import { ownNameIn, renamedDevices } from './device-names.ts';
 import { connectionLost, connectToBroker } from './mqtt.ts';
 import { siteKeysOf } from './site-keys.ts';
 
@@ -78,6 +86,30 @@ export class AccountAdmin extends AccountEditor {
       return await action(admin);
     } finally {
       for (const client of admin.clients) client.end();
+    }
+  }
+
+  /**
+   * Throws ACCOUNT_EXISTS if a user has one of the names, or a renamed device does. A device of that name may exist. While the mesh
+   * is down, its saved accounts are checked.
+   */
+  static async assertDeviceNames(data: string, names: readonly string[]): Promise<void> {
+    const dataDir = resolve(data);
+    if (!isContext(dataDir) && !existsSync(join(dataDir, 'mesh.json'))) return;
+    const { directory, endpoints } = await AccountAdmin.use(data, async (admin) => admin).catch((error: unknown) => {
+      if (isContext(dataDir)) throw error;
+      const admin = new AccountAdmin(dataDir);
+      const scope = { ...readSecrets(dataDir), site: admin.site, directory: admin.directory };
+      for (const cache of cachesOfMesh(dataDir))
+        if (typeof cache !== 'string') for (const message of cache) applyAccountMessage(scope, ...message, true);
+      return admin;
+    });
+    const renamed = await renamedDevices(endpoints);
+    for (const name of names) {
+      const own = ownNameIn(renamed, name);
+      const holder = directory.users.has(name) ? `There is a user named ${name}` : `${own} has been renamed to ${name}`;
+      if (directory.users.has(name) || own !== name)
+        throw new LatticeError('ACCOUNT_EXISTS', `${holder}.`, { remedy: 'Give the device another name.' });
     }
   }
 

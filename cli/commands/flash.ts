@@ -3,10 +3,16 @@ import { dataOption, jsonOption, run, whole } from '../../core/command/options.t
 import { LatticeError } from '../../core/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
+import { durationMs } from '../arguments/duration.ts';
 import { isContext } from '../clients/contexts.ts';
 import type { Audited } from './device/lock-out.ts';
 
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
+const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
+const duration = (text: string): number => {
+  if (durationMs(text) > 0) return durationMs(text);
+  throw new InvalidArgumentError('Expected a duration such as 30s or 5m.');
+};
 const hexDigest = (text: string): string => {
   if (!/^[0-9a-f]{64}$/i.test(text)) throw new InvalidArgumentError('Expected 64 hexadecimal digits.');
   return text;
@@ -23,9 +29,16 @@ export function addFlashCommand(program: Command, audited: Audited): void {
     .option('--labels <file>', 'write printable QR code labels (HTML)')
     .option('--sensors <list>', 'sensors, with @ADDRESS or @GPIO: bme280,sht3x@0x45,dht22@17 …, or none', list)
     .option('--overlay <text...>', 'other device-tree overlays, as in config.txt after dtoverlay=')
+    .option('--serial <port>', 'read lines from [NAME=]PORT[@BAUD] (default: 9600 baud); repeatable', repeated)
+    .option('--command <line>', 'run [NAME=]COMMAND at an interval and read its output; repeatable', repeated)
+    .option('--columns <list>', 'metric names for rows of bare values from --serial or --command', list)
+    .option('--modbus <url>', 'poll the Modbus unit [NAME=]URL; repeatable', repeated)
+    .option('--map <map>', 'shipped register map or map file, for each --modbus in order', repeated)
+    .option('--every <duration>', 'interval of --command (default: 1m) and --modbus (default: 10s)', duration)
     .option('--wifi-ssid <name>', 'Wi-Fi network; prompts for the passphrase')
     .option('--wifi-password-file <file>', 'read the Wi-Fi passphrase from a file')
     .option('--wifi-country <code>', 'Wi-Fi regulatory country: DE, GB, US …')
+    .option('--wifi-wpa3', 'the network allows only WPA3; puts the passphrase itself on the card')
     .option('--ssh-key <file...>', 'authorized SSH public keys (default: none)')
     .option('--user <name>', 'login user', 'pi')
     .option('--broker <url...>', 'broker URLs reachable from the device (default: from the data folder)')
@@ -58,13 +71,16 @@ export function addFlashCommand(program: Command, audited: Audited): void {
 The card holds the shim, Node.js and device credentials, so the first boot needs no network. That boot removes the
 secrets from the boot partition. A partly written card does not boot; --verify detects it (exit code 5). Mounted,
 system, virtual, empty, internal and oversized disks are refused (exit code 4). If a Pi does not join, read
-lattice-status.txt on its boot partition. --reprovision keeps a card's sensors and Wi-Fi unless you pass new ones.
+lattice-status.txt on its boot partition. --reprovision keeps a card's sensors, inputs and Wi-Fi unless you pass new
+ones; --serial none removes all inputs.
 
 Examples:
   $ lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 --dry-run
   $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 \\
       --wifi-ssid Home --wifi-country DE --ssh-key ~/.ssh/id_ed25519.pub
   $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name field --count 20 --labels labels.html --broker mqtt://10.0.0.2:1883
+  $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name shed --serial arduino=/dev/ttyACM0@115200 --command tank=/usr/local/bin/level
+  $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name cellar --modbus 'meter=rtu:///dev/ttyUSB0?unit=1&baud=9600' --map sdm120
   $ sudo lattice flash --verify /dev/sdb
   $ sudo lattice flash --reprovision /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883
   $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883 --reprovision`,
@@ -89,6 +105,8 @@ Examples:
           ...(isContext(options.data) && {
             remoteKeys: (await import('../clients/site-keys.ts')).siteKeysOf(options.data),
           }),
+          checkNames: async (names) =>
+            (await import('../clients/account-admin.ts')).AccountAdmin.assertDeviceNames(options.data, names),
           lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
         };
         return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);

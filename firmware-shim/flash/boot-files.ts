@@ -9,7 +9,7 @@ import { bootPartition, type Partition, SECTOR_BYTES } from './target/partition-
 import { writeAll } from './target/write.ts';
 
 const NAMES = [
-  ...['cmdline.txt', 'config.txt', 'issue.txt', I2C_OVERLAY_PATH],
+  ...['cmdline.txt', 'config.txt', 'issue.txt', 'lattice/shim.yaml', I2C_OVERLAY_PATH],
   ...['user-data', 'meta-data', 'network-config', 'firstrun.sh', 'rpi-preseed.toml'],
 ];
 /** Kernel files that identify 32-bit Raspberry Pi OS. It also ships kernel8.img, so that file does not prove a 64-bit image. */

@@ -11,6 +11,7 @@ import { makePayload } from './payload.ts';
 import { findFirstBoot } from './plan/first-boot.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
 import type { NodeIdentity } from './plan/identity.ts';
+import { type InputOptions, inputsYaml } from './plan/inputs.ts';
 import { planFiles } from './plan/plan.ts';
 import { configLines } from './plan/sensors.ts';
 import { progressLine } from './progress.ts';
@@ -18,7 +19,7 @@ import { type CardPlan, report } from './report.ts';
 import { type IdentityOptions, identitiesOf } from './settings.ts';
 import type { TargetLimits } from './target/block-devices.ts';
 
-export interface FlashOptions extends IdentityOptions {
+export interface FlashOptions extends IdentityOptions, InputOptions {
   sensors?: string[];
   overlay?: string[];
   init?: FirstBoot;
@@ -76,6 +77,7 @@ export async function flash(
     const targets = targetsOf(targetPath, options.count);
     const limits = limitsOf(options);
     const first = await choose(targets[0] as string, limits);
+    const inputs = inputsYaml(options, note);
     const identities = await identitiesOf(options, prompter, note);
     const image = await openImage(imagePath);
     for (const target of targets) await checkApart(imagePath, target);
@@ -84,7 +86,7 @@ export async function flash(
       note(`The image was not verified: pass --sha256, or put ${image.name}.sha256 next to it.`);
     }
     const boot = await bootFilesOf(image);
-    const plans = await plansOf(identities, boot, options);
+    const plans = await plansOf(identities, boot, { ...options, inputs });
     if (!options.dryRun) {
       for (const [index, { identity, files }] of plans.entries()) {
         const { node } = identity;
@@ -117,7 +119,8 @@ export async function reprovision(
     const boot = await bootFilesOnCard((await choose(targetPath, limits)).path);
     // Falls back to `firstrun`, the only first-boot mechanism that leaves no trace on a card that has booted.
     const init = options.init ?? findFirstBoot(boot.read, 'firstrun');
-    const plans = await plansOf(await identitiesOf(options, prompter, note), boot, { ...options, init });
+    const inputs = inputsYaml(options, note);
+    const plans = await plansOf(await identitiesOf(options, prompter, note), boot, { ...options, init, inputs });
     const { identity, files, firstBoot } = plans[0] as CardPlan;
     if (firstBoot === 'rpi-preseed') {
       throw new LatticeError('USAGE', 'An rpi-preseed system is configured only at first boot; flash the card again.');
@@ -139,14 +142,14 @@ export async function reprovision(
 async function plansOf(
   identities: readonly NodeIdentity[],
   { read, freeBytes }: BootFiles,
-  options: FlashOptions,
+  options: FlashOptions & { inputs: string | undefined },
 ): Promise<CardPlan[]> {
-  const { init, nodeBinary } = options;
+  const { init, nodeBinary, inputs } = options;
   const overlays = configLines(options, read);
   const cache = options.cache ?? join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'lattice');
   const payload = await makePayload(resolve(cache), nodeBinary);
   return identities.map((identity) => {
-    const plan = planFiles({ identity, payload, overlays, firstBoot: init, read });
+    const plan = planFiles({ identity, payload, overlays, inputs, firstBoot: init, read });
     const neededBytes = plan.files.reduce((sum, { content }) => sum + content.byteLength, SPARE_BYTES);
     if (neededBytes > freeBytes) {
       const room = `${bytes(freeBytes)} are free, and ${bytes(neededBytes)} are needed`;

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { issuedPassword } from '../../core/auth/index.ts';
+import { assertUnreserved, issuedPassword } from '../../core/auth/index.ts';
 import type { Prompter } from '../../core/command/prompter.ts';
 import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
@@ -21,7 +21,7 @@ import { systemClock } from '../../core/time/index.ts';
 import { brokerWarning } from './broker-warning.ts';
 import { cardTls } from './card-tls.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
-import { countryOf, pskOf, type Wifi } from './plan/wifi.ts';
+import { countryOf, pskOf, saePasswordOf, type Wifi } from './plan/wifi.ts';
 
 export interface IdentityOptions {
   data: string;
@@ -42,6 +42,9 @@ export interface IdentityOptions {
   wifiSsid?: string;
   wifiPasswordFile?: string;
   wifiCountry?: string;
+  wifiWpa3?: boolean;
+  /** Rejects if the mesh in `data` has given one of these names to something else. */
+  checkNames?(names: readonly string[]): Promise<void>;
   user: string;
   sshKey?: string[];
 }
@@ -61,6 +64,8 @@ export async function identitiesOf(
       `"${unfit}" is not a valid host name: use up to 63 lowercase letters, digits and dashes.`,
     );
   }
+  // A third-party broker has its own accounts.
+  if (options.passwordFile === undefined) for (const each of names) assertUnreserved(each);
   const dataDir = resolve(options.data);
   const site = options.site ?? endpointsOf(dataDir)?.site ?? SITE;
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
@@ -73,6 +78,9 @@ export async function identitiesOf(
     if (warning !== undefined) warn(`Warning: ${warning}`);
     else if (mesh !== undefined) direct.add(broker);
   }
+  const ownKey = options.siteKeyFile && readSecrets(dataDir)?.siteKey;
+  const isOwnSite = !options.siteKeyFile || ownKey === (await textOf('--site-key-file', options.siteKeyFile));
+  if (isOwnSite && options.passwordFile === undefined) await options.checkNames?.(names);
   const { passwordOf, releaseKeys } = await secretsOf(options, dataDir, names);
   const isForeign = options.broker !== undefined && (options.siteKeyFile ?? options.passwordFile) !== undefined;
   const { brokers, ca } = cardTls(
@@ -87,6 +95,8 @@ export async function identitiesOf(
   );
   const wifi = await wifiOf(options, prompter);
   const sshKeys = await sshKeysOf(options.sshKey ?? []);
+  if (wifi !== undefined && !wifi.isWpa3)
+    warn('The card gets a WPA2 key. If the network allows only WPA3, flash it with --wifi-wpa3.');
   if (wifi === undefined && options.wifiCountry !== undefined)
     warn('Warning: --wifi-country has no effect without --wifi-ssid.');
   if (sshKeys.length > 0 && !/^(?!root$)[a-z_][a-z0-9_-]{0,31}$/.test(user)) {
@@ -203,6 +213,7 @@ async function wifiOf(options: IdentityOptions, prompter: Prompter): Promise<Wif
   const { wifiSsid: ssid, wifiPasswordFile: file, wifiCountry } = options;
   if (ssid === undefined) {
     if (file !== undefined) throw new LatticeError('USAGE', '--wifi-password-file needs --wifi-ssid.');
+    if (options.wifiWpa3) throw new LatticeError('USAGE', '--wifi-wpa3 needs --wifi-ssid.');
     return undefined;
   }
   const country = countryOf(wifiCountry);
@@ -213,6 +224,7 @@ async function wifiOf(options: IdentityOptions, prompter: Prompter): Promise<Wif
     file === undefined
       ? await prompter.secret(`Passphrase for "${ssid}": `, { verbatim: true })
       : await passwordIn('--wifi-password-file', file);
+  if (options.wifiWpa3) return { ssid, psk: saePasswordOf(passphrase), country, isWpa3: true };
   return { ssid, psk: pskOf(ssid, passphrase), country };
 }
 

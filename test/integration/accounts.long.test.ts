@@ -174,7 +174,12 @@ it('keeps changes over a restart and in the audit log, and applies an edit of se
   await expectUser(changed, true);
   const added = await json('user add node-red --role operator');
   await json('user remove reader --yes');
+  const flash = async () =>
+    (await command(`flash none.img ${mesh.dataDir}/card.img --name node-red --broker mqtt://127.0.0.1:1 --dry-run`))
+      .stderr;
+  expect(await flash()).toContain('There is a user named node-red.');
   await mesh.interrupt();
+  expect(await flash()).toContain('There is a user named node-red.');
   const file = join(mesh.dataDir, 'secrets.json');
   writeFileSync(file, readFileSync(file, 'utf8').replace(changed.password, 'edited by hand'));
   await mesh.up('--no-demo');

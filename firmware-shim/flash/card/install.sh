@@ -67,11 +67,21 @@ install_shim() {
     systemctl stop lattice-shim.service
     rm -rf "$root/var/lib/lattice"
   fi
-  install -m 640 "$card/shim.yaml" "$root/etc/lattice/shim.yaml"
-  chgrp lattice "$root/etc/lattice/shim.yaml"
+  config=$root/etc/lattice/shim.yaml
+  install -m 640 "$card/shim.yaml" "$config.new"
+  # A reprovisioned card keeps its serial ports, commands and Modbus units, unless it was given new ones.
+  if [ -f "$config" ] && ! grep -qx '# Inputs' "$config.new"; then sed -n '/^# Inputs$/,$p' "$config" >>"$config.new"; fi
+  chgrp lattice "$config.new"
+  sync
+  mv "$config.new" "$config"
   if [ -f "$card/ca.pem" ]; then install -m 644 "$card/ca.pem" "$root/etc/lattice/ca.pem"; fi
-  # On Raspberry Pi OS GPIO lines belong to this group.
-  if getent group gpio >/dev/null; then usermod -aG gpio lattice; fi
+  # The groups that own GPIO lines, serial ports, and the buses that commands read on Raspberry Pi OS.
+  groups=gpio
+  if grep -qE '^(serial|commands|modbus):' "$config"; then groups="$groups dialout"; fi
+  if grep -q '^commands:' "$config"; then groups="$groups i2c spi video"; fi
+  for group in $groups; do
+    if getent group "$group" >/dev/null; then usermod -aG "$group" lattice; fi
+  done
   for unit in lattice-shim.service lattice-reboot.path lattice-reboot.service; do
     install -m 644 "$card/$unit" "$units/$unit"
   done

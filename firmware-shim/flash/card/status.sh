@@ -29,7 +29,7 @@ else
       if [ -n "$(ip -o address show scope global)" ]; then
         summary='No broker is reachable. Check its address, the firewall, and that the mesh was started with --listen.'
       else
-        summary='The Pi has no network address. Check the cable, or the Wi-Fi name, passphrase and country.'
+        summary='The Pi has no network address. Check the cable, or the Wi-Fi name, passphrase and country. A network that allows only WPA3 needs lattice flash --wifi-wpa3, and a Pi whose radio supports it.'
         units='-u NetworkManager.service -u wpa_supplicant.service -u systemd-networkd.service'
       fi
       ;;

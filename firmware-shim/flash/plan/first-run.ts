@@ -1,6 +1,11 @@
+import { LatticeError } from '../../../core/errors/index.ts';
 import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
-import { isKeyfileSafe } from './wifi.ts';
+import { isKeyfileSafe, keyfileValue } from './wifi.ts';
+
+/** imager_custom always writes `wpa-psk`. */
+const USE_SAE =
+  'sed -i s/^key-mgmt=wpa-psk/key-mgmt=sae/ /etc/NetworkManager/system-connections/preconfigured.nmconnection';
 
 function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
@@ -29,10 +34,13 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
     // userconf cancels the user-name dialog. The account gets no password.
     commands.push(`${custom} enable_ssh -k ${keys.join(' ')}`, `${userconf} ${shellQuoted(user)} ''`);
   }
-  if (wifi === undefined) commands.push(...kept(`${custom} set_wlan`));
+  if (wifi === undefined) commands.push(...kept(`${custom} set_wlan`), ...earlier.filter((line) => line === USE_SAE));
   else {
     const ssid = isBeforeBookworm || isKeyfileSafe(wifi.ssid) ? wifi.ssid : `${Buffer.from(wifi.ssid).join(';')};`;
-    commands.push(`${custom} set_wlan ${[ssid, wifi.psk, wifi.country].map(shellQuoted).join(' ')}`);
+    commands.push(`${custom} set_wlan ${[ssid, keyfileValue(wifi.psk), wifi.country].map(shellQuoted).join(' ')}`);
+    if (wifi.isWpa3 && isBeforeBookworm)
+      throw new LatticeError('IMAGE_UNUSABLE', '--wifi-wpa3 needs Raspberry Pi OS 12 (Bookworm) or newer.');
+    if (wifi.isWpa3) commands.push(USE_SAE);
   }
   // Wrapped in a function so that the shell parses it all first: the installer removes this file.
   const script = [

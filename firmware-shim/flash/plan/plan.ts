@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { commandLineText, findFirstBoot, firstBootFiles } from './first-boot.ts';
 import type { FirstBoot } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
+import { INPUTS_MARK, PI_UART } from './inputs.ts';
 import { configText } from './sensors.ts';
 
 /** The files common to all cards (shim, Node and installer), by name in the `lattice` folder. */
@@ -22,6 +23,8 @@ export interface PlanInput {
   payload: Payload;
   /** Lines of config.txt. */
   overlays: readonly string[];
+  /** The last part of shim.yaml. Default: that of an earlier flash. */
+  inputs?: string | undefined;
   firstBoot?: FirstBoot | undefined;
   read: (path: string) => string | undefined;
 }
@@ -37,7 +40,16 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
   const { identity, payload, overlays, read } = input;
   const firstBoot = input.firstBoot ?? findFirstBoot(read);
   const { files, parameters } = firstBootFiles(firstBoot, identity, read);
-  const ours: Record<string, Uint8Array> = { ...payload, 'shim.yaml': Buffer.from(shimYaml(identity)) };
+  const inputs =
+    input.inputs ?? new RegExp(`^${INPUTS_MARK}.*`, 'ms').exec(read(`${FOLDER}/shim.yaml`) ?? '')?.[0] ?? '';
+  // The header's UART is off on most models, and otherwise carries a login console.
+  const usesUart = PI_UART.test(inputs);
+  const configLines = usesUart ? [...new Set([...overlays, 'enable_uart=1'])] : overlays;
+  const commandLine = (read('cmdline.txt') ?? '').replace(
+    /\bconsole=(?:serial0|ttyAMA0|ttyS0)\S*/g,
+    usesUart ? '' : '$&',
+  );
+  const ours: Record<string, Uint8Array> = { ...payload, 'shim.yaml': Buffer.from(shimYaml(identity) + inputs) };
   if (identity.ca !== undefined) ours['ca.pem'] = Buffer.from(identity.ca);
   ours['SHA256SUMS'] = Buffer.from(sumsText(ours));
   const planned = (path: string, content: Uint8Array | string, isSecret = false): PlannedFile => ({
@@ -50,7 +62,7 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
     files: [
       ...Object.entries(ours).map(([name, content]) => planned(`${FOLDER}/${name}`, content, name === 'shim.yaml')),
       planned('lattice-status.txt', INITIAL_STATUS),
-      planned('config.txt', configText(read('config.txt') ?? '', overlays)),
+      planned('config.txt', configText(read('config.txt') ?? '', configLines)),
       ...Object.entries(files).map(([path, content]) =>
         planned(
           path,
@@ -59,7 +71,7 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
         ),
       ),
       // Written last, because it triggers the first-boot setup.
-      planned('cmdline.txt', commandLineText(read('cmdline.txt') ?? '', parameters, identity.wifi?.country)),
+      planned('cmdline.txt', commandLineText(commandLine, parameters, identity.wifi?.country)),
     ],
   };
 }

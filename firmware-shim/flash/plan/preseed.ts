@@ -1,6 +1,6 @@
 import type { FirstBootFiles } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
-import { isKeyfileSafe } from './wifi.ts';
+import { isKeyfileSafe, keyfileValue } from './wifi.ts';
 
 /** A TOML 1.0 basic string: JSON's escapes, plus DEL. */
 const quoted = (text: string): string => JSON.stringify(text).replaceAll('\x7f', '\\u007f');
@@ -26,9 +26,9 @@ export function preseedFiles({ node, wifi, user, sshKeys }: NodeIdentity): First
       ? []
       : [
           [
-            ...['[wlan]', `ssid = ${quoted(wifi.ssid)}`, `password = ${quoted(wifi.psk)}`],
+            ...['[wlan]', `ssid = ${quoted(wifi.ssid)}`, `password = ${quoted(keyfileValue(wifi.psk))}`],
             ...(isKeyfileSafe(wifi.ssid) ? [] : [`ssid_hex = "${Buffer.from(wifi.ssid).toString('hex')}"`]),
-            ...['password_encrypted = true', `country = ${quoted(wifi.country)}`],
+            ...[wifi.isWpa3 ? 'key_mgmt = "sae"' : 'password_encrypted = true', `country = ${quoted(wifi.country)}`],
           ],
         ]),
     ['[runcmd]', 'early = ["sh /boot/firmware/lattice/install.sh register"]', 'early_cmd_timeout = 30'],

@@ -3,8 +3,9 @@ import { LatticeError } from '../../../core/errors/index.ts';
 
 export interface Wifi {
   ssid: string;
-  /** The WPA pre-shared key, as 64 hexadecimal digits. */
+  /** The WPA2 pre-shared key, as 64 hexadecimal digits; with `isWpa3`, the passphrase. */
   psk: string;
+  isWpa3?: boolean;
   /** ISO 3166 alpha-2; selects the allowed channels. */
   country: string;
 }
@@ -19,6 +20,20 @@ export function pskOf(ssid: string, passphrase: string): string {
     throw new LatticeError('USAGE', 'The Wi-Fi passphrase must be 8 to 63 printable ASCII characters.');
   }
   return pbkdf2Sync(passphrase, ssid, 4_096, 32, 'sha1').toString('hex');
+}
+
+/** WPA3 (SAE) authenticates with the passphrase itself, and cannot use a derived key. Throws USAGE. */
+export function saePasswordOf(passphrase: string): string {
+  if (/^[\x20-\x7e]{8,63}$/.test(passphrase)) return passphrase;
+  throw new LatticeError(
+    'USAGE',
+    'WPA3 needs the passphrase, of 8 to 63 printable ASCII characters, not a derived key.',
+  );
+}
+
+/** Escapes a passphrase that imager_custom or rpi-preseed copies into a NetworkManager keyfile. */
+export function keyfileValue(text: string): string {
+  return text.replaceAll('\\', '\\\\').replace(/^ | $/g, '\\s');
 }
 
 /**

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { INPUTS_MARK } from '../../../firmware-shim/flash/plan/inputs.ts';
 import { sha256 } from '../../../firmware-shim/flash/plan/plan.ts';
 
 const CARD = new URL('../../../firmware-shim/flash/card/', import.meta.url);
@@ -20,14 +21,14 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 /** Runs a card's first-boot installer on a private root. */
-function install(device: string): void {
+function install(device: string, inputs = ''): void {
   mkdirSync(at('boot/lattice'), { recursive: true });
   const files: Record<string, string | Uint8Array> = {
     ...Object.fromEntries(['install.sh', ...UNITS].map((name) => [name, readFileSync(new URL(name, CARD))])),
     release: '1\n',
     'node.gz': gzipSync('node'),
     'shim.mjs.gz': gzipSync('shim'),
-    'shim.yaml': `device: ${device}\nsite: home\npassword: ${Math.random()}\n`,
+    'shim.yaml': `device: ${device}\nsite: home\npassword: ${Math.random()}\n${inputs}`,
   };
   const sums = Object.entries(files).map(([name, content]) => `${sha256(Buffer.from(content))}  ${name}\n`);
   for (const [name, content] of Object.entries({ ...files, SHA256SUMS: sums.join('') })) {
@@ -46,4 +47,18 @@ it('buffered readings survive a new password, and are not published as those of 
   install('garden');
   expect(existsSync(at('root/var/lib/lattice/readings'))).toBe(false);
   expect(readFileSync(at('root/etc/lattice/shim.yaml'), 'utf8')).toContain('garden');
+});
+
+it('keeps the inputs until a card brings others, and joins dialout only for them', () => {
+  writeFileSync(at('bin/usermod'), `#!/bin/sh\necho "$2" >>${at('groups')}\n`);
+  const config = (): string => readFileSync(at('root/etc/lattice/shim.yaml'), 'utf8');
+  const inputs = `${INPUTS_MARK}serial:\n  uno:\n    path: /dev/ttyACM0\n`;
+  install('kitchen');
+  expect(readFileSync(at('groups'), 'utf8')).toBe('gpio\n');
+  install('kitchen', inputs);
+  expect(readFileSync(at('groups'), 'utf8')).toBe('gpio\ngpio\ndialout\n');
+  install('kitchen');
+  expect(config().split(inputs)).toEqual([expect.stringMatching(/^device.*\nsite.*\npassword.*\n$/), '']);
+  install('kitchen', INPUTS_MARK);
+  expect(config()).not.toContain('serial');
 });

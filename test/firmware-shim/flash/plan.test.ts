@@ -59,6 +59,17 @@ describe.each(FIRST_BOOTS)('an image that is set up by %s', (form) => {
     }
   });
 
+  it('joins a WPA3 network with the passphrase', () => {
+    const { texts, secrets } = plan(form, { wifi: { ssid: 'Home', psk: ' back\\slash', country: 'DE', isWpa3: true } });
+    const expected = {
+      'cloud-init': /key-management: "sae"\s+password: " back\\\\slash"/,
+      firstrun: /set_wlan 'Home' '\\sback\\\\slash' 'DE'\n.*key-mgmt=sae/,
+      'rpi-preseed': /password = "\\\\sback\\\\\\\\slash"\nkey_mgmt = "sae"/,
+    };
+    expect(Object.keys(texts).filter((path) => expected[form].test(texts[path] as string))).toEqual(secrets.slice(1));
+    expect(secrets).toHaveLength(2);
+  });
+
   it('gets no user, no key and no network where none is given', () => {
     const { texts, secrets } = plan(form, { sshKeys: [], wifi: undefined });
     expect(JSON.stringify(texts)).not.toMatch(/authorized_keys|enable_ssh|userconf|wlan|wifi/);

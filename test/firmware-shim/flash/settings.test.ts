@@ -42,6 +42,10 @@ it('keeps the spaces of a passphrase, and refuses a country, SSID or user that t
   };
   const identities = (changes: object) => identitiesOf({ ...options, ...changes }, prompter, () => {});
   expect(await identities({})).toMatchObject([{ wifi: { country: 'NO', psk: pskOf('Home', ' pass phrase ') } }]);
+  expect(await identities({ wifiWpa3: true })).toMatchObject([{ wifi: { psk: ' pass phrase ', isWpa3: true } }]);
+  for (const name of ['store', 'gateway-2', 'lattice-admin'])
+    await expect(identities({ name })).rejects.toThrow('reserved');
+  await expect(identities({ name: 'broker', count: 2 })).rejects.toThrow('broker-1 is reserved');
   for (const wifiCountry of ['UK', 'EU', 'XX', 'DEU'])
     await expect(identities({ wifiCountry })).rejects.toThrow('ISO 3166');
   for (const user of ['root', 'a b', '-x']) await expect(identities({ user })).rejects.toThrow('--user');

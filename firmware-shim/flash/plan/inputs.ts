@@ -1,0 +1,73 @@
+import { stringify } from 'yaml';
+import { z } from 'zod';
+import { parseConfig } from '../../../core/config/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { checkInputs, inputsShape } from '../../inputs/config.ts';
+import { modbusSettings } from '../../inputs/modbus.ts';
+
+/** Each input is `[NAME=]VALUE`. */
+export interface InputOptions {
+  serial?: string[];
+  command?: string[];
+  modbus?: string[];
+  /** One for each Modbus unit, or one for all. */
+  map?: string[];
+  columns?: string[];
+  /** In ms. */
+  every?: number;
+}
+
+/** Starts the last part of shim.yaml. card/install.sh keeps that part if a reprovisioned card has none. */
+export const INPUTS_MARK = '# Inputs\n';
+/** The names of the UART on the Pi's GPIO header. */
+export const PI_UART = /\/dev\/(?:serial0|ttyAMA0|ttyS0)\b/;
+
+/** The inputs' part of shim.yaml; undefined if no option names one. Throws USAGE, CONFIG_UNREADABLE and CONFIG_INVALID. */
+export function inputsYaml(options: InputOptions, warn: (text: string) => void): string | undefined {
+  const { serial, command, modbus, map = [], columns, every: intervalMs } = options;
+  if (columns && (serial?.length ?? 0) + (command?.length ?? 0) !== 1)
+    throw usage('--columns needs exactly one --serial or --command');
+  if (intervalMs !== undefined && !command && !modbus) throw usage('--every needs --command or --modbus');
+  const units = named('modbus', modbus);
+  if (map.length !== units.length && (map.length !== 1 || units.length === 0))
+    throw usage('Give one --map for each --modbus, or one for all');
+  if (!serial && !command && !modbus) return undefined;
+  const ports = named('serial', serial).map(([name, port]) => {
+    const [, path, baud] = /^(.*?)(?:@(\d+))?$/s.exec(port) ?? [];
+    if (path?.includes('@')) throw usage(`--serial takes [NAME=]PORT[@BAUD], not ${JSON.stringify(port)}`);
+    return [name, { path, baud: baud && Number(baud), columns }];
+  });
+  const commands = named('command', command).map(([name, run]) => {
+    if (/\/home\/|\/root\/|(?:^|\s)(?:~\/|sudo\s)/.test(run))
+      warn(
+        `Warning: the command ${name} runs without sudo and cannot see home folders. Put scripts in /usr/local/bin.`,
+      );
+    return [name, { run, intervalMs, columns }];
+  });
+  // A map is copied into the configuration, since its file is not on the Pi.
+  const polled = units.map(([name, url], at) => [
+    name,
+    { ...modbusSettings(name, { url, map: map[at] ?? map[0] ?? '' }), intervalMs },
+  ]);
+  const sections = Object.entries({ serial: ports, commands, modbus: polled }).filter(([, list]) => list.length > 0);
+  if (sections.length === 0) return INPUTS_MARK;
+  const yaml = stringify(Object.fromEntries(sections.map(([key, list]) => [key, Object.fromEntries(list)])), {
+    aliasDuplicateObjects: false,
+  });
+  parseConfig(yaml, z.object(inputsShape).superRefine(checkInputs), 'The list of inputs', 'USAGE');
+  return INPUTS_MARK + yaml;
+}
+
+function named(kind: string, values: readonly string[] = []): [name: string, value: string][] {
+  const given = values.filter((value) => value !== 'none');
+  const entries = given.map((text, at): [string, string] => {
+    const [, name = at === 0 ? kind : `${kind}_${at + 1}`, value = ''] = /^(?:([\w.-]+)=)?(.*)$/s.exec(text) ?? [];
+    return [name, value];
+  });
+  if (new Map(entries).size < entries.length) throw usage(`Two of --${kind} have the same name`);
+  return entries;
+}
+
+function usage(problem: string): LatticeError {
+  return new LatticeError('USAGE', `${problem}.`);
+}
