@@ -56,6 +56,11 @@ export function deviceRotate(
     const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, audited, act));
     if (kind)
       return credentials(admin, `${device} has a new URL; the earlier one is revoked.`, { device, kind, ...issued });
+    if (admin.directory.records.get(device)?.poll !== undefined && issued.certificate === undefined)
+      return {
+        json: { site: admin.site, device, isPolled: true },
+        text: `${name} is polled under a new password, which only the site needs; earlier ones are revoked.`,
+      };
     const headline = `${device} has a new password${issued.certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
     return credentials(admin, headline, { device, ...issued });
   });

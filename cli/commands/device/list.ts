@@ -9,7 +9,7 @@ import {
   pollStateSchema,
   SIMULATOR,
 } from '../../../core/protocol/index.ts';
-import { createReader, importedDevices, type Series } from '../../../core/store-client/index.ts';
+import { createReader, importedDevices, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
 import { ownNameIn, renamedDevices } from '../../clients/device-names.ts';
@@ -182,13 +182,13 @@ async function withImported(admin: AccountAdmin): Promise<Device[]> {
   const isWanted = (name: string): boolean =>
     devices.get(name)?.lastSeenMs === undefined && !directory.records.get(name)?.isRemoved;
   const query = async (text: string): Promise<Series[]> => {
-    if (endpoints.store.driver === undefined) return queryStore(endpoints, text, STORE_TIMEOUT_MS);
+    if (outputOf(endpoints.store).isEmbedded) return queryStore(endpoints, text, STORE_TIMEOUT_MS);
     const target = { ...externalTarget(endpoints.dataDir, endpoints), timeoutMs: STORE_TIMEOUT_MS };
     const reader = createReader(target, { clock: systemClock });
     return Promise.resolve(reader.query?.(text) ?? []).finally(() => reader.close());
   };
   const imported = await importedDevices(query, site, isWanted).catch(() => {
-    if (endpoints.store.driver === undefined)
+    if (outputOf(endpoints.store).isEmbedded)
       process.stderr.write('The store did not respond: imported devices are not shown.\n');
     return [];
   });
