@@ -1,4 +1,4 @@
-import { DECLARE_KEY, type Declared } from '../protocol/index.ts';
+import { DECLARE_KEY, type Declared, decodeMessage, meshTopic, type NormalReading } from '../protocol/index.ts';
 import type { Point, Poll } from './descriptor.ts';
 
 export function declaredOf(points: readonly Point[]): Declared {
@@ -13,4 +13,13 @@ export function stateEncoder(points: readonly Point[]): (values: Poll['values'],
   const declared = declaredOf(points);
   return (values, isUnheard) =>
     JSON.stringify({ ...values, [DECLARE_KEY]: isUnheard ? { ...declared, isUnheard } : declared });
+}
+
+/** Decodes a `state` payload as gateways will. Throws their error if it has no valid reading. */
+export function decodePoll(payload: Uint8Array, nowMs: number): NormalReading[] {
+  const message = { topic: meshTopic('site', 'device', 'state'), payload, receivedMs: Math.round(nowMs), account: '' };
+  const updates = decodeMessage(message, { site: 'site', timeZone: 'UTC' });
+  const readings = updates.flatMap(({ reading }) => reading ?? []);
+  if (readings.length === 0 && updates[0]?.error !== undefined) throw updates[0].error;
+  return readings;
 }

@@ -3,18 +3,11 @@ import { issuedPassword } from '../../core/auth/index.ts';
 import { duration, oneLine } from '../../core/command/output.ts';
 import { CallServer, MemoryCallRecords } from '../../core/device/calls/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import {
-  type Point,
-  type Poll,
-  type Poller,
-  type Polling,
-  type ScheduledJob,
-  type Scheduler,
-  stateEncoder,
-} from '../../core/polling/index.ts';
+import type { Point, Poll, Poller, Polling, ScheduledJob, Scheduler } from '../../core/polling/index.ts';
 import type { PollState } from '../../core/protocol/index.ts';
 import { BrokerLink, type LinkOptions } from './link.ts';
 import { methodsOf } from './methods.ts';
+import { StateMessages } from './states.ts';
 
 /** A poll is dropped, and counted as skipped, while this many of the device's messages await the broker's acknowledgement. */
 const IN_FLIGHT_MAX = 16;
@@ -30,7 +23,7 @@ export interface Host extends Pick<LinkOptions, 'site' | 'brokers' | 'tls' | 'cl
   counts: { polls: number; failed: number; skipped: number };
   /** The present name of an account's device, which may have been renamed. */
   nameOf(account: string): string;
-  /** The metrics that an account's device has reported. */
+  /** The metrics for which an account's device has reported a value. */
   metricsOf(account: string): string[];
   log: Logger;
 }
@@ -49,7 +42,7 @@ export class PolledDevice {
   readonly #host: Host;
   readonly #link: BrokerLink;
   readonly #points: Point[];
-  readonly #encode: ReturnType<typeof stateEncoder>;
+  readonly #messages: StateMessages;
   /** Set while connected to a broker. */
   #active: { job: ScheduledJob; calls: CallServer } | undefined;
   /** Undefined until the first poll on this connection. */
@@ -63,7 +56,7 @@ export class PolledDevice {
     this.assignment = assignment;
     this.#host = host;
     this.#points = poller.pointsOf(settings);
-    this.#encode = stateEncoder(this.#points);
+    this.#messages = new StateMessages(this.#points, () => host.metricsOf(name));
     this.#link = new BrokerLink({
       ...host,
       username: name,
@@ -119,7 +112,7 @@ export class PolledDevice {
   }
 
   #report(result: Poll | Error, skippedBefore: number): void {
-    const { counts, clock, log, metricsOf, nameOf } = this.#host;
+    const { counts, clock, log, nameOf } = this.#host;
     const { name } = this.assignment;
     const isFailed = result instanceof Error;
     const isDropped = !isFailed && this.#link.inFlight >= IN_FLIGHT_MAX;
@@ -129,11 +122,9 @@ export class PolledDevice {
     counts.skipped += skipped;
     this.#skippedShare += (skipped / (skipped + 1) - this.#skippedShare) / SKIPS.polls;
     if (isDropped) return;
-    if (!isFailed) this.#link.publish('state', result.payload ?? this.#encode(result.values));
-    else if (this.#state !== 'failed') {
-      const names = this.#points.length > 0 ? this.#points.map((point) => point.name) : metricsOf(name);
-      const nulls = Object.fromEntries(names.map((each) => [each, null]));
-      if (names.length > 0) this.#link.publish('state', this.#encode(nulls, true));
+    if (!isFailed || this.#state !== 'failed') {
+      const messages = isFailed ? this.#messages.ofFailure() : this.#messages.ofPoll(result, clock.wallMs());
+      for (const message of messages) this.#link.publish('state', message);
     }
     const error = oneLine(isFailed ? result.message : result.errors.join(' '), ERROR_LENGTH_MAX);
     const state = isFailed ? 'failed' : error === '' ? 'ok' : 'partial';
@@ -156,11 +147,8 @@ export class PolledDevice {
     const poll: PollState = { source, everyMs, node, revision, outputs, state, ...this.#lastError };
     this.#announcedName = nameOf(name);
     this.#link.publish('availability', state === 'failed' ? 'offline' : 'online', true);
-    this.#link.publish(
-      'meta',
-      JSON.stringify({ name: this.#announcedName, model: kind, source: 'sensor', poll }),
-      true,
-    );
+    const meta = { name: this.#announcedName, model: kind, source: 'sensor', poll };
+    this.#link.publish('meta', JSON.stringify(meta), true);
   }
 }
 

@@ -45,7 +45,8 @@ export function followPolledDevices(options: PollingPartsOptions): PollingParts 
       nameOf,
       metricsOf: (account) => {
         const [where, name] = [config.site, nameOf(account)];
-        return Object.keys(fleet.device(where, name, readings.registry.get(where, name))?.metrics ?? {});
+        const { metrics = {}, settings } = fleet.device(where, name, readings.registry.get(where, name)) ?? {};
+        return Object.keys(metrics).filter((each) => metrics[each] !== null && settings?.[each]?.formula === undefined);
       },
       log: deps.log,
     });

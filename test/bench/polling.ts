@@ -28,7 +28,7 @@ Exit code 1 when a goal is missed.
 
 const options = readOptions(HELP, { units: TEXT, quick: FLAG });
 const units = Array.from({ length: wholeNumber('units', options.units, 200) }, (_, at) => at + 1);
-const [WARM_UP_S, MEASURED_S, PEER_S] = options.quick ? [5, 5, 3] : [30, 30, 10];
+const [WARM_UP_S, MEASURED_S, PEER_S] = options.quick ? [5, 5, 3] : [20, 30, 5];
 const REGISTERS = 20;
 const GOALS = { cpuPercent: 15, storedPercent: 99, takeoverS: 15 };
 const registers = Array.from({ length: REGISTERS }, (_, at) => ({ name: `r${at}`, input: at, scale: 0.1, unit: 'V' }));

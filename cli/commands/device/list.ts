@@ -168,7 +168,7 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise
     const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : unregistered;
     const mark =
       !isRegistered && live.get(device)?.meta?.['manufacturer'] === SIMULATOR && ({ simulated: true } as const);
-    const poll = pollStateSchema.safeParse(live.get(device)?.meta?.['poll']).data;
+    const poll = isLockedOut ? undefined : pollStateSchema.safeParse(live.get(device)?.meta?.['poll']).data;
     const topic = meshTopic(site, own, 'state');
     return [{ site, device, account, topic, metrics: {}, ...live.get(device), ...mark, poll }];
   });

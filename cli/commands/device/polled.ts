@@ -5,10 +5,9 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { type Polling, parsePolling } from '../../../core/polling/index.ts';
+import { decodePoll, type Polling, parsePolling } from '../../../core/polling/index.ts';
 import {
   type DeviceLabel,
-  decodeMessage,
   deviceMetaSchema,
   meshTopic,
   type NormalReading,
@@ -114,8 +113,7 @@ async function watch(client: MqttClient, site: string, device: string, revision:
   return async (): Promise<FirstPoll> => {
     await waitAtMost(systemClock, FIRST_POLL_MS_MAX, reported.promise);
     if (poll === undefined || poll.state === 'failed' || payload === undefined) return { poll, reading: undefined };
-    const message = { topic: stateTopic, payload, receivedMs: Math.round(systemClock.wallMs()), account: device };
-    return { poll, reading: decodeMessage(message, { site, timeZone: 'UTC' }).at(-1)?.reading };
+    return { poll, reading: decodePoll(payload, systemClock.wallMs()).at(-1) };
   };
 }
 

@@ -1,9 +1,10 @@
 import { STATUS_CODES } from 'node:http';
 import { unescape as percentDecoded } from 'node:querystring';
 import { fetchFaultOf, LatticeError } from '../../errors/index.ts';
-import { decodeMessage, meshTopic, READING_LIMITS, valuesOf } from '../../protocol/index.ts';
+import { READING_LIMITS, valuesOf } from '../../protocol/index.ts';
 import type { Clock } from '../../time/index.ts';
 import type { Connection, Poll } from '../descriptor.ts';
+import { decodePoll } from '../message.ts';
 import type { HttpSettings } from './index.ts';
 
 /** The timeout covers the whole exchange, and the size is measured after decompression. */
@@ -17,7 +18,7 @@ export function httpConnection(clock: Clock): Connection<HttpSettings> {
       const late = (): void => request.abort(failure(`No complete response within ${LIMITS.timeoutMs / 1_000} s`));
       const timer = clock.setTimer(LIMITS.timeoutMs, late);
       try {
-        return pollOf(await bodyOf(await get(settings, request.signal)), Math.round(clock.wallMs()));
+        return pollOf(await bodyOf(await get(settings, request.signal)), clock.wallMs());
       } catch (error) {
         throw error instanceof LatticeError ? error : failure(`The request failed: ${fetchFaultOf(error)}`);
       } finally {
@@ -61,13 +62,11 @@ async function bodyOf({ body }: Response): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** Decodes the body as gateways will, so that a response without readings is a failed poll rather than a dead letter. */
-function pollOf(payload: Buffer, receivedMs: number): Poll {
+/** A response without readings is a failed poll rather than a dead letter. */
+function pollOf(payload: Buffer, nowMs: number): Poll {
   if (/^\s*</.test(payload.toString('utf8', 0, 200))) throw failure('The response is HTML or XML, not JSON');
-  const message = { topic: meshTopic('site', 'device', 'state'), payload, receivedMs, account: '' };
-  const updates = decodeMessage(message, { site: 'site', timeZone: 'UTC' });
-  const readings = updates.flatMap(({ reading }) => reading ?? []);
-  if (readings.length === 0) throw updates[0]?.error ?? failure('The response has no readings');
+  const readings = decodePoll(payload, nowMs);
+  if (readings.length === 0) throw failure('The response has no readings');
   return { values: Object.assign({}, ...readings.map(valuesOf)), errors: [], payload };
 }
 

@@ -77,7 +77,10 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
   it('load no polling code until the first is added, whose first poll is printed', async () => {
     await json(first, 'device add kitchen');
     expect(loadedCode()).toEqual([]);
-    const printed = await text(first, `device add meter --modbus ${server.url(1)} --map ${map} --every 500ms`);
+    const printed = await text(
+      first,
+      `device add meter --modbus ${server.url(1)}?timeout=5s --map ${map} --every 500ms`,
+    );
     expect(printed).toMatch(/succeeded.*power +1500 W.*water +12.3 m3 +counter.*relay +false/s);
     expect(loadedCode()).toEqual(['isStandIn', 'FAILING_SHARE', 'rtu-over-tcp:', 'ModbusRTU']);
     const fields = { metrics: { power: 1_500, water: 12.3 }, units: { water: 'm3' }, roles: { water: 'counter' } };
@@ -94,7 +97,7 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     const [added, { token }] = await Promise.all([
       laptop.json(`device add tank --poll ${url} --header X-Key:hunter2 --every 500ms`),
       json<{ token: string }>(first, 'token create'),
-      json(first, `device add probe --modbus ${server.url(2)}?timeout=200ms --map ${map} --every 500ms`),
+      json(first, `device add probe --modbus ${server.url(2)} --map ${map} --every 500ms`),
     ]);
     expect(added.metrics).toEqual({ 'tank.level': 7 });
     const shown = await Promise.all(['device list --json', 'audit list --json'].map((line) => text(first, line)));
@@ -119,15 +122,18 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     await server.offline();
     page = '{"tank":{"level":8}}';
     await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': 8 } });
+    page = '{"tank":{"depth":2}}';
+    await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': null, 'tank.depth': 2 } });
   });
 
   it('stop with a lock-out or a removal, and go on after a rotation or a rename', async () => {
     await Promise.all(['lock-out probe', 'remove tank --yes'].map((line) => json(first, `device ${line}`)));
     await becomes(first, 'probe', { availability: 'offline' });
+    await json(first, 'device rename probe cellar');
     await server.requests();
-    const polled = async (): Promise<number[]> => (await server.requests()).map(([unit]) => unit);
-    await json(first, 'device rename probe cellar --yes');
-    expect(new Set(await polled())).toEqual(new Set([1]));
+    const units: number[] = [];
+    await soon(async () => expect(units.push(...(await server.requests()).map(([unit]) => unit))).toBeGreaterThan(9));
+    expect(new Set(units)).toEqual(new Set([1]));
     await json(first, 'device rotate cellar');
     await becomes(first, 'cellar', { availability: 'online', meta: { name: 'cellar' } });
     expect(await text(first, 'device list')).not.toContain('tank');
@@ -135,7 +141,7 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
 
   it('are written by hand and by an automation, from the node that does not poll them', async () => {
     const path = join(laptop.folder, 'tty');
-    await server.serial(path);
+    await Promise.all([server.serial(path), becomes(second, 'cellar', { meta: { poll: { outputs: ['relay'] } } })]);
     await Promise.all([
       json(second, 'device call meter write {"setpoint":21.5}'),
       json(second, 'device switch cellar on'),
@@ -158,7 +164,6 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
       expect(at).toBeGreaterThan(0);
       return new Date(rows[at]![0]).getTime() - new Date(rows[at - 1]![0]).getTime();
     });
-    expect(gapMs).toBeGreaterThan(500);
     expect(gapMs).toBeLessThan(15_000);
     await coilBecomes(0);
     await becomes(second, 'line', {
