@@ -42,7 +42,7 @@ export interface DeviceOptions<S extends Settings = Settings> extends Login {
   site?: string | undefined;
   /** Default: from `topic`, or else the username. */
   device?: string | undefined;
-  /** Holds unsent readings and the settings. Default: `~/.local/state/lattice/devices/SITE/DEVICE`. */
+  /** Holds unsent readings and the settings. Default: `~/.local/state/lattice/devices/DEVICE@SITE`. */
   dataDir?: string | undefined;
   /** The disk buffer's limit, beyond which the oldest readings are dropped and reported. Default: 64 MiB. */
   bufferBytesMax?: number | undefined;

@@ -144,7 +144,7 @@ function configOf<S extends Settings>(options: DeviceOptions<S>, brokers: string
     brokers,
     username,
     password,
-    dataDir: resolve(options.dataDir ?? join(stateDir(), 'lattice/devices', site, device)),
+    dataDir: resolve(options.dataDir ?? join(stateDir(), 'lattice/devices', `${device}@${site}`)),
     buffer: { bytesMax: bufferBytesMax, wear: 'normal' },
     time: { mode: options.time === 'system' ? 'system' : 'mqtt', servers: [], waitMsMax: TIME_WAIT_MS },
     windowMax: 64,

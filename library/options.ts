@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { type DeviceTls, readDeviceTls } from '../core/device/tls/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { isTlsUrl, tlsUrl } from '../core/net/index.ts';
-import { brokerUrlSchema, isMeshName } from '../core/protocol/index.ts';
+import { brokerUrlSchema, isMeshName, parseMeshTopic } from '../core/protocol/index.ts';
 import type { DeviceOptions, Login, SubscribeOptions } from './api.d.ts';
 
 /** A schema for every key of the public type, so that an option cannot be declared and then refused. */
@@ -31,7 +31,7 @@ const PRINTED = ['host', 'port', 'tlsUrl', 'expiresAt', 'role', 'device', 'topic
 
 export const DEVICE_OPTIONS = {
   ...LOGIN,
-  topic: text.regex(/^mesh\/v1\/[\w.-]{1,64}\/[\w.-]{1,64}\/state$/, 'must be mesh/v1/SITE/DEVICE/state'),
+  topic: text.refine((topic) => parseMeshTopic(topic)?.kind === 'state', 'must be mesh/v1/SITE/DEVICE/state'),
   site: name,
   device: name,
   dataDir: text,

@@ -22,7 +22,8 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
   const filters = (devices ?? ['+']).map((device) => streamTopic(site, device));
   const state = new ConnectionState();
   const closed = new AbortController();
-  let next = Promise.withResolvers<{ reading: Reading; acknowledge: () => void } | undefined>();
+  let held: { reading: Reading; acknowledge: () => void } | undefined;
+  let wake = (): void => {};
   let leave = (): void => {};
   const roaming = new Roaming({ brokers, clock, random: systemRandom(), onLeave: () => leave() });
 
@@ -49,7 +50,8 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
           return acknowledge();
         // A reading can precede the SUBACK, which then waits behind it.
         online();
-        next.resolve({ reading, acknowledge });
+        held = { reading, acknowledge };
+        wake();
       };
       client.on('connect', () => {
         roaming.connected(broker);
@@ -69,6 +71,8 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
       });
       client.once('close', () => {
         client.end(true);
+        // Packets that it has already parsed must not replace the next connection's reading.
+        client.handleMessage = () => {};
         leave = () => {};
         if (!closed.signal.aborted) state.offline(reason);
         resolve(how);
@@ -85,17 +89,17 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
   const close = (): Promise<void> => {
     if (!closed.signal.aborted) leave();
     closed.abort();
-    next.resolve(undefined);
+    wake();
     return running;
   };
   async function* readings(): AsyncGenerator<Reading> {
     try {
       while (!closed.signal.aborted) {
-        const taken = await next.promise;
-        if (taken === undefined) return;
-        next = Promise.withResolvers();
-        yield taken.reading;
-        taken.acknowledge();
+        const taken = held;
+        held = undefined;
+        if (taken === undefined) await new Promise<void>((resolve) => (wake = resolve));
+        else yield taken.reading;
+        taken?.acknowledge();
       }
     } finally {
       await close();

@@ -5,6 +5,7 @@ import type { MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { fullStatus } from '../../cli/commands/status/status.ts';
+import { basicAuthHeader } from '../../core/auth/index.ts';
 import { connect, json, kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, ROOT, TestMesh } from '../support/mesh.ts';
@@ -105,6 +106,17 @@ describe("a new user's first month on three nodes", () => {
     await drained(leader);
     await settled(async () => expect(await stored(survivor, 'cellar')).toEqual([20.7, 21]));
     await eventually(async () => expect(streamed.size).toBe(sent));
+  });
+
+  it('shows Prometheus the same corrected values on every node', async () => {
+    for (const { endpoints } of nodes) {
+      const headers = { authorization: basicAuthHeader(endpoints.username, endpoints.password) };
+      await settled(async () => {
+        const page = await (await fetch(`${endpoints.gateways[0]?.http}/metrics/readings`, { headers })).text();
+        expect(page).toContain('temperature_celsius{site="home",device="freezer",metric="temperature"} -18.5\n');
+        expect(page.match(/device="cellar",metric=.*/g)).toEqual(['device="cellar",metric="humidity"} 0.5']);
+      });
+    }
   });
 
   it('goes on correcting after the leader dies', async () => {

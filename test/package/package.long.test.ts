@@ -16,6 +16,7 @@ import {
 } from '../support/installed-package.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
+import { describeLibrary } from './library.ts';
 
 vi.setConfig({ testTimeout: INSTALL_TIMEOUT_MS, hookTimeout: INSTALL_TIMEOUT_MS });
 
@@ -47,8 +48,8 @@ async function expectWorking(executable: string): Promise<void> {
   expect(hash).toBe(await output(process.execPath, join(ROOT, 'lattice.ts'), ...sim));
 }
 
-test('ships the data files and licenses, and neither tests nor TypeScript', () => {
-  expect(globSync(['test', '**/*.ts'], { cwd: installed, exclude: ['node_modules'] })).toEqual([]);
+test('ships the data files and licenses, and neither tests nor TypeScript source', () => {
+  expect(globSync(['test', '**/*.ts'], { cwd: installed, exclude: ['node_modules'] })).toEqual(['library/api.d.ts']);
   const data = globSync('*/**/*.{json,yaml,csv,env,sh,service,path,conf}', {
     cwd: ROOT,
     exclude: ['node_modules', 'test', 'dist', 'scripts'],
@@ -123,6 +124,8 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
     expect(readFileSync(log, 'utf8')).not.toMatch(/Cannot find|is not defined|Warning:/);
   }
 });
+
+describeLibrary(project);
 
 test('writes a shim bundle that runs on its own', async () => {
   const bundle = join(folder, 'shim.mjs');

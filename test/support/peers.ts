@@ -20,6 +20,8 @@ const PEERS = {
   [ZOOKEEPER_JAR]: 'zookeeper',
   java: 'default-jre-headless',
   curl: 'curl',
+  prometheus: 'prometheus',
+  promtool: 'prometheus',
   openssl: 'openssl',
   tcpdump: 'tcpdump',
   keepalived: 'keepalived',
