@@ -60,7 +60,7 @@ await build({
   platform: 'node',
   external: EXTERNAL,
   logLevel: 'silent',
-  plugins: [oneByteSource()],
+  plugins: [withoutGlobals(), oneByteSource()],
   transform: {
     target: 'node20',
     inject: { 'Promise.withResolvers': [resolve('library/with-resolvers.ts'), 'withResolvers'] },
@@ -142,6 +142,19 @@ function withoutJsonSchemas(): Plugin {
       handler: () => '\0no-json-schema.cjs',
     },
     load: { filter: { id: /no-json-schema\.cjs$/ }, handler: () => stub },
+  };
+}
+
+/** Keeps the library from sharing zod's configuration with its host, and omits mqtt.js's browser timers, which set a global. */
+function withoutGlobals(): Plugin {
+  return {
+    name: 'without-globals',
+    resolveId: { filter: { id: /^worker-timers$/ }, handler: () => '\0no-worker-timers.cjs' },
+    load: { filter: { id: /no-worker-timers\.cjs$/ }, handler: () => 'module.exports = {};' },
+    transform: {
+      filter: { id: /\/node_modules\/zod\//, code: 'globalThis.__zod_' },
+      handler: (code) => `const own = {};\n${code.replace(/globalThis(?=\)?\.__zod_)/g, 'own')}`,
+    },
   };
 }
 

@@ -68,7 +68,7 @@ describeWithPeers('Prometheus', ['prometheus'], () => {
       clearInterval(publishing);
       await client.endAsync(true);
     });
-    await json(node, 'device label freezer --location "Kühl\\raum"');
+    await json(node, 'device set freezer --location "Kühl\\raum"');
     await eventually(() => json(node, 'metric set freezer temperature --offset -0.5'));
 
     const of = (name: string): string => `lattice_${name} freezer "Kühl\\raum"`;

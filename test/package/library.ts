@@ -21,8 +21,11 @@ export function describeLibrary(project: string): void {
   }
 
   /** Runs an example until the test ends; the result returns its output so far. */
-  function example(name: string): () => string {
-    cpSync(join(examples, name), join(project, name));
+  function example(name: string, url: string): () => string {
+    writeFileSync(
+      join(project, name),
+      readFileSync(join(examples, name), 'utf8').replace('mqtt://127.0.0.1:1883', url),
+    );
     const env = { ...process.env, XDG_STATE_HOME: join(project, 'state') };
     const child = spawn(USER_NODE, [name], { cwd: project, env });
     onTestFinished(() => void child.kill('SIGKILL'));
@@ -33,7 +36,7 @@ export function describeLibrary(project: string): void {
 
   describe('the library', () => {
     let node: TestMesh;
-    let logins: { greenhouse: object; cellar: object; script: object };
+    let url: string;
 
     beforeAll(async () => {
       node = Object.assign(await TestMesh.prepare(), { command: 'serve' });
@@ -43,14 +46,14 @@ export function describeLibrary(project: string): void {
         json(node, 'device add cellar'),
         json(node, 'user add script --role reader'),
       ]);
-      logins = { greenhouse, cellar, script: { ...reader, url: greenhouse.url } };
-      for (const [name, login] of Object.entries(logins))
+      url = greenhouse.url;
+      for (const [name, login] of Object.entries({ greenhouse, cellar, script: reader }))
         writeFileSync(join(project, `${name}.json`), JSON.stringify(login));
     });
     afterAll(() => node?.destroy());
 
     test('runs its examples: readings over TLS, a method and a setting', async () => {
-      const [subscriber, device] = [example('subscriber.mjs'), example('device.mjs')];
+      const [subscriber, device] = [example('subscriber.mjs', url), example('device.mjs', url)];
       await eventually(() => expect(device()).toContain('Connected to mqtts://'));
       const [call] = await Promise.all([
         json(node, 'device call greenhouse water {"seconds":10}'),
@@ -87,13 +90,13 @@ export function describeLibrary(project: string): void {
         const [greenhouse, cellar, reader] = ['greenhouse', 'cellar', 'script'].map((name) => require('./' + name + '.json'));
         const codeOf = (error) => error instanceof LatticeError && error.code;
         (async () => {
-          const session = { ...reader, devices: ['cellar'], session: 'two' };
-          await (await subscribe(session)).close();
           const { url, username, password, topic } = cellar;
+          const session = { ...reader, url, devices: ['cellar'], session: 'two' };
+          await (await subscribe(session)).close();
           const refusals = await Promise.all([
             connect({ url, username, password: 'wrong', topic }).catch(codeOf),
             connect({ ...greenhouse, url: greenhouse.tlsUrl, urls: [], ca: undefined }).catch(codeOf),
-            subscribe({ ...reader, password: 'wrong' }).catch(codeOf),
+            subscribe({ ...reader, url, password: 'wrong' }).catch(codeOf),
           ]);
           const devices = await Promise.all([connect(greenhouse), connect({ url, username, password, topic })]);
           for (const device of devices) await device.record({ level: 7 });
@@ -120,9 +123,9 @@ export function describeLibrary(project: string): void {
 
     test('has no server code, and imports only Node.js', () => {
       const code = readFileSync(join(installed, 'dist/library/index.js'), 'utf8');
-      const modules = [...code.matchAll(/^\/\/#region (\S+)/gm)].map(([, path]) => path as string);
+      const modules = [...code.matchAll(/^\/\/ (\S+)$/gm)].map(([, path]) => path as string);
       expect(modules).toContain('core/device/uplink/publisher.ts');
-      const own = modules.filter((path) => !/node_modules|rolldown/.test(path));
+      const own = modules.filter((path) => !/node_modules|\\0/.test(path));
       expect(own.filter((path) => !/^(core|library)\/|^package\.json$/.test(path))).toEqual([]);
       expect(modules.filter((path) => /node_modules\/(aedes|fastify|pino|commander|prom-client)/.test(path))).toEqual(
         [],
