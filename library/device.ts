@@ -1,15 +1,9 @@
-import { homedir, hostname } from 'node:os';
-import { join, resolve } from 'node:path';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
 import { z } from 'zod';
 import { builtInMethods, CallLog, CallServer, method } from '../core/device/calls/index.ts';
 import { ShadowClient } from '../core/device/link/index.ts';
-import {
-  openUplink,
-  SettingsFile,
-  type Uplink,
-  type UplinkConfig,
-  type UplinkLog,
-} from '../core/device/uplink/index.ts';
+import { openUplink, SettingsFile, type Uplink, type UplinkLog } from '../core/device/uplink/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
 import { machineBoot } from '../core/files/index.ts';
 import type { DeviceMeta } from '../core/protocol/index.ts';
@@ -18,11 +12,10 @@ import { systemClock as clock, waitAtMost } from '../core/time/index.ts';
 import { VERSION } from '../core/version.ts';
 import type { Counts, Device, DeviceOptions, Settings } from './api.d.ts';
 import { ConnectionState } from './connection.ts';
+import { configOf, sameType } from './device-config.ts';
 import { checkOptions, DEVICE_OPTIONS, invalid } from './options.ts';
 import { checkReading } from './reading.ts';
 
-const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
-const TIME_WAIT_MS = 10_000;
 /** Exceeds the wait for time sync, so that a program that records one reading and closes gets it sent. */
 const CLOSE_TIMEOUT_MS = 15_000;
 /** How long `close` waits for running methods, one of which may be its caller. */
@@ -57,7 +50,11 @@ export async function connect<S extends Settings = Record<never, never>>(
         state.online(broker);
       },
       down: (error) => state.offline(error),
-      refused: (error) => state.offline(error),
+      refused({ code, message, cause }) {
+        // A broker answers alike for a wrong password and for another device's topics.
+        const remedy = `Check the login, and that it belongs to the device ${name} of the site ${site}.`;
+        state.offline(new LatticeError(code, message, { cause, ...(code === 'AUTH_FAILED' && { remedy }) }));
+      },
       heard(kind, payload) {
         if (closing !== undefined) return;
         if (kind === 'cmd') void calls.take(payload);
@@ -127,37 +124,6 @@ export async function connect<S extends Settings = Record<never, never>>(
   };
   uplink.start();
   return state.first(device, brokers.length * uplink.account.passwords.length);
-}
-
-function configOf<S extends Settings>(options: DeviceOptions<S>, brokers: string[]): UplinkConfig {
-  const { username, password, topic = '', bufferBytesMax = BUFFER_BYTES_MAX } = options;
-  const [, , topicSite, topicDevice] = topic.split('/');
-  const { site = topicSite, device = topicDevice ?? username } = options;
-  if (site === undefined || !DEVICE_OPTIONS.device.safeParse(device).success || device === undefined)
-    throw invalid('topic: is required, such as mesh/v1/home/greenhouse/state, or else site and device.');
-  // systemd sets STATE_DIRECTORY for a service with StateDirectory=, which may have no home folder.
-  const { STATE_DIRECTORY, XDG_STATE_HOME } = process.env;
-  const stateDir = (): string => STATE_DIRECTORY?.split(':')[0] || XDG_STATE_HOME || join(homedir(), '.local/state');
-  return {
-    site,
-    device,
-    brokers,
-    username,
-    password,
-    dataDir: resolve(options.dataDir ?? join(stateDir(), 'lattice/devices', `${device}@${site}`)),
-    buffer: { bytesMax: bufferBytesMax, wear: 'normal' },
-    time: { mode: options.time === 'system' ? 'system' : 'mqtt', servers: [], waitMsMax: TIME_WAIT_MS },
-    windowMax: 64,
-  };
-}
-
-function sameType(value: unknown): z.ZodType {
-  if (typeof value === 'number') return z.number();
-  if (typeof value === 'boolean') return z.boolean();
-  if (typeof value === 'string') return z.string();
-  if (Array.isArray(value)) return z.array(value.length > 0 ? z.union(value.map(sameType)) : z.json());
-  if (value === null) return z.json();
-  return z.looseObject(Object.fromEntries(Object.entries(value as object).map(([key, each]) => [key, sameType(each)])));
 }
 
 function coded(error: unknown, otherwise: ErrorCode = 'INTERNAL'): LatticeError {

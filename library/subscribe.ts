@@ -3,13 +3,14 @@ import { brokerClient, type ConnectionEnd, connectError, isTurnedAway, Roaming }
 import { LatticeError } from '../core/errors/index.ts';
 import { BROKERS_TOPIC, isStreamTopic, streamTopic } from '../core/protocol/index.ts';
 import { systemRandom } from '../core/random/index.ts';
-import { systemClock as clock } from '../core/time/index.ts';
+import { systemClock as clock, repeat } from '../core/time/index.ts';
 import type { Reading, SubscribeOptions, Subscription } from './api.d.ts';
 import { ConnectionState } from './connection.ts';
 import { checkOptions, SUBSCRIBE_OPTIONS } from './options.ts';
 import { streamedReading } from './reading.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
+const KEEPALIVE_S = 30;
 const END_TIMEOUT_MS = 1_000;
 
 /**
@@ -31,7 +32,7 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
     new Promise((resolve) => {
       const login = { ...(username && { username }), ...(password && { password }) };
       const identity = { clientId: session ?? `subscriber-${randomUUID()}`, clean: session === undefined };
-      const timing = { connectTimeout: CONNECT_TIMEOUT_MS, reconnectPeriod: 0, keepalive: 30 };
+      const timing = { connectTimeout: CONNECT_TIMEOUT_MS, reconnectPeriod: 0, keepalive: KEEPALIVE_S };
       const client = brokerClient(broker, { ...login, ...identity, ...timing, writeCache: false }, { tls });
       let how: ConnectionEnd = 'failed';
       let reason = new LatticeError('UNREACHABLE', `${broker} closed the connection.`);
@@ -42,6 +43,13 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
         const timer = clock.setTimer(client.connected ? END_TIMEOUT_MS : 0, () => client.stream.destroy());
         client.once('close', () => timer.cancel()).end();
       };
+      // While a reading is held, mqtt.js cannot read the PINGRESP. It would reconnect, and a slow loop would get that reading forever.
+      let isHolding = false;
+      const pings = repeat(clock, (KEEPALIVE_S * 1_000) / 2, () => {
+        if (!isHolding) return;
+        client.sendPing();
+        client.reschedulePing(true);
+      });
       client.handleMessage = ({ topic, payload }, acknowledge) => {
         if (topic === BROKERS_TOPIC) roaming.takeList(payload as Buffer);
         const reading = isStreamTopic(topic) ? streamedReading(topic, payload) : undefined;
@@ -50,7 +58,14 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
           return acknowledge();
         // A reading can precede the SUBACK, which then waits behind it.
         online();
-        held = { reading, acknowledge };
+        isHolding = true;
+        held = {
+          reading,
+          acknowledge() {
+            isHolding = false;
+            acknowledge();
+          },
+        };
         wake();
       };
       client.on('connect', () => {
@@ -73,6 +88,7 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
         client.end(true);
         // Packets that it has already parsed must not replace the next connection's reading.
         client.handleMessage = () => {};
+        pings.cancel();
         leave = () => {};
         if (!closed.signal.aborted) state.offline(reason);
         resolve(how);
