@@ -92,8 +92,7 @@ export class HttpInput {
       const reply = await this.#uploads.take(identity, address, { query: masked(query), body: clean });
       send(reply === undefined ? 204 : 200, 'text/plain', reply && `${reply}\n`);
     } catch (cause) {
-      const isKnown = cause instanceof LatticeError;
-      const error = isKnown ? cause : new LatticeError('READING_SCHEMA', 'The request ended early, or cannot be read.');
+      const error = cause instanceof LatticeError ? cause : unexpected(request, cause);
       const { code, message } = error;
       const username = account ?? this.#logins.find(token).device;
       counters.refused += 1;
@@ -103,6 +102,12 @@ export class HttpInput {
       send(STATUS[code] ?? 503, 'application/json', `${JSON.stringify({ code, error: message })}\n`);
     }
   }
+}
+
+/** Omits the error's own message, which may quote the request. */
+function unexpected(request: IncomingMessage, cause: unknown): LatticeError {
+  if (!request.complete) return new LatticeError('READING_SCHEMA', 'The body ended early.');
+  return new LatticeError('INTERNAL', `The request failed with ${errnoOf(cause) ?? (cause as Error).name}.`);
 }
 
 async function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer> {

@@ -5,7 +5,7 @@ import type { Translation, Upload } from './kinds.ts';
 import { isLineProtocol, linePayloads } from './lines.ts';
 import { payloadOf, stateMessage } from './messages.ts';
 
-const FORM = /^[^\s=&]+=[^\n]*$/;
+const FORM = /^[^\s=&,]+=[^\n]*$/;
 const PART_NAME = /^content-disposition:[^\n]{0,200}?\bname="([^"]*)"/im;
 
 /** Reads JSON, a form, a query string or line protocol. The content decides, because firmware and curl send any Content-Type. */
@@ -27,7 +27,7 @@ export function readBody(upload: Upload): Translation {
 
 function textFields(text: string): unknown {
   if (text.startsWith('--') && PART_NAME.test(text)) return formFields(multipartAsForm(text));
-  const pairs = parsePairs(text);
+  const pairs = text.includes('&') && FORM.test(text) && !/\s/.test(text) ? undefined : parsePairs(text);
   if (text === '' || (pairs === undefined && FORM.test(text))) return formFields(text);
   if (pairs !== undefined) return withNestedJson(pairs);
   if (typeof parseValue(text) !== 'string' || /^[+-]?\d[\d.,]* ?\D{1,6}$/.test(text)) return text;

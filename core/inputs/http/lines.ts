@@ -1,6 +1,13 @@
 import { LatticeError } from '../../errors/index.ts';
 import { newLine, type ParsedLine, parseLineAt, parseSeriesKey } from '../../line-protocol/index.ts';
-import { MEASUREMENTS, PAYLOAD_LIMITS, parseTimestamp, parseValue, READING_LIMITS } from '../../protocol/index.ts';
+import {
+  fieldName,
+  MEASUREMENTS,
+  PAYLOAD_LIMITS,
+  parseTimestamp,
+  parseValue,
+  READING_LIMITS,
+} from '../../protocol/index.ts';
 import type { JsonObject } from '../decoder.ts';
 import type { Upload } from './kinds.ts';
 import { isSecret, payloadOf } from './messages.ts';
@@ -13,6 +20,8 @@ const PRECISIONS = new Map([
 ]);
 /** A series key, then the first field. A measurement has no `=`, which distinguishes it from `t=21.5 h=48`. */
 const FIRST_LINE = /^(?:\\.|[^\\\s,={["#])(?:\\.|[^\\\s,=])*(?:,(?:\\.|[^\\\s])+)? +(?:\\.|[^\\\s=])+=/;
+/** For one request. With the limit on a prefix's length, it bounds the size of the converted body. */
+const VALUES_MAX = 100_000;
 const BOM = Buffer.from('\ufeff');
 
 export function isLineProtocol(body: Buffer): boolean {
@@ -45,20 +54,24 @@ function readingsOf({ body: sent, query, device, receivedMs }: Upload): JsonObje
     throw new LatticeError('READING_SCHEMA', 'The precision must be ns, us, ms, s, m or h.');
   const readings: JsonObject[] = [];
   const open = new Map<number | undefined, { reading: JsonObject; size: number }>();
+  let valueCount = 0;
   const add = ({ key, names, values, stamp }: ParsedLine): string | undefined => {
     const series = parseSeriesKey(key);
     if (typeof series === 'string') return series;
+    valueCount += names.length;
+    if (valueCount > VALUES_MAX)
+      throw new LatticeError('READING_TOO_LARGE', `The body has more than ${VALUES_MAX} values.`);
     const ts = stamp === undefined ? undefined : timeOf(stamp, unitNs);
     if (ts !== undefined && !(ts >= READING_LIMITS.pastWallMs && ts <= receivedMs + READING_LIMITS.futureMsMax))
       return `the timestamp is ${ts < READING_LIMITS.pastWallMs ? 'before 2000' : 'in the future'}; check the clock and ?precision=`;
     // As in an input rule, the measurement and tags prefix the field names, so that two series never merge.
     const tags = [...series.tags].flatMap(([name, value]) => (isSecret(name) ? [] : value));
-    const prefix = [series.measurement, ...tags].filter((each) => each !== device && each !== MEASUREMENTS.reading);
+    const levels = [series.measurement, ...tags].filter((each) => each !== device && each !== MEASUREMENTS.reading);
+    const prefix = levels.length === 0 ? [] : [fieldName(levels.join('.'))];
     const fields = names.flatMap((name, at) => {
       const path = name === 'value' && prefix.length > 0 ? prefix : [...prefix, name];
-      return isSecret(name)
-        ? []
-        : [[path.join('.'), typeof values[at] === 'bigint' ? parseValue(values[at]) : values[at]] as const];
+      const value = typeof values[at] === 'bigint' ? parseValue(values[at]) : values[at];
+      return isSecret(name) ? [] : [[path.join('.'), value] as const];
     });
     let entry = open.get(ts);
     const isTaken = ([name]: readonly [string, unknown]): boolean => entry?.reading[name] !== undefined;

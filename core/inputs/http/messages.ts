@@ -2,7 +2,8 @@ import { assertNesting, LatticeError } from '../../errors/index.ts';
 import { assertPayloadSize, decodeMessage, meshTopic } from '../../protocol/index.ts';
 import type { Translation, Upload } from './kinds.ts';
 
-const SECRET = /pass(?:key|word|wd)$|^(?:pwd|api[_-]?key|app_s_key|(?:(?:access|auth|api)[_-]?)?token|secret)$/i;
+const SECRET =
+  /pass(?:key|word|wd)(?:~\d+)?$|^(?:pwd|api[_-]?key|app_s_key|(?:(?:access|auth|api)[_-]?)?token|secret)$/i;
 
 /** Whether senders put credentials under this key. */
 export const isSecret = (key: string): boolean => SECRET.test(key);
@@ -10,7 +11,8 @@ export const isSecret = (key: string): boolean => SECRET.test(key);
 /** Serializes a value without its secrets. `original` is its source, which is returned if it has none. */
 export function payloadOf(json: unknown, original?: Buffer): Buffer {
   assertNesting(json, 'READING_TOO_LARGE', 'The body');
-  let hasSecret = false;
+  // Also looks at the source, since text after the end of the JSON has no keys.
+  let hasSecret = /pass(?:key|word)=/i.test(original?.toString('latin1') ?? '');
   const text = JSON.stringify(json, (key, value: unknown) => {
     if (!isSecret(key)) return value;
     hasSecret = true;

@@ -53,7 +53,8 @@ export function readWeather(upload: Upload): Translation {
   if (/^[{[]/.test(text)) throw new LatticeError('READING_SCHEMA', 'A station sends a form; JSON needs --kind http.');
   const form = new URLSearchParams(`${upload.query}&${text}`);
   // Ambient Weather's stations use the same keys, but 1 is a good battery.
-  const tableFor = (key: string) => (form.get('stationtype')?.startsWith('AMB') && key.includes('batt') ? [] : TABLE);
+  const isAmbient = form.get('stationtype')?.startsWith('AMB');
+  const tableFor = (key: string): typeof TABLE => (isAmbient && key.includes('batt') ? [] : TABLE);
   const fields = [...form].flatMap(([key, value]) => (OMITTED.test(key) ? [] : [fieldOf(key, value, tableFor(key))]));
   if (!fields.some(([name]) => metricOf(name) !== undefined) && !form.has('dateutc'))
     throw new LatticeError('READING_SCHEMA', 'The request has no dateutc, and no weather field such as tempf.');

@@ -16,6 +16,7 @@ describe('the kind http', () => {
     ['{"note":"a b=1"}', '', [{ note: 'a b=1' }]],
     ['{"temperature":{"value":68,"unit":"°F"}}', '', [{ temperature: 20 }]],
     ['t=21.5&h=40&', '', [{ t: 21.5, h: 40 }]],
+    ['t=21.5&h=40&nocache', '', [{ t: 21.5, h: 40 }]],
     ['t=21.5 h=40', '', [{ t: 21.5, h: 40 }]],
     ['t:21.5,h:40', '', [{ t: 21.5, h: 40 }]],
     ['door=half+open', '', [{ door: 'half open' }]],
@@ -59,6 +60,8 @@ describe('the kind http', () => {
     ['a t=1\na t=x\n', '', 'Line 2: invalid boolean'],
     [`a t=1 ${S}`, 'precision=ns', 'Line 1: the timestamp is before 2000'],
     [`a t=1 ${S}000`, 'precision=s', 'in the future'],
+    ['air,room=a', '', 'not JSON, a form'],
+    [`${'m'.repeat(60_000)} ${'t=1,'.repeat(100_000)}t=1`, '', 'more than 100000 values'],
     ['a t=1', 'precision=days', 'precision must be'],
     [`[{"t":1},{"t":2,"ts":${NOW_MS + 3_600_000}}]`, '', 'Reading 2'],
     ['[{"t":1}]', 'h=2', 'not both'],
@@ -72,6 +75,8 @@ describe('the kind http', () => {
   it.each([
     ['PASSKEY=hunter2&t=1', ''],
     ['', 't=1&PASSWORD=hunter2'],
+    ['{"t":1}&PASSKEY=hunter2', ''],
+    ['PASSKEY=hunter2&t=1&PASSKEY=hunter2', ''],
     ['{"t":1,"wifi":{"password":"hunter2"},"api_key":"hunter2"}', ''],
     ['a,token=hunter2 t=1,password="hunter2"', 'u=me&p=hunter2'],
   ])('drops the secret of %j with the query %j', async (body, query) => {
