@@ -36,7 +36,11 @@ export async function checkFolder(folder: string, meshDir: string): Promise<{ is
   if (!own.isDirectory()) refuse('it is not a folder');
   if (`${real}${sep}`.startsWith(`${data}${sep}`) && real !== join(data, 'backups'))
     refuse(`within the data folder, only ${join(meshDir, 'backups')} may hold backups`);
-  await access(real, constants.W_OK | constants.X_OK).catch(() => refuse('it is not writable'));
+  // The unit that `lattice service install` writes makes everything outside the data folder read-only.
+  const readOnly = `it is read-only; for a service, add ReadWritePaths=-${real} with \`systemctl edit\`, and restart it`;
+  await access(real, constants.W_OK | constants.X_OK).catch(({ code }: NodeJS.ErrnoException) =>
+    refuse(code === 'EROFS' ? readOnly : 'it is not writable'),
+  );
   return { isMounted: own.dev !== root.dev };
 }
 

@@ -1,4 +1,5 @@
 import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -8,6 +9,8 @@ import { ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { cronSchedule } from '../../../gateway/jobs/scheduler/index.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
+
+vi.mock('node:fs/promises', { spy: true });
 
 const HOUR_MS = 3_600_000;
 const until = (check: () => unknown) => vi.waitFor(check, { interval: 2, timeout: 15_000 });
@@ -121,6 +124,12 @@ it('refuses a bad schedule or folder, and changes nothing', async () => {
   for (const bad of ['relative', join(folder, 'new'), meshDir, join(folder, 'link')])
     await expect(backups.change({ folder: bad })).rejects.toThrow(/Cannot use the folder/);
   expect(await backups.view()).toEqual({});
+});
+
+it('names the systemd setting for a read-only folder', async () => {
+  const { folder, start } = await bench();
+  vi.mocked(access).mockRejectedValueOnce(Object.assign(new Error('read-only file system'), { code: 'EROFS' }));
+  await expect(start('g1').change({ folder })).rejects.toThrow(`ReadWritePaths=-${folder} `);
 });
 
 it("schedules in the site's time zone", () => {
