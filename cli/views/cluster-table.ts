@@ -78,7 +78,7 @@ export function consensusWarnings(
         `${id} is out of the cluster: ${reason}. To rejoin: lattice gateway remove ${id}, restart it, lattice gateway add ${id} HOST:PORT`,
       ];
     }
-    if (agreement?.reason !== undefined) return [`${id} cannot use ${agreement.driver}: ${agreement.reason}`];
+    if (agreement?.reason !== undefined) return [`${id} cannot use the KV store: ${agreement.reason}`];
     if (agreement?.role === 'waiting')
       return [
         `${id} is waiting for the cluster to bootstrap. To join an existing cluster: lattice gateway add ${id} HOST:PORT`,

@@ -433,7 +433,8 @@ export const ERROR_CODES = {
   // coordination
   COORDINATION_UNAVAILABLE: {
     what: 'The gateway cluster has no reachable quorum; nothing was changed.',
-    remedy: 'Start the mesh or its offline gateways, or check their network; `lattice status` lists them.',
+    remedy:
+      'Start the mesh or its offline gateways (or its etcd or ZooKeeper), or check their network; `lattice status` lists them.',
   },
   COORDINATION_TIMEOUT: {
     what: 'The request to the gateway cluster timed out; the change may or may not have been committed.',

@@ -32,7 +32,7 @@ export function callOptions(headers: IncomingHttpHeaders): CallOptions & { timeo
 /** Like callOptions, but throws COORDINATION_TIMEOUT for a retry that the driver cannot deduplicate. */
 export async function changeOptions(coordinator: Coordinator, headers: IncomingHttpHeaders): Promise<CallOptions> {
   const options = callOptions(headers);
-  if (headers[REPEATED_HEADER] !== 'true' || DEDUPLICATING.includes((await coordinator.status()).driver))
+  if (headers[REPEATED_HEADER] !== 'true' || DEDUPLICATING.includes((await coordinator.status(options)).driver))
     return options;
   throw new LatticeError('COORDINATION_TIMEOUT', 'The outcome is unknown; the request may already have been applied.');
 }

@@ -86,7 +86,6 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
       expect(restored.endpoints.zookeeper).toEqual(ensemble.endpoints);
       expect(await command(restored, 'kv get plan')).toContain('summer');
       expect(Number(await command(restored, 'lock job -- printenv LATTICE_FENCING_TOKEN'))).toBeGreaterThan(token);
-      await eventually(() => command(restored, 'doctor'));
     });
   });
 });

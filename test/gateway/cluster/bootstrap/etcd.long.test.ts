@@ -58,7 +58,7 @@ describeWithPeers('gateways coordinated by etcd', ['etcd'], () => {
     const refused = await start('g3', etcd.url, { ...USER, password: 'wrong' });
     await expect
       .poll(async () => consensusWarnings([{ id: 'g3', agreement: await refused.status() }]))
-      .toEqual([expect.stringMatching(/^g3 cannot use etcd: .*authentication failed/)]);
+      .toEqual([expect.stringMatching(/^g3 cannot use the KV store: .*authentication failed/)]);
 
     await gateways[0]?.stop();
     await etcd.kill();

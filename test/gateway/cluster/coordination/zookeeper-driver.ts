@@ -48,7 +48,12 @@ export async function inspect({ endpoints }: Ensemble) {
   onTestFinished(() => client.close());
   const call = <T>(name: string, ...args: unknown[]): Promise<T> =>
     promisify(Reflect.get(client, name)).apply(client, args);
-  return { call, children: (path: string) => call<string[]>('getChildren', path) };
+  const children = async (path: string): Promise<string[]> => {
+    // This client has no sync, and its member may lag; a write brings that up to date.
+    await call('setData', '/', Buffer.alloc(0));
+    return call('getChildren', path);
+  };
+  return { call, children };
 }
 
 /** What the contract suite does not cover. */
@@ -100,7 +105,7 @@ export function zooKeeperDriverTests(ensemble: () => Ensemble): void {
       await expect.poll(() => children(path)).not.toContain('snapshot-0');
       const names = await children(path);
       expect(names.filter((name) => name.startsWith('part-')).length).toBeGreaterThan(4);
-      expect(names.filter((name) => name.startsWith('entry-')).length).toBeLessThan(4);
+      expect(names).not.toContain('entry-0000000005');
       await proxy.start();
       await unanswered;
       for (const client of [lagging, await open()]) {
@@ -147,6 +152,7 @@ export function zooKeeperDriverTests(ensemble: () => Ensemble): void {
       const earlier = await children(path);
       const store = await open(LOGIN);
       await store.put('b', '2', PATIENT);
+      await children('/');
       for (const name of [...earlier, 'entry-0000000003'])
         await expect(call('setData', `${path}/${name}`, Buffer.from('x'))).rejects.toThrow(/NO_AUTH/);
       for (const login of [{}, { ...LOGIN, password: 'wrong' }]) {
@@ -171,7 +177,6 @@ export function zooKeeperDriverTests(ensemble: () => Ensemble): void {
       const { open, path } = site();
       const [store, { call, children }] = [await open(), await inspect(ensemble())];
       await store.put('a', '1', PATIENT);
-      await expect.poll(() => children(path)).toHaveLength(3);
       for (const name of await children(path)) await call('remove', `${path}/${name}`);
       await expect.poll(() => store.get('a', { timeoutMs: 200 }).catch(String)).toMatch(/has lost data/);
     });

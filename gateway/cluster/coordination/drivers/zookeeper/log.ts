@@ -6,20 +6,17 @@ import { backoffMs, type Clock, delay, repeat } from '../../../../../core/time/i
 import { decodeRequest } from '../../state/index.ts';
 import type { Consistency } from '../../types.ts';
 import { type GroupMachine, type LogEvents, type ReplicatedLog, requestKey } from '../log/index.ts';
+import { Compactor } from './compactor.ts';
 import type { ZooKeeperDriverConfig } from './config.ts';
 import { Replica } from './replica.ts';
 import { Requests } from './requests.ts';
-import { appendEntry, ENTRY_BYTES_MAX, trimLog, writeSnapshot } from './stored-log.ts';
+import { appendEntry, ENTRY_BYTES_MAX } from './stored-log.ts';
 import { isRefusal } from './wire.ts';
 import { Znodes } from './znodes.ts';
 
 const RECONNECT_BACKOFF = { firstMs: 20, lastMs: 1_000 } as const;
 const DUTIES_INTERVAL_MS = 500;
-/** A snapshot is written by the author of every thousandth entry, and by a gateway that has appended this many bytes. */
-const SNAPSHOT_ENTRIES = 1_000;
-const SNAPSHOT_BYTES = 4 * 1024 * 1024;
-/** Lets the other gateways read the last entries before they are trimmed, so that they need not load the snapshot. */
-const TRIM_DELAY_MS = 1_000;
+const SNAPSHOT_SYNC_TIMEOUT_MS = 5_000;
 
 export interface ZooKeeperDeps {
   clock: Clock;
@@ -35,6 +32,7 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
   readonly #machine: GroupMachine;
   readonly #deps: ZooKeeperDeps;
   readonly #replica: Replica;
+  readonly #compactor: Compactor;
   readonly #changes: Requests;
   readonly #reads: Requests;
   readonly #work = new EventEmitter<{ append: []; follow: [] }>();
@@ -42,8 +40,6 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
   #znodes: Znodes | undefined;
   #outage: string | undefined = 'ZooKeeper is not connected yet';
   #readCount = 0;
-  #appendedBytes = 0;
-  #isCompacting = false;
 
   constructor(config: ZooKeeperDriverConfig, machine: GroupMachine, deps: ZooKeeperDeps) {
     super();
@@ -52,6 +48,10 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
     this.#deps = deps;
     this.#changes = new Requests(deps.clock, () => this.#outage);
     this.#reads = new Requests(deps.clock, () => this.#outage);
+    this.#compactor = new Compactor(machine.state, deps, async () => {
+      await this.#sync(SNAPSHOT_SYNC_TIMEOUT_MS);
+      return { position: this.#replica.position, state: machine.state.snapshot() };
+    });
     this.#replica = new Replica(machine, deps.seed, {
       applied: ({ id, answer, change }) => {
         if (change !== undefined) this.emit('changed', machine.state.appliedIndex, change);
@@ -82,11 +82,7 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
   }
 
   async read(query: unknown, consistency: Consistency, timeoutMs: number): Promise<unknown> {
-    if (consistency !== 'serializable' || this.#replica.position < 0) {
-      const synced = this.#reads.add(String(++this.#readCount), new Uint8Array(), timeoutMs);
-      this.#work.emit('follow');
-      await synced;
-    }
+    if (consistency !== 'serializable' || this.#replica.position < 0) await this.#sync(timeoutMs);
     return this.#machine.query(query);
   }
 
@@ -111,6 +107,13 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
     this.#closed.abort();
     this.#znodes?.connection.close();
     this.#refuseAll('COORDINATION_UNAVAILABLE', 'The ZooKeeper client was closed.');
+  }
+
+  /** Resolves once the replica has every change that was committed before the call. */
+  #sync(timeoutMs: number): Promise<unknown> {
+    const synced = this.#reads.add(String(++this.#readCount), new Uint8Array(), timeoutMs);
+    this.#work.emit('follow');
+    return synced;
   }
 
   #refuseAll(...refusal: Parameters<Requests['refuse']>): void {
@@ -166,9 +169,7 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
         if (isRefusal(error)) for (const request of batch) request.sends--;
         throw error;
       });
-      for (const { length } of requests) this.#appendedBytes += length;
-      const isLarge = this.#appendedBytes > Math.max(SNAPSHOT_BYTES, this.#machine.state.bytes / 2);
-      if (position % SNAPSHOT_ENTRIES === 0 || isLarge) void this.#compact(znodes);
+      this.#compactor.appended(znodes, position, requests);
     }
   }
 
@@ -181,23 +182,6 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
     for (const command of this.#machine.due(this.#deps.clock.monotonicMs())) {
       const id = decodeRequest(command)?.id;
       if (id !== undefined) this.propose(requestKey(id), command, 2 * DUTIES_INTERVAL_MS).catch(() => {});
-    }
-  }
-
-  async #compact(znodes: Znodes): Promise<void> {
-    if (this.#isCompacting) return;
-    this.#isCompacting = true;
-    this.#appendedBytes = 0;
-    try {
-      const { position } = this.#replica;
-      await writeSnapshot(znodes, position, this.#machine.state.snapshot());
-      await delay(this.#deps.clock, TRIM_DELAY_MS, znodes.connection.lost);
-      await trimLog(znodes, position);
-    } catch (error) {
-      if (!this.#closed.signal.aborted)
-        this.#deps.log?.warn({ reason: messageOf(error) }, 'failed to compact the log in ZooKeeper');
-    } finally {
-      this.#isCompacting = false;
     }
   }
 }
