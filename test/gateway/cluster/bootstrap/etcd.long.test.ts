@@ -66,6 +66,8 @@ describeWithPeers('gateways coordinated by etcd', ['etcd'], () => {
     expect(down).toMatchObject({ role: 'client', reason: expect.any(String), members });
     expect(consensusText([down])).toContain('NO LEADER');
     expect(consensusText([down])).not.toContain('voters online');
+    await etcd.start();
+    await expect.poll(() => gateways[1]?.status()).toMatchObject({ leader: 'g2' });
   });
 
   it('discover each other through etcd alone, also when one returns on another port', async () => {
