@@ -52,11 +52,17 @@ const OVERWRITE = `${INSERT} (${KEY.join(', ')}) DO UPDATE SET (${VALUES.join(',
   WHERE (${valuesIn('stored')}) IS DISTINCT FROM (${valuesIn('excluded')})`;
 
 /** A repeated row changes nothing. A different value for the same key replaces the old one, as in the store, if the role may edit. */
-export function insertOf(rows: readonly Row[], mayEdit: boolean): { text: string; values: unknown[][] } {
+export function insertOf(rows: readonly Row[], mayEdit: boolean): { text: string; values: unknown[] } {
   const columnOf = (name: string): unknown[] =>
     name === 'metric' || name === 'value' || name === 'text'
       ? rows.map((row) => row[name])
       : rows.map(({ reading }) => reading[name as keyof Row['reading']]);
   // Naming the key in ON CONFLICT would need the SELECT privilege.
-  return { text: mayEdit ? OVERWRITE : `${INSERT} DO NOTHING`, values: [...KEY, ...VALUES].map(columnOf) };
+  return { text: mayEdit ? OVERWRITE : `${INSERT} DO NOTHING`, values: [...KEY, ...VALUES].map(columnOf).map(arrayOf) };
+}
+
+/** Without escapes, a JSON array differs from PostgreSQL's only in its brackets, and takes a fraction of the time of `pg`'s encoder. */
+function arrayOf(values: unknown[]): string | unknown[] {
+  const json = JSON.stringify(values);
+  return json.includes('\\') ? values : `{${json.slice(1, -1)}}`;
 }

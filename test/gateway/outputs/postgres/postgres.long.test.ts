@@ -92,8 +92,12 @@ describeWithPeers('the PostgreSQL copy', [POSTGRES], () => {
     expect(before).toHaveLength(200);
     await open(url).write(points);
     expect(await versions()).toEqual(before);
-    await open(url).write([reading({ t: 8 }), reading({ t: 9 })]);
-    expect((await rows())[0]).toBe('d1 +0 t 9');
+    await open(url).write([
+      reading({ t: 8 }),
+      reading({ t: 9e-7, t_text: ' {NULL}, ü' }),
+      reading({ t_text: 'null' }, 1),
+    ]);
+    expect((await rows()).slice(0, 2)).toEqual(['d1 +0 t 9e-07  {NULL}, ü', 'd1 +1 t null']);
   });
 
   test('a role that may only insert writes each reading once', async () => {
