@@ -181,8 +181,11 @@ export class Catalogue {
     this.#seriesCount -= measurement.seriesByKey.size;
   }
 
+  /** Adds a field, or changes the type of one. Only a boolean can become a float, since both are stored as the same doubles. */
   addField(measurement: MeasurementRecord, name: string, type: FieldType): Field {
-    const field: Field = { id: measurement.fields.size, name, type };
+    const known = measurement.fields.get(name);
+    if (known !== undefined) measurement.layouts.clear();
+    const field: Field = { id: known?.id ?? measurement.fields.size, name, type };
     measurement.fields.set(name, field);
     this.note(['addField', measurement.id, field.id, name, type]);
     return field;

@@ -6,6 +6,7 @@ import {
   type ParsedLine,
   parseLineAt,
 } from '../../../core/line-protocol/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { BodyRows } from '../body-rows.ts';
 import type { Catalogue, MeasurementRecord, PolicyRecord, SeriesRecord } from '../catalogue/index.ts';
 import { toEraTime } from '../era.ts';
@@ -169,7 +170,9 @@ class LineApplier implements LineSink {
     const row = table.append(series.id, offsetNs);
     for (const [at, name] of line.names.entries()) {
       const type = line.types[at] as FieldType;
-      const field = measurement.fields.get(name) ?? catalogue.addField(measurement, name, type);
+      let field = measurement.fields.get(name);
+      if (field === undefined || (field.type === 'boolean' && type === 'float'))
+        field = catalogue.addField(measurement, name, type);
       table.column(field.id, type).set(row, line.values[at] as FieldValue);
     }
     series.layout = layoutOf(measurement, line);
@@ -181,7 +184,7 @@ class LineApplier implements LineSink {
     for (const [at, fieldName] of line.names.entries()) {
       const field = measurement?.fields.get(fieldName);
       if (field === undefined) added++;
-      else if (field.type !== line.types[at]) {
+      else if (field.type !== line.types[at] && !isSwitch(name, [field.type, line.types[at]])) {
         return `field type conflict: input field "${fieldName}" on measurement "${name}" is type ${line.types[at]}, already exists as type ${field.type}`;
       }
     }
@@ -195,6 +198,14 @@ class LineApplier implements LineSink {
     this.outcome.dropReason ??= reason;
     return undefined;
   }
+}
+
+/**
+ * Whether a boolean meets a float among readings. Gateways write on and off as 1 and 0, and other writers may write the same field as
+ * booleans. Unlike in InfluxDB, both are then kept as floats.
+ */
+function isSwitch(measurement: string, types: (FieldType | undefined)[]): boolean {
+  return measurement === MEASUREMENTS.reading && types.includes('boolean') && types.includes('float');
 }
 
 /** Drops a field named `time`; for a duplicate field the last value wins. */

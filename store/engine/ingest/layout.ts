@@ -1,6 +1,7 @@
 import type { ParsedLine } from '../../../core/line-protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
 import type { Layout, MeasurementRecord } from '../catalogue/index.ts';
+import type { FieldType } from '../types.ts';
 
 /** Layouts cached per measurement; the cache is cleared when full. */
 const LAYOUTS_MAX = 256;
@@ -14,7 +15,7 @@ export function layoutOf(measurement: MeasurementRecord, line: ParsedLine): Layo
     if (layouts.size >= LAYOUTS_MAX) layouts.clear();
     layout = {
       names: line.names.map((name) => Buffer.from(`${escapeName(name)}=`)),
-      types: [...line.types],
+      types: line.names.map((name) => fields.get(name)?.type as FieldType),
       places: line.names.map((name) => fields.get(name)?.id as number),
     };
     layouts.set(signature, layout);

@@ -62,6 +62,23 @@ describe('the columnar engine', () => {
     expect(engine.stats()).toMatchObject({ databases: 1, measurements: 1, series: 1 });
   });
 
+  test("turns a reading's booleans into floats once the field gets a float, for good", async () => {
+    const reopen = async (): Promise<void> => {
+      await engine.close();
+      engine = await open();
+    };
+    const values = () => rows('reading').map((row) => row[2]);
+    await write('reading,device=a door=true 1\nreading,device=a door=f 2\nm door=t 1');
+    await reopen();
+    expect(values()).toEqual([true, false]);
+    const lines = ['door=t 3', 'door=0.5 4', 'door=1 5', 'door=false 6'].map((rest) => `reading,device=a ${rest}`);
+    expect(await write(lines.join('\n'))).toMatchObject({ stored: 4, dropped: 0 });
+    expect(values()).toEqual([1, 0, 1, 0.5, 1, 0]);
+    await reopen();
+    expect(values()).toEqual([1, 0, 1, 0.5, 1, 0]);
+    expect(await write('m door=1 2\nreading,device=a door="open" 7')).toMatchObject({ stored: 0, dropped: 2 });
+  });
+
   test('a line without a timestamp gets the wall time', async () => {
     await write('m v=1');
     expect(rows('m')).toEqual([['m', BigInt(clock.wallMs()) * 1_000_000n, 1]]);
