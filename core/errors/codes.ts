@@ -698,7 +698,8 @@ export const ERROR_CODES = {
   },
   SERIAL_UNAVAILABLE: {
     what: 'A serial port could not be opened, or was unplugged.',
-    remedy: 'Check the cable, the path (`ls /dev/serial/by-id`), and that the user is in the group dialout.',
+    remedy:
+      'Check the cable, the path (`ls /dev/serial/by-id`), and that the user is in the group dialout. A service needs `lattice service install --serial`.',
   },
   SOCKET_INPUT: {
     what: "A line for the shim's socket, or from a serial port or command, is invalid or ambiguous.",

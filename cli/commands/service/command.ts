@@ -25,6 +25,7 @@ export function addServiceCommands(program: Command, entry: string): void {
       '--encryption-key-file <file>',
       'encrypt the data folder with this key, which systemd passes as a credential (default: last used)',
     )
+    .option('--serial', 'let the service open serial ports, for Modbus RTU')
     .option('--output <file>', 'unit file to write', UNIT_FILE)
     .option('--force', 'replace files with other content', false)
     .option('--dry-run', 'print the files and change nothing', false)

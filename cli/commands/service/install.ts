@@ -29,6 +29,7 @@ export interface InstallOptions {
   portBase?: number;
   config?: string;
   encryptionKeyFile?: string;
+  serial?: boolean;
   output: string;
   force: boolean;
   dryRun: boolean;
@@ -69,6 +70,7 @@ async function install(options: InstallOptions): Promise<void> {
     user: user.name,
     dataDir,
     keyFile,
+    serial: options.serial,
     command: [
       process.execPath,
       resolve(packageRoot(entry), 'bin/lattice.js'),

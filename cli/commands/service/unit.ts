@@ -11,10 +11,18 @@ export interface UnitOptions {
   keyFile?: string | undefined;
   /** Paths that the service reads. They stay visible even in a home or temporary folder. */
   readOnlyPaths: readonly string[];
+  /** Whether the service may open serial ports. */
+  serial?: boolean | undefined;
 }
 
+/** By major number, since systemd cannot resolve the name of a driver that is not loaded yet. */
+const SERIAL_PORTS = `# Serial ports: ttyS, ttyACM, ttyUSB and ttyAMA.
+SupplementaryGroups=dialout
+DevicePolicy=closed
+${[4, 166, 188, 204].map((major) => `DeviceAllow=char-${major} rw`).join('\n')}`;
+
 /** See systemd.exec(5). Throws USAGE. */
-export function unitText({ user, command, dataDir, keyFile, readOnlyPaths }: UnitOptions): string {
+export function unitText({ user, command, dataDir, keyFile, readOnlyPaths, serial }: UnitOptions): string {
   const unsafe = [...command, ...readOnlyPaths, dataDir, keyFile ?? ''].find((word) =>
     /[\p{Cc}"'\\$]|^\/.*:/u.test(word),
   );
@@ -55,7 +63,7 @@ BindPaths=${quoted(dataDir)}
 
 NoNewPrivileges=yes
 CapabilityBoundingSet=
-PrivateDevices=yes
+${serial ? SERIAL_PORTS : 'PrivateDevices=yes'}
 ProtectClock=yes
 ProtectControlGroups=yes
 ProtectHostname=yes

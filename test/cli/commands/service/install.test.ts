@@ -45,7 +45,7 @@ test('writes the unit and a private data folder', async () => {
 test.runIf(existsSync('/usr/bin/systemd-analyze'))(
   'systemd accepts the unit and rates its exposure below 3',
   async () => {
-    await install({ encryptionKeyFile: newKeyFile() });
+    await install({ encryptionKeyFile: newKeyFile(), serial: true });
     const analyze = (...args: string[]) => spawnSync('systemd-analyze', [...args, output], { encoding: 'utf8' });
     expect(analyze('verify')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('lattice.service') });
     expect(analyze('security', '--offline=true', '--threshold=29').status).toBe(0);
@@ -66,6 +66,15 @@ test('has a umask that keeps files private, yet lets the service enter the folde
   const umask = Number.parseInt(/^UMask=(\d+)$/m.exec((await install({ dryRun: true })).stdout)?.[1] ?? '', 8);
   // Before version 250, root creates them with mode 755 less the unit's umask: https://github.com/systemd/systemd/issues/19899
   expect([0o755 & ~umask, 0o666 & ~umask]).toEqual([0o711, 0o600]);
+});
+
+test('opens serial ports, and no other device, only on request', async () => {
+  const devices = async (serial: boolean) => (await install({ dryRun: true, serial })).stdout.match(/^\w*Device.*/gm);
+  expect(await devices(false)).toEqual(['PrivateDevices=yes']);
+  expect(await devices(true)).toEqual([
+    'DevicePolicy=closed',
+    ...[4, 166, 188, 204].map((n) => `DeviceAllow=char-${n} rw`),
+  ]);
 });
 
 test('passes the encryption key as a credential, and refuses another key', async () => {
