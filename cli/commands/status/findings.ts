@@ -19,6 +19,11 @@ export function findingsOf(mesh: Parts & Pick<MeshStatus, 'delivery'>): string[]
       journalFault === undefined ? [] : [`${id} cannot write its journal (${journalFault}); check its disk.`],
     ),
     ...problemsOf(mesh),
+    ...gateways.flatMap(({ id, agreement }) =>
+      agreement?.role === 'client' && agreement.reason !== undefined
+        ? [`${id} cannot use its coordination engine (${agreement.driver}); changes to the site fail until it can.`]
+        : [],
+    ),
     ...clockFaults(gateways).flatMap(({ fault, text }) => (fault === 'wrong' ? [`${text}.`] : [])),
   ];
   if (delivery === undefined) return findings;

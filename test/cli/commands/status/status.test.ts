@@ -64,6 +64,14 @@ describe('delivery accounting', () => {
     ]);
   });
 
+  it('fails while a gateway cannot use etcd or ZooKeeper', () => {
+    const agreement = { driver: 'etcd' as const, role: 'client' as const, term: 0, revision: 0, members: [] };
+    const findings = (reason?: string) =>
+      findingsOf({ brokers: [], gateways: [{ ...plainStatus('g1'), agreement: { ...agreement, reason } }] });
+    expect(findings()).toEqual([]);
+    expect(findings('No member responds.')).toEqual([expect.stringContaining('g1 cannot use its coordination engine')]);
+  });
+
   it('fails when the store is missing plain readings, until that many are acknowledged', () => {
     const mesh = { ...parts, delivery: meshDelivery([{ delivery: deliveryStatus({ stored: 205, overwritten: 5 }) }]) };
     const compare = (storePoints: number, storeLacksAcknowledged = 0): MeshStatus =>
