@@ -216,7 +216,8 @@ const CONSOLE: Api = {
 
 const BROKER: Api = {
   port: 9883,
-  description: 'Served when the configuration has `metrics`.',
+  description:
+    'Served when the configuration has `metrics`. Devices [upload readings](../http.md) on the MQTT port instead.',
   error: GATEWAY.error,
   routes: {
     'GET /health': {
