@@ -43,7 +43,7 @@ it('starts offline, says why, and sends the readings in its next run', async () 
   await broker.start();
   const second = await start();
   const time = new Date(Date.now() - 1_000);
-  await second.record({ temperature: 22 }, time);
+  void second.record({ temperature: 22 }, time);
   expect(await second.close()).toEqual({ recorded: 1, acknowledged: 2, buffered: 0, dropped: 0 });
   expect(sent('state')).toMatchObject([
     { seq: 1, temperature: 20, humidity: null },

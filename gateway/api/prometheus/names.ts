@@ -13,6 +13,7 @@ const BASE_UNITS: readonly [suffix: string, like: MetricName, factor: number][] 
   ['amperes', 'current', 1],
   ['watts', 'power', 1],
   ['voltamperes', 'apparent_power', 1],
+  ['vars', 'reactive_power', 1],
   ['joules', 'energy', 3.6e6],
   ['ohms', 'gas_resistance', 1],
   ['hertz', 'frequency', 1],
