@@ -118,12 +118,13 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     expect(status).toMatch(/POLL_FAILED\): tank: The server answered 503/);
     expect(trace).toMatch(/Failing since .* 503/);
     expect(changed).toMatch(/every 1.0 s.*FAILED/s);
-    await becomes(first, 'probe', { meta: { poll: { everyMs: 1_000 } }, lastSeenMs });
-    await server.offline();
     page = '{"tank":{"level":8}}';
     await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': 8 } });
     page = '{"tank":{"depth":2}}';
     await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': null, 'tank.depth': 2 } });
+    // By now, the nulls that followed the change of settings have been ingested too.
+    expect(await entry(first, 'probe')).toMatchObject({ meta: { poll: { everyMs: 1_000 } }, lastSeenMs });
+    await server.offline();
   });
 
   it('stop with a lock-out or a removal, and go on after a rotation or a rename', async () => {

@@ -12,5 +12,6 @@ it('makes a field unavailable once, when it has left the map, and all of them af
   const poll = { values: { energy: 7 }, errors: [] };
   expect(decoded(messages.ofPoll(poll, NOW_MS))).toEqual([{ old: null }, { 'energy (kvarh)': 7 }]);
   expect(decoded(messages.ofPoll(poll, NOW_MS))).toEqual([{ 'energy (kvarh)': 7 }]);
+  expect(decodePoll(Buffer.from(messages.ofFailure().join()), NOW_MS)).toMatchObject([{ timing: 'unheard' }]);
   expect(decoded(messages.ofFailure())).toEqual([{ 'energy (kvarh)': null }]);
 });
