@@ -10,7 +10,10 @@ export async function bundleShim(): Promise<string> {
   const { rolldown } = await import('rolldown');
   // Omits modbus-serial's optional native add-on; core/serial opens ports without it.
   const resolve = { alias: { serialport: false as const } };
-  const bundle = await rolldown({ input: ENTRY, platform: 'node', resolve, logLevel: 'silent' });
+  // Drops the modules of core/ that an index.ts only re-exports: the HTTP poller's import of node:http alone costs megabytes.
+  // core/net has a module that is imported for its side effect.
+  const treeshake = { moduleSideEffects: (id: string) => !/\/core\/(?!net\/).*\.ts$/.test(id) };
+  const bundle = await rolldown({ input: ENTRY, platform: 'node', resolve, treeshake, logLevel: 'silent' });
   try {
     const { output } = await bundle.generate({ format: 'esm', minify: true, codeSplitting: false });
     const [chunk, ...others] = output;

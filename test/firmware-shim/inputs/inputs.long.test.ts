@@ -8,6 +8,7 @@ import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { openSerial } from '../../../core/serial/index.ts';
 import { LogRing } from '../../../firmware-shim/commands/index.ts';
+import { bundleShim } from '../../../firmware-shim/flash/shim-bundle.ts';
 import { type Shim, shimConfigSchema, startShim } from '../../../firmware-shim/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { float32, MODBUS_PEERS, startModbusServer } from '../../support/modbus.ts';
@@ -223,4 +224,10 @@ describeWithPeers('a Modbus bus', MODBUS_PEERS, () => {
     await server.serial(`${folder}/bus`);
     await latest({ 'meter.voltage': 230.5, 'meter.fan': true, meter_status: 'ok' });
   });
+});
+
+it('the bundle imports no built-in module that only an input of the gateways needs', async () => {
+  const bundle = await bundleShim();
+  expect(bundle).toContain('from"node:tty"');
+  expect(bundle.match(/from"node:https?"/g)).toBeNull();
 });
