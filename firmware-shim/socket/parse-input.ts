@@ -34,7 +34,9 @@ import {
 const NS_PER_MS = 1_000_000n;
 const PLAIN_MEASUREMENT = 'reading';
 const PLAIN_FIELD = 'value';
-const JSON_START = /^[{["]/;
+/** Not `[INFO] text`, nor a quoted cell. */
+const JSON_START = /^(?:"?\{|\[\s*\{)/;
+const JSON_LIST = /^\[[-+\d\s.,e]*\]$/;
 /** Matches `temp=21.5 hum=40`, whose first pair would be valid as a measurement. */
 const STARTS_WITH_PAIR = /^(?:\\.|[^\\, ])*?(?:=|:-?\d+[.,]\d)/;
 /** Quoted strings, and the unsigned integers and plus signs that InfluxDB 1 lacks. */
@@ -86,8 +88,8 @@ function normalise(json: string, latestMs: number): NormalReading[] {
 }
 
 function payloadOf(text: string, latestMs: number, format: LineFormat): { json: string; isPrinted: boolean } {
-  const isQuotedCell = text.startsWith('"') && format.columns !== undefined;
-  if (JSON_START.test(text) && !isQuotedCell) return { json: text, isPrinted: false };
+  if (JSON_START.test(text) || (format.columns === undefined && JSON_LIST.test(text)))
+    return { json: text, isPrinted: false };
   const line = STARTS_WITH_PAIR.test(text) ? undefined : lineProtocol(text, latestMs);
   const json = line ?? parsePrinted(text, format);
   if (json !== undefined) return { json: JSON.stringify(json), isPrinted: line === undefined };

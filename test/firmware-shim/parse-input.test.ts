@@ -57,6 +57,8 @@ it.each<[string, object]>([
   ],
   ['Humidity: nan %\tTemp: nan *C\tLight: 3', { Light: 3, unavailable_text: 'Humidity Temp' }],
   ['Approx. Altitude = 100.00 m', { 'Approx. Altitude': 100 }],
+  ['DHT22: Temp: 21.5, Z: 9.81 m/s^2', { 'DHT22.Temp': 21.5, 'DHT22.Z': 9.81 }],
+  ['[21.5, 40]', { 'value.0': 21.5, 'value.1': 40 }],
   ['sensor = 512\t output = 127', { sensor: 512, output: 127 }],
   ["temp=48.3'C", { temp: 48.3 }],
   ['temperature: 70.7 *F, Distance: 12cm, Weight: 1.2 kg', { temperature: 21.5, Distance: 12, Weight: 1.2 }],
@@ -95,6 +97,8 @@ it.each([
   ['temp:21.5 hum=40', 'LINE_PROTOCOL', ''],
   ['m x=1 1700000000 x', 'SOCKET_INPUT', 'is not one number'],
   ['9 x=1', 'SOCKET_INPUT', 'not a valid metric name'],
+  ['[123] Temp: 21.5', 'LINE_PROTOCOL', ''],
+  ['Temp: 21.5 Soil moisture: 40', 'SOCKET_INPUT', 'may be a unit or part of the next name'],
   ['21.5,40', 'SOCKET_INPUT', 'has values without names'],
   ['21.5 40', 'SOCKET_INPUT', 'has values without names'],
   ['21,5', 'SOCKET_INPUT', 'may be two values or have a decimal comma'],
@@ -131,6 +135,7 @@ describe('a row with named columns', () => {
 
   it('may have gaps, units and a final separator, and is never a header', () => {
     const format = { columns: ['temperature', 'humidity'] };
+    expect(read('[21.5, 40]', format)).toEqual([{ temperature: 21.5, humidity: 40 }]);
     expect(read('nan,40,', format)).toEqual([{ temperature: null, humidity: 40 }]);
     expect(read('70.7 F,', format)).toEqual([{ temperature: 21.5, humidity: null }]);
     expect(read('"21.5","40"', format)).toEqual([{ temperature: 21.5, humidity: 40 }]);

@@ -3,6 +3,7 @@ import { pathOf } from './fields.ts';
 import { objectOf } from './loose-json.ts';
 import { splitPairs } from './pairs.ts';
 import { timeKeyRank } from './timestamps.ts';
+import { isUnit } from './units.ts';
 import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
 /*
@@ -19,28 +20,36 @@ export interface LineFormat {
 
 /** Blanks or a bar between a value and the next key. */
 const GAP = /(?<![:=,;\s|])[ \t|]+(?=\p{L}[^:=,;\t|]{0,99}[:=])/gu;
+/** The sensor's name in `DHT22: Temp: 21.5`. */
+const PREFIX = /^(\p{L}[^:=,;]{0,39}): +(?=\p{L}[^\s:=,;]{0,99} ?[:=])/u;
+/** The word in `Temp: 21.5 Soil moisture: 40` that may be a unit or the start of a name. */
+const UNIT_OR_NAME = /\d (\p{L}{3,99}) \p{L}[^\s:=,;]{0,99} ?[:=]/gu;
 const DEGREES = /(?<=[\dn] ?)(?:[*'º]|deg(?:rees)? ?|° )([CF])\b/g;
 /** The DHT library's example prints each temperature in both scales. */
 const REPEATED_IN_FAHRENHEIT = /(?<=°C) {1,9}-?[\d.]+ ?°F/g;
 const FAILED_READ = /^-?(?:nan|inf|ovf|null|none|n\/a)(?: ?[%°]?[CF]?| \S{1,12})$/i;
-const WITH_UNIT = /^([+-]?\d+(?:[.,]\d+)?)( ?)([\p{L}%°][\p{L}\d/%°²³]{0,11})$/u;
+const WITH_UNIT = /^([+-]?\d+(?:[.,]\d+)?)( ?)([\p{L}%°][\p{L}\d/%°²³^]{0,11})$/u;
 /** In order of precedence. Blanks separate only bare numbers, and a comma comes last because it may be a decimal comma. */
 const SEPARATORS = [/;/, /\t/, /\|/, /, /, /(?<=^[-+\d.,na ]{1,999}[\dn]) +(?=[-+\dn][-+\d.,na ]{0,999}$)/, /,/];
 const EXCERPT_LENGTH = 60;
 
 /** A line's values as JSON for the normaliser. Throws SOCKET_INPUT for an ambiguous line; undefined for other text. */
 export function parsePrinted(line: string, format: LineFormat): Record<string, unknown> | undefined {
-  const text = line.replace(DEGREES, '°$1').replace(REPEATED_IN_FAHRENHEIT, '');
+  const [start = '', prefix] = PREFIX.exec(line) ?? [];
+  const text = line.slice(start.length).replace(DEGREES, '°$1').replace(REPEATED_IN_FAHRENHEIT, '');
   const separated = text.replace(GAP, (gap) => (gap === ' ' ? gap : ';'));
+  const word = [...separated.matchAll(UNIT_OR_NAME)].find(([, each = '']) => !isUnit(each))?.[1];
+  if (word !== undefined)
+    throw ambiguous(word, 'may be a unit or part of the next name; put a comma between the pairs');
   const isPairs = /=|^\p{L}[^:,;]*:/u.test(text);
-  const pairs = isPairs ? splitPairs(separated) : rowOf(text, format);
+  const pairs = isPairs ? splitPairs(separated) : rowOf(text.replace(/^[[(](.*)[\])]$/, '$1'), format);
   const entries = pairs?.map(([key = '', value = '']): [string, unknown] => [
     key.trim(),
     printedValue(key.trim(), value),
   ]);
   const isMeasured = (value: unknown): boolean => value !== undefined && typeof value !== 'string';
   if (entries === undefined || !entries.some(([, value]) => isMeasured(value))) return undefined;
-  return objectOf(entries.map(([key, value]) => [key, value ?? null]));
+  return objectOf(entries.map(([key, value]) => [prefix === undefined ? key : `${prefix}.${key}`, value ?? null]));
 }
 
 export function excerptOf(text: string): string {
@@ -69,9 +78,9 @@ function printedValue(key: string, raw: string): unknown {
   const value = parseValue(quoted ?? text);
   if (FAILED_READ.test(text)) return null;
   if (value === null) return undefined;
-  if (pathOf(key).isIdentifier) return quoted ?? text;
   if (typeof value !== 'string') return value;
-  if (quoted !== undefined || timeKeyRank(key) >= 0 || !/^[+-]?\d/.test(text)) return quoted ?? text;
+  const isText = quoted !== undefined || pathOf(key).isIdentifier || timeKeyRank(key) >= 0;
+  if (isText || !/^[+-]?\d/.test(text)) return quoted ?? text;
   const [, digits = '', space, unit] = WITH_UNIT.exec(text) ?? [];
   const quantity = parseQuantity(text, true);
   const number = quantity?.value ?? (space || /[.,]/.test(digits) ? parseValue(digits) : undefined);
