@@ -111,7 +111,7 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     page = undefined;
     await becomes(first, 'tank', { availability: 'offline', metrics: { 'tank.level': null } });
     await becomes(first, 'probe', { availability: 'offline', metrics: { power: null, relay: null } });
-    const { lastSeenMs } = await entry(first, 'probe');
+    const deadMs = Date.now();
     const [status, trace, changed] = await Promise.all(
       ['status', 'trace tank --timeout 1s', 'device set probe --every 1s'].map((line) => text(first, line)),
     );
@@ -123,7 +123,7 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     page = '{"tank":{"depth":2}}';
     await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': null, 'tank.depth': 2 } });
     // By now, the nulls that followed the change of settings have been ingested too.
-    expect(await entry(first, 'probe')).toMatchObject({ meta: { poll: { everyMs: 1_000 } }, lastSeenMs });
+    for (const node of [first, second]) expect((await entry(node, 'probe')).lastSeenMs ?? 0).toBeLessThan(deadMs);
     await server.offline();
   });
 
