@@ -4,7 +4,6 @@ import {
   type DeviceLabel,
   isProbe,
   meshTopic,
-  metricOf,
   type PollState,
   pollStateSchema,
   SIMULATOR,
@@ -20,6 +19,7 @@ import { queryStore } from '../../clients/store-query.ts';
 import { settingText } from '../../views/metric-setting.ts';
 import { pollingLines } from '../../views/polling.ts';
 import { unreadTable } from '../../views/unread-topics.ts';
+import { valueRows } from '../../views/value-rows.ts';
 import { withLabels } from './labels.ts';
 
 interface Device extends LiveDevice, DeviceLabel {
@@ -87,17 +87,6 @@ function named(devices: Device[], name: string): Device {
 
 function pollCells(poll: PollState | undefined): string[] {
   return [poll?.source ?? '-', poll?.node ?? '-', poll?.error && poll.state !== 'ok' ? oneLine(poll.error, 60) : '-'];
-}
-
-export function valueRows({
-  metrics,
-  units = {},
-  roles = {},
-}: Pick<Device, 'metrics' | 'units' | 'roles'>): string[][] {
-  return Object.entries(metrics).map(([name, value]) => {
-    const unit = Object.hasOwn(units, name) ? units[name] : typeof value === 'number' && metricOf(name)?.symbol;
-    return [name, JSON.stringify(value) + (unit ? ` ${unit}` : ''), (Object.hasOwn(roles, name) && roles[name]) || ''];
-  });
 }
 
 function detailsOf(device: Device): [string[], string[][]][] {

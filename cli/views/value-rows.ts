@@ -1,0 +1,20 @@
+import { metricOf } from '../../core/protocol/index.ts';
+import type { LiveDevice } from '../clients/gateway-api.ts';
+
+/** Rounds the long fraction that a unit conversion leaves, such as 21.1666666667. A value of up to 9 digits stays exact. */
+function shortened(value: unknown): unknown {
+  if (typeof value !== 'number' || Number(value.toPrecision(9)) === value) return value;
+  return Number(Math.abs(value) < 1 ? value.toPrecision(4) : value.toFixed(3));
+}
+
+export function valueRows({
+  metrics,
+  units = {},
+  roles = {},
+}: Pick<LiveDevice, 'metrics' | 'units' | 'roles'>): string[][] {
+  return Object.entries(metrics).map(([name, value]) => {
+    const unit = Object.hasOwn(units, name) ? units[name] : typeof value === 'number' && metricOf(name)?.symbol;
+    const text = unit ? `${JSON.stringify(shortened(value))} ${unit}` : JSON.stringify(value);
+    return [name, text, (Object.hasOwn(roles, name) && roles[name]) || ''];
+  });
+}
