@@ -2,7 +2,7 @@ import { metricOf } from '../../core/protocol/index.ts';
 import type { LiveDevice } from '../clients/gateway-api.ts';
 
 /** Rounds the long fraction that a unit conversion leaves, such as 21.1666666667. A value of up to 9 digits stays exact. */
-function shortened(value: unknown): unknown {
+export function shortened<Value>(value: Value): Value | number {
   if (typeof value !== 'number' || Number(value.toPrecision(9)) === value) return value;
   return Number(Math.abs(value) < 1 ? value.toPrecision(4) : value.toFixed(3));
 }

@@ -19,8 +19,8 @@ import { AccountAdmin, type AccountOptions, validGrants } from '../../clients/ac
 import { ownName } from '../../clients/device-names.ts';
 import { connectClient, subscribe } from '../../clients/mqtt.ts';
 import { pollingText } from '../../views/polling.ts';
-import { setLabel } from './labels.ts';
 import { valueRows } from '../../views/value-rows.ts';
+import { setLabel } from './labels.ts';
 import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
 import type { PollOptions } from './poll-options.ts';

@@ -12,6 +12,7 @@ import {
 import { deviceId } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';
+import { shortened } from '../../views/value-rows.ts';
 import { SETTABLE } from './settable.ts';
 
 interface Options extends Record<string, unknown> {
@@ -89,7 +90,7 @@ function rowOf(view: MetricView): string[] {
     device,
     metric,
     valueText(view),
-    String(raw ?? '-'),
+    String((view.unit ? shortened(raw) : raw) ?? '-'),
     String(outOfRange),
     settings === '' || sinceMs === undefined ? '-' : `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
     (settings || '-') + (problem === undefined ? '' : `; not computed: ${problem}`),
@@ -97,5 +98,5 @@ function rowOf(view: MetricView): string[] {
 }
 
 function valueText({ value, unit = '' }: MetricView): string {
-  return value === null ? 'unavailable' : `${value} ${unit}`.trimEnd();
+  return value === null ? 'unavailable' : `${unit ? shortened(value) : value} ${unit}`.trimEnd();
 }
