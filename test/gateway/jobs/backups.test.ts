@@ -1,5 +1,5 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -9,8 +9,6 @@ import { ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { cronSchedule } from '../../../gateway/jobs/scheduler/index.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
-
-vi.mock('node:fs/promises', { spy: true });
 
 const HOUR_MS = 3_600_000;
 const until = (check: () => unknown) => vi.waitFor(check, { interval: 2, timeout: 15_000 });
@@ -126,9 +124,13 @@ it('refuses a bad schedule or folder, and changes nothing', async () => {
   expect(await backups.view()).toEqual({});
 });
 
-it('names the systemd setting for a read-only folder', async () => {
+it('names the systemd setting for a read-only folder', async ({ skip }) => {
   const { folder, start } = await bench();
-  vi.mocked(access).mockRejectedValueOnce(Object.assign(new Error('read-only file system'), { code: 'EROFS' }));
+  skip(
+    spawnSync('mount', ['-t', 'tmpfs', '-o', 'ro,size=1m', 'tmpfs', folder]).status !== 0,
+    'needs root, to mount a tmpfs',
+  );
+  onTestFinished(() => void spawnSync('umount', [folder]));
   await expect(start('g1').change({ folder })).rejects.toThrow(`ReadWritePaths=-${folder} `);
 });
 
