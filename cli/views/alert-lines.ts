@@ -43,8 +43,11 @@ export function alertLines(gateways: readonly Pick<GatewayStatus, 'id' | 'alerts
   const alone = gateways.flatMap(({ id, alerts }) =>
     alerts?.alone ? [`${id} notifies on its own. ${alerts.alone}`] : [],
   );
+  // A gateway on its own knows only some alerts. Others may know the same ones, so the counts cannot be added.
+  const most = (state: 'firing' | 'pending'): string =>
+    count(alone.length === 0 ? site[state] : Math.max(...gateways.map(({ alerts }) => alerts?.[state] ?? 0)));
   return [
-    `Alerts   ${count(site.firing)} firing, ${count(site.pending)} pending; ${count(site.rules)} ${site.rules === 1 ? 'rule' : 'rules'}`,
+    `Alerts   ${alone.length > 0 ? 'at least ' : ''}${most('firing')} firing, ${most('pending')} pending; ${count(site.rules)} ${site.rules === 1 ? 'rule' : 'rules'}`,
     ...[
       ...deliveryLines(site.deliveries),
       ...(site.heartbeat ? [heartbeatText(site.heartbeat)] : []),

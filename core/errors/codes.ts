@@ -385,8 +385,7 @@ export const ERROR_CODES = {
   },
   STORE_AUTH: {
     what: 'The store rejected the username or password.',
-    remedy:
-      "Check the credentials in the URL, the command's options, or the gateway's store.username and store.password.",
+    remedy: "Check the credentials in the URL, the command's options, or the gateway's `store` or `copies` setting.",
   },
   STORE_EXTERNAL: {
     what: 'Lattice leaves this task to the external store; nothing was done.',

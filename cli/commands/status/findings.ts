@@ -11,6 +11,12 @@ export function problemsOf({ brokers, gateways, storeProblems = [] }: Parts): st
   return [...ofParts, ...storeProblems];
 }
 
+/** An outage is buffered and may end by itself; a wrong password or setting does not. */
+function storeFindings({ name, fault }: { name: string; fault?: { code: string } | undefined }): string[] {
+  if (fault?.code !== 'STORE_AUTH' && fault?.code !== 'STORE_MISCONFIGURED') return [];
+  return [`${name} refuses writes (${fault.code}); readings for it are buffered until you fix the cause.`];
+}
+
 /** Faults that fail `status` although every process responds, each with the next step for the operator. */
 export function findingsOf(mesh: Parts & Pick<MeshStatus, 'delivery'>): string[] {
   const { brokers, gateways, delivery } = mesh;
@@ -24,6 +30,7 @@ export function findingsOf(mesh: Parts & Pick<MeshStatus, 'delivery'>): string[]
         ? [`${id} cannot use its coordination engine (${agreement.driver}); changes to the site fail until it can.`]
         : [],
     ),
+    ...new Set(gateways.flatMap(({ stores = [] }) => stores.flatMap(storeFindings))),
     ...clockFaults(gateways).flatMap(({ fault, text }) => (fault === 'wrong' ? [`${text}.`] : [])),
   ];
   if (delivery === undefined) return findings;

@@ -78,7 +78,11 @@ function writeOnlyCopy({ data, db, give }: StoreRepairOptions, url: string): Tim
   const isBare = !/[@?]/.test(url) && !isContext(resolve(data));
   const listed = isBare ? loadSettings(resolve(data)).sections['gateway']?.['copies'] : [];
   const copies = storeTargetSchema.array().safeParse(listed).data ?? [];
-  return open(copies.find((copy) => open(copy).name === open(given).name) ?? given);
+  const known = copies.find((copy) => open(copy).name === open(given).name);
+  const urls = copies.filter(({ driver }) => driver === given.driver).map((copy) => open(copy).name.split(' ').at(-1));
+  if (known === undefined && urls.length > 0)
+    process.stderr.write(`Warning: settings.yaml has a login only for ${urls.join(', ')}, not for this URL.\n`);
+  return open(known ?? given);
 }
 
 function addressOf(text: string): Pick<StoreConfig, 'url' | 'username' | 'password'> {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { findingsOf } from '../../../../cli/commands/status/findings.ts';
 import { type MeshStatus, statusText, withStore } from '../../../../cli/commands/status/status.ts';
-import { meshDelivery, type ShardsStatus, sumAccounts } from '../../../../core/protocol/index.ts';
+import { type GatewayStatus, meshDelivery, type ShardsStatus, sumAccounts } from '../../../../core/protocol/index.ts';
 import { deliveryStatus, LOSSY_DELIVERY } from '../../../support/delivery-status.ts';
 import { plainStatus } from '../../support/gateways.ts';
 
@@ -70,6 +70,23 @@ describe('delivery accounting', () => {
       findingsOf({ brokers: [], gateways: [{ ...plainStatus('g1'), agreement: { ...agreement, reason } }] });
     expect(findings()).toEqual([]);
     expect(findings('No member responds.')).toEqual([expect.stringContaining('g1 cannot use its coordination engine')]);
+  });
+
+  it.each([
+    ['STORE_AUTH', 1],
+    ['STORE_MISCONFIGURED', 1],
+    ['STORE_UNREACHABLE', 0],
+  ])('fails for a store whose fault does not pass by itself: %s', (code, findings) => {
+    const stores = [{ name: 'pg', isUp: false, behind: 9, rejected: 0, missed: 0, fault: { code, reason: 'No.' } }];
+    const gateways = ['g1', 'g2'].map((id) => ({ ...plainStatus(id), stores }) as GatewayStatus);
+    expect(findingsOf({ brokers: [], gateways })).toEqual(Array(findings).fill(expect.stringContaining(code)));
+  });
+
+  it('shows a firing alert that only one gateway knows', () => {
+    const deliveries = { delivered: 0, queued: 0, retried: 0, failed: 0, dropped: 0 };
+    const alerts = { rules: 1, pending: 0, deliveries, unsent: 0, discarded: 0, alone: 'No quorum.' };
+    const gateways = [0, 1].map((firing) => ({ ...plainStatus(`g${firing}`), alerts: { ...alerts, firing } }));
+    expect(statusText({ ...parts, gateways })).toContain('Alerts   at least 1 firing, 0 pending');
   });
 
   it('fails when the store is missing plain readings, until that many are acknowledged', () => {

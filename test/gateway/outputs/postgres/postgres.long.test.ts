@@ -13,6 +13,7 @@ import { writtenStoreTests } from '../../../contract/written-store.ts';
 import { command, newNode } from '../../../integration/engines/site.ts';
 import { certificateFolder, ownCertificate } from '../../../support/certificates.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { lattice } from '../../../support/mesh.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { PASSWORD, POSTGRES, TestPostgres } from '../../../support/postgres.ts';
 import { embeddedStore, NOW_MS, wrongSite } from '../../pipeline/retime/site.ts';
@@ -232,7 +233,8 @@ describeWithPeers('the PostgreSQL copy', [POSTGRES], () => {
       client.publishAsync(`mesh/v1/home/tank-${device}/state`, JSON.stringify({ n: ++sent }), { qos: 1 });
     await Promise.all(Array.from({ length: 100 }, () => publish(0)));
     await eventually(async () => expect(JSON.stringify(await fullStatus(node.dataDir))).toContain('STORE_AUTH'));
-    const shown = await command(node, 'status');
+    const { code, stdout: shown } = await lattice('status', '--data', node.dataDir);
+    expect(code).toBe(1);
     expect(shown).toContain('/lattice is down (STORE_AUTH): PostgreSQL: password authentication failed for user');
     expect(shown).not.toContain('w0rd');
     await sql(`ALTER ROLE lattice PASSWORD '${PASSWORD}'`);
@@ -259,6 +261,8 @@ describeWithPeers('the PostgreSQL copy', [POSTGRES], () => {
     const fill = `store repair postgres://127.0.0.1:${server.port}/lattice --give --json`;
     expect(JSON.parse(await command(node, fill))).toMatchObject({ copied: sent + 2, refused: 0 });
     expect((await counts())?.all).toBe(sent + 2);
+    const mistyped = await lattice(...fill.replace('/lattice', '/latice').split(' '), '--data', node.dataDir);
+    expect(mistyped.stderr).toContain(`only for postgres://127.0.0.1:${server.port}/lattice`);
     expect(await command(node, 'device rename cellar vault --yes')).toContain('follows only if its role');
     await command(node, 'data delete --device tank-* --yes');
     expect(await column("SELECT device || ' ' || value FROM lattice_readings ORDER BY time")).toEqual([
