@@ -27,7 +27,7 @@ export const GATEWAY = {
     responseType: 'text/plain; version=0.0.4; charset=utf-8',
     query: z.strictObject({
       maxAgeS: z.coerce
-        .number()
+        .number('must be a number of seconds, such as 3600')
         .positive()
         .optional()
         .describe('Leave out older values. Default: from how often each is reported.'),
