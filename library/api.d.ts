@@ -35,7 +35,7 @@ export interface Login {
   keyFile?: string | undefined;
 }
 
-export interface DeviceOptions<S extends Settings = Settings> extends Login {
+export interface DeviceOptions<S extends object = Settings> extends Login {
   /** The `Topic` that `lattice device add` prints. It names the site and the device. */
   topic?: string | undefined;
   /** Required without `topic`. */
@@ -79,7 +79,7 @@ export interface Counts {
   dropped: number;
 }
 
-export interface Device<S extends Settings = Settings> extends Connection {
+export interface Device<S extends object = Settings> extends Connection {
   readonly site: string;
   readonly name: string;
   readonly dataDir: string;
@@ -89,7 +89,10 @@ export interface Device<S extends Settings = Settings> extends Connection {
    * NaN counts as `null`, and `undefined` is left out. `time` is a Date or Unix ms; the default is now.
    * Rejects with a READING_ code, DISK_FULL or DISK_FAILED.
    */
-  record(values: Readonly<Record<string, Values[string] | undefined>>, time?: Date | number): Promise<void>;
+  record<V extends object & { [Name in keyof V]: Values[string] | undefined }>(
+    values: V,
+    time?: Date | number,
+  ): Promise<void>;
   counts(): Counts;
   /** While online, sends the buffered readings for up to `timeoutMs` (default: 15 s). The next run sends the rest. Idempotent. */
   close(options?: { timeoutMs?: number }): Promise<Counts>;
@@ -122,9 +125,7 @@ export interface Subscription extends Connection, AsyncIterable<Reading> {
  * Starts a device. If no broker is reachable, it resolves within five seconds all the same, and buffers readings until one is.
  * Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID, DATA_LOCKED or a DISK_ code.
  */
-export declare function connect<S extends Settings = Record<never, never>>(
-  options: DeviceOptions<S>,
-): Promise<Device<S>>;
+export declare function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>>;
 
 /** Subscribes to the site's readings. Resolves and rejects as `connect` does, and reconnects by itself. */
 export declare function subscribe(options: SubscribeOptions): Promise<Subscription>;

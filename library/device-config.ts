@@ -2,13 +2,13 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import type { UplinkConfig } from '../core/device/uplink/index.ts';
-import type { DeviceOptions, Settings } from './api.d.ts';
+import type { DeviceOptions } from './api.d.ts';
 import { DEVICE_OPTIONS, invalid } from './options.ts';
 
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 const TIME_WAIT_MS = 10_000;
 
-export function configOf<S extends Settings>(options: DeviceOptions<S>, brokers: string[]): UplinkConfig {
+export function configOf<S extends object>(options: DeviceOptions<S>, brokers: string[]): UplinkConfig {
   const { username, password, topic = '', bufferBytesMax = BUFFER_BYTES_MAX } = options;
   const [, , topicSite, topicDevice] = topic.split('/');
   const { site = topicSite, device = topicDevice ?? username } = options;

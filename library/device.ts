@@ -21,9 +21,7 @@ const CLOSE_TIMEOUT_MS = 15_000;
 /** How long `close` waits for running methods, one of which may be its caller. */
 const METHODS_TIMEOUT_MS = 2_000;
 
-export async function connect<S extends Settings = Record<never, never>>(
-  options: DeviceOptions<S>,
-): Promise<Device<S>> {
+export async function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>> {
   const { brokers, tls } = checkOptions(options, DEVICE_OPTIONS);
   const config = configOf(options, brokers);
   const { site, device: name, dataDir } = config;
@@ -75,7 +73,7 @@ export async function connect<S extends Settings = Record<never, never>>(
     onDamaged: (reason) => warn(invalid(`The saved settings are ignored: ${reason}`)),
   });
   const shadow = new ShadowClient({
-    state: () => settings.current,
+    state: () => settings.current as Settings,
     apply: (desired) => settings.apply(desired),
     publish: (...message) => uplink.link.publish(...message),
     onFault: warn,

@@ -12,3 +12,22 @@ it('declares exactly what it exports', () => {
   expectTypeOf(library.subscribe).toEqualTypeOf<typeof declared.subscribe>();
   expectTypeOf<library.LatticeError>().toExtend<declared.LatticeError>();
 });
+
+it('accepts interfaces, and lets a boolean setting change', () => {
+  interface Sample {
+    temperature: number;
+    doorOpen?: boolean;
+  }
+  // Never called: `npm run typecheck` checks it.
+  const program = async (sample: Sample) => {
+    const device = await library.connect({ settings: { enabled: true, fan: { auto: false } } });
+    expectTypeOf(device.settings).toEqualTypeOf<Readonly<{ enabled: boolean; fan: { auto: boolean } }>>();
+    await device.record(sample);
+    // @ts-expect-error A value cannot be nested.
+    await device.record({ inside: sample });
+    // @ts-expect-error A value needs a name.
+    await device.record(21.5);
+    return (await library.connect({ settings: sample })).settings;
+  };
+  expectTypeOf(program).returns.resolves.toEqualTypeOf<Readonly<Sample>>();
+});
