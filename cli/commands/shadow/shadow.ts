@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
+import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { oneLine, table } from '../../../core/command/output.ts';
 import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
@@ -10,6 +11,8 @@ import { parsedValue } from '../../arguments/value.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
+
+const REFUSALS = z.array(z.object({ setting: z.string(), reason: z.string() }));
 
 export interface ShadowOptions {
   data: string;
@@ -75,17 +78,22 @@ function ofDevice({ data, site = loadEndpoints(resolve(data)).site }: ShadowOpti
 }
 
 function print({ json }: ShadowOptions, document: ShadowDocument): void {
-  process.stdout.write(`${json ? JSON.stringify(document) : lines(document).join('\n')}\n`);
+  process.stdout.write(`${json ? JSON.stringify(document) : shadowLines(document).join('\n')}\n`);
   if (document.warning !== undefined) process.stderr.write(`Warning: ${oneLine(document.warning, 500)}\n`);
 }
 
-function lines({ state, version, waiting = [], conflicts = {} }: ShadowDocument): string[] {
+export function shadowLines({ state, version, waiting = [], conflicts = {} }: ShadowDocument): string[] {
   const { desired = {}, reported = {}, delta = {} } = state;
-  const settings = [...new Set([...Object.keys(desired), ...Object.keys(reported), ...Object.keys(conflicts)])].sort();
+  const refusals = REFUSALS.safeParse(reported['refused']).data;
+  const reportedNames = Object.keys(reported).filter((name) => name !== 'refused' || refusals === undefined);
+  const settings = [...new Set([...Object.keys(desired), ...reportedNames, ...Object.keys(conflicts)])].sort();
   const stateOf = (setting: string): string => {
     if (conflicts[setting] !== undefined) return 'CONFLICT';
     if (waiting.includes(setting)) return 'waiting for quorum';
-    return setting in delta ? 'not reported yet' : '';
+    if (!(setting in delta)) return '';
+    // The refusal may be of an earlier value, if the device has not seen this one yet.
+    const reason = refusals?.find((refusal) => refusal.setting === setting)?.reason;
+    return reason === undefined ? 'not reported yet' : `not applied; last refusal: ${oneLine(reason, 200)}`;
   };
   const rows = settings.map((setting) => [setting, told(desired[setting]), told(reported[setting]), stateOf(setting)]);
   return [
