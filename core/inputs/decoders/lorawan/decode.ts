@@ -86,8 +86,14 @@ function uplinkReport(
     .sort(([one], [other]) => rank(one) - rank(other) || one - other)
     .flatMap(([time, fields]) => {
       const entry: Report = { device: report.device, time, timing: history.has(time) ? 'history' : undefined };
-      return reportOf(time === uplinkMs ? { ...report, issues } : entry, fields.map(identified));
+      return reportOf(time === uplinkMs ? { ...report, issues } : entry, fields.map(withoutSentinel).map(identified));
     });
+}
+
+/** Dragino's devices send 0x7FFF, which their codecs turn into 327.67 °C, for a probe that is unplugged. */
+function withoutSentinel(field: Field): Field {
+  const isUnplugged = (field.value === 327.67 || field.value === '327.67') && /temp|^DATALOG\./i.test(field.source);
+  return isUnplugged ? { ...field, value: null } : field;
 }
 
 /** Sets `id` on a field whose name another field may also want. The id pins its stored name, since uplinks differ in their fields. */

@@ -122,6 +122,17 @@ describe('LoRaWAN webhooks', () => {
   });
 
   it.each([
+    [-18.5, -18.5],
+    [327.67, null],
+    ['327.67', null],
+  ])("reads a Dragino probe's %j as %j", async (sent, stored) => {
+    const object = { TempC_SHT: 4.5, TempC_DS: sent, energy: 327.67 };
+    const uplink_message = { decoded_payload: object };
+    const { readings } = await upload('ttn-webhook', JSON.stringify({ end_device_ids: ids('north'), uplink_message }));
+    expect(readings).toMatchObject([{ values: { temperature: 4.5, TempC_DS: stored, energy: 327.67 } }]);
+  });
+
+  it.each([
     ['up', { deviceInfo, fCnt: 3, object: { temperature: 9 } }, { temperature: 9, f_cnt: 3 }],
     ['status', { deviceInfo, margin: 6, batteryLevel: 80 }, { margin: 6, battery: 80 }],
     [
