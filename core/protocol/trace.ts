@@ -70,7 +70,14 @@ const tracedMessageSchema = sightingSchema.extend({
 });
 export type TracedMessage = z.infer<typeof tracedMessageSchema>;
 
-const loginSchema = z.object({ broker: text, account: text, address: text, atMs: z.number(), isOpen: z.boolean() });
+const loginSchema = z.object({
+  broker: text,
+  account: text,
+  address: text,
+  atMs: z.number(),
+  isOpen: z.boolean(),
+  isHttp: z.literal(true).optional().describe('The account has an upload URL, and needs no open connection.'),
+});
 export type DeviceLogin = z.infer<typeof loginSchema>;
 const accountStateSchema = z.enum(['registered', 'removed', 'none']);
 

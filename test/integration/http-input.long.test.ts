@@ -5,7 +5,7 @@ import { basicAuthHeader } from '../../core/auth/index.ts';
 import { json, kill, storedLevels } from '../server/served-node.ts';
 import { filesWith } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';
-import { run, TestMesh } from '../support/mesh.ts';
+import { lattice, run, TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
 type Added = { url: string; token: string; settings: string };
@@ -97,6 +97,8 @@ describeWithPeers('HTTP uploads to `lattice serve`', ['curl'], () => {
     const { gateways, username, password } = node.endpoints;
     const url = `${gateways[0]?.http}/devices/home/logger/rejections`;
     expect(await curl('-u', `${username}:${password}`, url)).toContain('Invalid JSON');
+    const { stdout, stderr } = await lattice('trace', 'logger', '--timeout', '1s', '--data', node.dataDir);
+    expect(stdout + stderr).toContain('It sends HTTP requests, and last connected');
   });
 
   it('keeps every format through a SIGKILL right after the response', async () => {

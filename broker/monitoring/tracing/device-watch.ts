@@ -134,7 +134,10 @@ export class DeviceWatch implements DeviceObserver {
       account: record === undefined ? 'none' : record.isRemoved ? 'removed' : 'registered',
       logins: accounts.flatMap((account) => {
         const login = this.#logins.get(account);
-        return login === undefined ? [] : { ...login, broker: config.id, account, isOpen: isConnected(account) };
+        const http = directory.records.get(account)?.httpKind !== undefined && { isHttp: true as const };
+        return login === undefined
+          ? []
+          : { ...login, ...http, broker: config.id, account, isOpen: isConnected(account) };
       }),
       rejections: [
         ...this.#ofAccounts.find((each, account) => this.#concerns(inquiry, each, account) && isVisible(each)),

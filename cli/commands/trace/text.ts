@@ -53,7 +53,8 @@ export function stateText(device: string, view: TraceView): string {
     else if (login !== undefined) {
       const where = `to ${login.broker} as ${login.account} from ${login.address}`;
       const when = ago(login.atMs, nowMs);
-      lines.push(login.isOpen ? `Connected ${where}, ${when}.` : `Not connected. It last connected ${where}, ${when}.`);
+      const closed = login.isHttp ? 'It sends HTTP requests, and last connected' : 'Not connected. It last connected';
+      lines.push(`${login.isOpen ? 'Connected' : closed} ${where}, ${when}.`);
     } else if (account !== 'none')
       lines.push(`${lastSeenMs === undefined ? 'Never' : 'Not'} connected since the brokers started.`);
     lines.push(
