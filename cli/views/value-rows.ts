@@ -15,6 +15,6 @@ export function valueRows({
   return Object.entries(metrics).map(([name, value]) => {
     const unit = Object.hasOwn(units, name) ? units[name] : typeof value === 'number' && metricOf(name)?.symbol;
     const text = unit ? `${JSON.stringify(shortened(value))} ${unit}` : JSON.stringify(value);
-    return [name, text, (Object.hasOwn(roles, name) && roles[name]) || ''];
+    return [name, value === null ? 'unavailable' : text, (Object.hasOwn(roles, name) && roles[name]) || ''];
   });
 }

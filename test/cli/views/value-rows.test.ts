@@ -10,3 +10,7 @@ test.each([
 ])('shows %s %d as %s', (name, value, text) => {
   expect(valueRows({ metrics: { [name]: value } })).toEqual([[name, text, '']]);
 });
+
+test('shows a missing value as unavailable, without its unit', () => {
+  expect(valueRows({ metrics: { air: null }, units: { air: '°C' } })).toEqual([['air', 'unavailable', '']]);
+});
