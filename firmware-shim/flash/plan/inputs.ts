@@ -34,7 +34,8 @@ export function inputsYaml(options: InputOptions, warn: (text: string) => void):
   if (!serial && !command && !modbus) return undefined;
   const ports = named('serial', serial).map(([name, port]) => {
     const [, path, baud] = /^(.*?)(?:@(\d+))?$/s.exec(port) ?? [];
-    if (path?.includes('@')) throw usage(`--serial takes [NAME=]PORT[@BAUD], not ${JSON.stringify(port)}`);
+    if (/@|[:, ]\d{3,}$/.test(path ?? ''))
+      throw usage(`--serial takes [NAME=]PORT[@BAUD], not ${JSON.stringify(port)}`);
     return [name, { path, baud: baud && Number(baud), columns }];
   });
   const commands = named('command', command).map(([name, run]) => {

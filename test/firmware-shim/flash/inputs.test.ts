@@ -39,6 +39,7 @@ it("takes the header's UART from the login console", () => {
 it.each<[InputOptions, string]>([
   [{ serial: ['COM3'] }, 'serial.serial.path'],
   [{ serial: ['/dev/ttyUSB0@fast'] }, '[NAME=]PORT[@BAUD]'],
+  ...[':', ',', ' '].map((mark): [InputOptions, string] => [{ serial: [`/dev/ttyUSB0${mark}9600`] }, '[@BAUD]']),
   [{ serial: ['/dev/ttyUSB0'], modbus: ['rtu:///dev/ttyUSB0?unit=1'], map: ['sdm120'] }, 'use the port /dev/ttyUSB0'],
   [{ serial: ['a=/dev/ttyUSB0'], command: ['a=true'] }, 'two inputs are named a'],
   [{ command: ['a=true', 'a=false'] }, 'the same name'],
