@@ -82,7 +82,7 @@ export const gatewayStatusSchema = z.object({
   account: accountSchema,
   /** End-to-end accounting from the brokers; see `meshDelivery`. */
   delivery: deliveryStatusSchema.optional(),
-  /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`. */
+  /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`, and the faults of its devices; see `isDeviceProblem`. */
   problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
   /** This gateway's own store writes, regardless of which gateway owns the devices now. */
   written: z.object({ stored: count, rejected: count }).optional(),
@@ -181,4 +181,9 @@ export function meshAccount(statuses: readonly Pick<GatewayStatus, 'account' | '
     account: sumAccounts([...parts, ...[...best.values()].map(({ account }) => account)]),
     unowned: moves ? SHARD_COUNT - best.size : 0,
   };
+}
+
+/** Whether a problem lies with a polled device or a switch, so that the gateway that reports it is still healthy. */
+export function isDeviceProblem({ code }: { code: string }): boolean {
+  return code === 'POLL_FAILED' || code === 'AUTOMATION_FAULT';
 }

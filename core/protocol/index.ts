@@ -104,6 +104,7 @@ export {
   accountSchema,
   type GatewayStatus,
   gatewayStatusSchema,
+  isDeviceProblem,
   meshAccount,
   type ReadingAccount,
   type ShardAccount,

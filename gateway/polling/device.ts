@@ -130,7 +130,9 @@ export class PolledDevice {
     const state = isFailed ? 'failed' : error === '' ? 'ok' : 'partial';
     if (state !== this.#state || (state !== 'ok' && error !== this.#lastError.error)) {
       if (state !== 'ok') {
-        this.#lastError = { error, errorMs: Math.round(clock.wallMs()) };
+        // An outage keeps its start when its cause changes.
+        const errorMs = state === this.#state ? this.#lastError.errorMs : Math.round(clock.wallMs());
+        this.#lastError = { error, errorMs };
         log.warn({ code: 'POLL_FAILED', device: name }, error);
       } else if (this.#state !== undefined) log.info({ device: name }, 'polling works again');
       this.#state = state;

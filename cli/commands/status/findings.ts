@@ -1,12 +1,14 @@
 import { count } from '../../../core/command/output.ts';
-import { clockFaults } from '../../../core/protocol/index.ts';
+import { clockFaults, isDeviceProblem } from '../../../core/protocol/index.ts';
 import type { MeshStatus } from './status.ts';
 
 type Parts = Pick<MeshStatus, 'brokers' | 'gateways' | 'storeProblems'>;
 
 export function problemsOf({ brokers, gateways, storeProblems = [] }: Parts): string[] {
   const ofParts = [...brokers, ...gateways].flatMap(({ id, problems = [] }) =>
-    problems.map(({ code, reason }) => `${id} is unhealthy (${code}): ${reason}`),
+    problems.map(({ code, reason }) =>
+      isDeviceProblem({ code }) ? `${reason} (${code}, on ${id})` : `${id} is unhealthy (${code}): ${reason}`,
+    ),
   );
   return [...ofParts, ...storeProblems];
 }

@@ -11,6 +11,7 @@ import {
   HEALTH_INTERVAL_MS,
   type Health,
   healthSchema,
+  isDeviceProblem,
   MEASUREMENTS,
   type MeshDelivery,
   meshAccount,
@@ -369,7 +370,7 @@ function lackOf({ gateways, externalStore, storeProblems }: MeshStatus): string 
 
 function gatewayState({ brokerUp, storeUp, buffer, problems = [] }: GatewayStatus): string {
   if (buffer.refuses !== undefined) return 'NO SPACE';
-  if (problems.length > 0) return 'UNHEALTHY';
+  if (!problems.every(isDeviceProblem)) return 'UNHEALTHY';
   if (!brokerUp) return 'broker down';
   return storeUp ? 'up' : 'store down';
 }
@@ -377,7 +378,7 @@ function gatewayState({ brokerUp, storeUp, buffer, problems = [] }: GatewayStatu
 function outdatedMaps({ gateways }: MeshStatus): string[] {
   const latest = Math.max(...gateways.map(({ sharding }) => sharding?.epoch ?? 0));
   return gateways
-    .filter(({ sharding, problems }) => problems?.length && (sharding?.epoch ?? latest) < latest)
+    .filter(({ sharding, problems = [] }) => !problems.every(isDeviceProblem) && (sharding?.epoch ?? latest) < latest)
     .map(
       ({ id }) => `${id} has an outdated shard map, so its row overlaps the others. The totals count each shard once.`,
     );

@@ -61,6 +61,9 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
     ...bad.map((text) => ({ tone: 'bad', subject: 'cluster', text }) as const),
     ...losses.map((text) => ({ tone: 'bad', subject: 'delivery', text }) as const),
     ...warn.map((text) => ({ tone: 'warn', subject: 'cluster', text }) as const),
+    ...parts.gateways
+      .flatMap(({ state, status }) => (state === 'up' ? (status?.deviceProblems ?? []) : []))
+      .map((text) => ({ tone: 'warn', subject: 'devices', text }) as const),
     ...(parts.delivery?.hasDeadLetters
       ? [{ tone: 'warn', subject: 'delivery', text: 'Rejected readings need review' } as const]
       : []),

@@ -63,6 +63,8 @@ export interface GatewayRow {
     /** The gateway's disk is full, so it has stopped ingesting. */
     isFull: boolean;
     problems: string[];
+    /** Faults of the devices that it polls or switches. */
+    deviceProblems: string[];
     latencyP50Ms: number;
     latencyP99Ms: number;
     account: ReadingAccount;
@@ -133,8 +135,8 @@ export interface ClockOffsets {
 export interface Problem {
   tone: 'warn' | 'bad';
   text: string;
-  /** Where to look: the nodes, the delivery of readings, or the devices in that state. */
-  subject: 'cluster' | 'delivery' | 'offline' | 'silent';
+  /** Where to look: the nodes, the delivery of readings, all devices, or those in that state. */
+  subject: 'cluster' | 'delivery' | 'devices' | 'offline' | 'silent';
 }
 
 export interface Overview {

@@ -252,6 +252,15 @@ describe('the overview', () => {
     expect(overview().words).toEqual(['Broker b1 is draining']);
   });
 
+  it('warns of a dead polled device without calling its gateway unhealthy', () => {
+    const { apply, overview } = modelWithClock();
+    const problems = [{ code: 'POLL_FAILED', reason: 'meter: no response.' }];
+    apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), problems } });
+    expect(overview().problems.filter(({ text }) => text.includes('meter'))).toEqual([
+      { tone: 'warn', subject: 'devices', text: 'meter: no response.' },
+    ]);
+  });
+
   it('puts the worst first, and says so when healthy', () => {
     const { apply, say, overview } = modelWithClock();
     for (const id of ['b1', 'b2']) apply({ type: 'brokerConnection', id, up: true });

@@ -115,9 +115,13 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     const [status, trace, changed] = await Promise.all(
       ['status', 'trace tank --timeout 1s', 'device set probe --every 1s'].map((line) => text(first, line)),
     );
-    expect(status).toMatch(/POLL_FAILED\): tank: The server answered 503/);
+    expect(status).toMatch(/tank: The server answered 503.*POLL_FAILED/);
+    expect(status).not.toMatch(/unhealthy/i);
     expect(trace).toMatch(/Failing since .* 503/);
     expect(changed).toMatch(/every 1.0 s.*FAILED/s);
+    const errorMs = (await entry(first, 'tank')).meta?.poll?.errorMs;
+    page = '<html>';
+    await becomes(first, 'tank', { meta: { poll: { error: expect.stringContaining('HTML'), errorMs } } });
     page = '{"tank":{"level":8}}';
     await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': 8 } });
     page = '{"tank":{"depth":2}}';

@@ -64,6 +64,15 @@ describe('delivery accounting', () => {
     ]);
   });
 
+  it.each(['POLL_FAILED', 'AUTOMATION_FAULT'])('blames the device for %s, and shows its gateway as up', (code) => {
+    const problem = { code, reason: 'meter: no response.' };
+    const text = (...problems: (typeof problem)[]) =>
+      statusText({ ...parts, gateways: [{ ...plainStatus('g1'), problems }] });
+    expect(text(problem)).toMatch(/^g1 +up /m);
+    expect(text(problem)).toContain(`Needs attention:\n  meter: no response. (${code}, on g1)`);
+    expect(text(problem, { code: 'DISK_FULL', reason: 'No space.' })).toMatch(/^g1 +UNHEALTHY /m);
+  });
+
   it('fails while a gateway cannot use etcd or ZooKeeper', () => {
     const agreement = { driver: 'etcd' as const, role: 'client' as const, term: 0, revision: 0, members: [] };
     const findings = (reason?: string) =>

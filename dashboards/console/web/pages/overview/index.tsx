@@ -90,6 +90,7 @@ export function Attention({ overview }: { overview: Overview }) {
 const LINKS: Record<Overview['problems'][number]['subject'], string> = {
   cluster: '/cluster',
   delivery: '/cluster/dead-letters',
+  devices: '/devices',
   offline: '/devices?show=offline',
   silent: '/devices?show=silent',
 };
