@@ -159,7 +159,7 @@ export { isUnixMs, normaliseSample, sampleTime } from './payload/normalise.ts';
 export { decodeState } from './payload/own-topics.ts';
 export { parsePairs } from './payload/pairs.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
-export { excerptOf, type LineFormat, parsePrinted } from './payload/printed.ts';
+export { columnsOfHeader, excerptOf, type LineFormat, parsePrinted } from './payload/printed.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { messageOf } from '../../core/errors/index.ts';
-import { excerptOf, type NormalReading, READING_LIMITS, valuesOf } from '../../core/protocol/index.ts';
+import { columnsOfHeader, excerptOf, type NormalReading, READING_LIMITS, valuesOf } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { textOf } from '../socket/line-splitter.ts';
 import { readingsOf } from '../socket/parse-input.ts';
@@ -78,13 +78,18 @@ function execute({ run, timeoutMs }: CommandConfig, clock: Clock, signal: AbortS
 }
 
 /** Reads one JSON document, or else each line. Throws if there is no reading, or a metric has two values for one time. */
-function parse(output: string, input: Input, { columns }: CommandConfig): NormalReading[] {
+function parse(output: string, input: Input, config: CommandConfig): NormalReading[] {
+  let { columns } = config;
   const isDocument = /^(?:\{|\[\s*[{\d]).*[}\]]$/s.test(output);
   const lines = (isDocument ? [output] : output.split(/[\r\n]/)).map((line) => line.trim());
   const refusals: string[] = [];
   const readings = lines.flatMap((line) => {
+    const header = columnsOfHeader(line, columns);
+    columns = header ?? columns;
     try {
-      return /^(?:#|$)/.test(line) ? [] : readingsOf(line, input.deps.latestMs(), { columns, name: input.name });
+      return header !== undefined || /^(?:#|$)/.test(line)
+        ? []
+        : readingsOf(line, input.deps.latestMs(), { columns, name: input.name });
     } catch (error) {
       refusals.push(messageOf(error));
       return [];

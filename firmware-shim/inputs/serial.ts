@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
 import { messageOf } from '../../core/errors/index.ts';
-import { excerptOf, type NormalReading, READING_LIMITS } from '../../core/protocol/index.ts';
+import { columnsOfHeader, excerptOf, type NormalReading, READING_LIMITS } from '../../core/protocol/index.ts';
 import { openSerial } from '../../core/serial/index.ts';
 import { delay, repeat } from '../../core/time/index.ts';
 import { LineSplitter, TOO_LONG } from '../socket/line-splitter.ts';
@@ -35,6 +35,7 @@ async function readLines(port: Duplex, input: Input, config: SerialConfig, signa
   const openedMs = clock.monotonicMs();
   let isPartial: boolean | undefined;
   let readMs = openedMs;
+  let { columns } = config;
   let [bytes, refusal] = [0, ''];
   const silence = repeat(clock, Math.min(config.silenceMsMax / 4, 10_000), async () => {
     if (clock.monotonicMs() - readMs < config.silenceMsMax) return;
@@ -44,9 +45,17 @@ async function readLines(port: Duplex, input: Input, config: SerialConfig, signa
   const take = async (line: string | typeof TOO_LONG): Promise<unknown> => {
     const isDiscarded = isPartial;
     isPartial = false;
-    if (isDiscarded || line === '' || (line !== TOO_LONG && (line[0] === '#' || BOOT_MESSAGE.test(line)))) return;
+    const header = line === TOO_LONG ? undefined : columnsOfHeader(line, columns);
+    columns = header ?? columns;
+    if (
+      isDiscarded ||
+      header !== undefined ||
+      line === '' ||
+      (line !== TOO_LONG && (line[0] === '#' || BOOT_MESSAGE.test(line)))
+    )
+      return;
     try {
-      const readings = parse(line, input, config);
+      const readings = parse(line, input, columns);
       [readMs, bytes, refusal] = [clock.monotonicMs(), 0, ''];
       // A board's own time is usually its uptime, or has no zone.
       return Promise.all(readings.map((reading) => input.take({ ...reading, tsMs: undefined })));
@@ -78,7 +87,11 @@ async function readLines(port: Duplex, input: Input, config: SerialConfig, signa
   }
 }
 
-function parse(line: string | typeof TOO_LONG, { name, deps }: Input, { columns }: SerialConfig): NormalReading[] {
+function parse(
+  line: string | typeof TOO_LONG,
+  { name, deps }: Input,
+  columns: SerialConfig['columns'],
+): NormalReading[] {
   if (line === TOO_LONG) throw new Error(`A line exceeds ${READING_LIMITS.payloadBytesMax} bytes.`);
   if (NOISE.test(line)) throw new Error(`${excerptOf(line)} is not text; check the baud rate.`);
   return readingsOf(line, deps.latestMs(), { columns, name });

@@ -52,6 +52,18 @@ export function parsePrinted(line: string, format: LineFormat): Record<string, u
   return objectOf(entries.map(([key, value]) => [prefix === undefined ? key : `${prefix}.${key}`, value ?? null]));
 }
 
+/** If the line is a header of exactly these columns, returns them in its order. */
+export function columnsOfHeader(line: string, columns: readonly string[] = []): string[] | undefined {
+  if (columns.length < 2) return undefined;
+  const cells = line
+    .toLowerCase()
+    .replace(/^#|["']/g, '')
+    .split(/[,;\t|]/.test(line) ? /[,;\t|]/ : ' ');
+  const headings = cells.map((cell) => cell.trim()).filter((cell) => cell !== '');
+  const named = headings.flatMap((heading) => columns.find((column) => column.toLowerCase() === heading) ?? []);
+  return headings.length === columns.length && new Set(named).size === columns.length ? named : undefined;
+}
+
 export function excerptOf(text: string): string {
   return JSON.stringify(text.length > EXCERPT_LENGTH ? `${text.slice(0, EXCERPT_LENGTH)}…` : text);
 }

@@ -109,8 +109,8 @@ describeWithPeers('a serial port', ['socat'], () => {
     await latest({ Temp: null, temperature_3: null, uno_status: expect.stringContaining('it does not exist') });
   });
 
-  it('with named columns becomes unavailable when it falls silent', async () => {
-    plug('\n21,5;40\n');
+  it('with named columns follows their header, and becomes unavailable when it falls silent', async () => {
+    plug('\nH;T\n40;21,5\n');
     await start({ serial: { uno: { path: `${folder}/port`, columns: ['t', 'h'], silenceMsMax: 500 } } });
     await latest({ t: null, h: null, uno_status: 'No reading for 0.5 s. The port is silent.' });
     expect(history('t').filter(Boolean)).toEqual([21.5]);
@@ -123,7 +123,7 @@ describe('a command', () => {
       tank: { run: `test -e ${folder}/broken && { echo 0; echo token >&2; exit 3; }; echo 73.5`, intervalMs: 100 },
       list: { run: ['printf', 'Report\\r\\nFlow: 3,2 L/min\\r\\nLevel = 7'] },
       json: { run: 'printf \'{\\n "a": {\\n  "b": 1\\n }\\n}\\n\'' },
-      csv: { run: 'echo x,y; echo 1,2', columns: ['x', 'y'] },
+      csv: { run: 'echo y,x; echo 2,1', columns: ['x', 'y'] },
       bare: { run: 'echo 1.5,2' },
       twice: { run: 'echo 1; echo 2' },
       quiet: { run: 'true' },
