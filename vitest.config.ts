@@ -52,8 +52,8 @@ const SHARED = {
 export default defineConfig({
   test: {
     reporters: ['default', './test/support/time-summary.ts', './test/support/plain-summary.ts'],
-    // Many tests start real processes, which would starve each other on a small machine. Set on a project, it would override --maxWorkers.
-    maxWorkers: 2,
+    // Three keep two cores busy while tests wait for real processes; more would starve those. Set on a project, it would override --maxWorkers.
+    maxWorkers: 3,
     projects: PROJECTS.map((project) => ({ test: { ...SHARED, ...project } })),
   },
 });
