@@ -1,6 +1,7 @@
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { WORKERS } from './test/support/free-port.ts';
 
 // Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `lattice-tests-compiled-${userInfo().uid}`);
@@ -52,8 +53,8 @@ const SHARED = {
 export default defineConfig({
   test: {
     reporters: ['default', './test/support/time-summary.ts', './test/support/plain-summary.ts'],
-    // Three keep two cores busy while tests wait for real processes; more would starve those. Set on a project, it would override --maxWorkers.
-    maxWorkers: 3,
+    // Set on a project, it would override --maxWorkers.
+    maxWorkers: WORKERS,
     projects: PROJECTS.map((project) => ({ test: { ...SHARED, ...project } })),
   },
 });

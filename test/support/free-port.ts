@@ -7,8 +7,9 @@ import { createServer } from 'node:net';
 const SINGLE = { first: 12_000, end: 22_000 };
 const RANGES = { first: 22_000, end: 31_600, size: 64 };
 
-/** Vitest numbers its workers from 1. Each of the two gets its own share of the ports. */
-const WORKERS = 2;
+/** How many test files run at a time. Three keep two cores busy while tests wait for real processes; more would starve those. */
+export const WORKERS = 3;
+/** Vitest numbers its workers from 1. Each gets its own share of the ports. */
 const WORKER = Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS;
 
 /** Cursor over the port range. It starts at random, so that concurrent runs rarely collide. */
@@ -16,7 +17,7 @@ let looked = Math.floor(Math.random() * SINGLE.end);
 
 /** A port that was free a moment ago, and that no concurrent test is given. */
 export async function freePort(): Promise<number> {
-  const share = (SINGLE.end - SINGLE.first) / WORKERS;
+  const share = Math.floor((SINGLE.end - SINGLE.first) / WORKERS);
   for (let tries = 0; tries < share; tries++) {
     const port = SINGLE.first + WORKER * share + (looked++ % share);
     if (await isFree(port)) return port;
@@ -36,7 +37,7 @@ let rangesTried = Math.floor(Math.random() * RANGES.end);
 
 /** The base of a block of 64 ports for a mesh, which uses about the first 24. */
 export async function freePortBase(): Promise<number> {
-  const share = (RANGES.end - RANGES.first) / RANGES.size / WORKERS;
+  const share = Math.floor((RANGES.end - RANGES.first) / RANGES.size / WORKERS);
   for (let tries = 0; tries < 50; tries++) {
     const base = RANGES.first + RANGES.size * (WORKERS * (rangesTried++ % share) + WORKER);
     const free = await Promise.all(Array.from({ length: 24 }, (_, offset) => isFree(base + offset)));
