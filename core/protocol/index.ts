@@ -155,7 +155,7 @@ export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
-export { isUnixMs, normaliseSample, sampleTime } from './payload/normalise.ts';
+export { isUnixMs, sampleTime } from './payload/normalise.ts';
 export { decodeState } from './payload/own-topics.ts';
 export { parsePairs } from './payload/pairs.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
