@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { encodeReading, encodeSenml, type LineFormat, valuesOf } from '../../core/protocol/index.ts';
+import { columnsOfHeader, encodeReading, encodeSenml, type LineFormat, valuesOf } from '../../core/protocol/index.ts';
 import { parseInput, readingsOf } from '../../firmware-shim/socket/parse-input.ts';
 import { fieldsOf, NOW_MS, readingOf } from '../core/protocol/payload/support.ts';
 
@@ -131,6 +131,14 @@ describe('a row with named columns', () => {
       }),
       { seed: 1 },
     );
+  });
+
+  it('takes its order from a header of exactly those columns', () => {
+    const columns = ['temp', 'hum'];
+    for (const header of ['hum,temp', 'Hum; Temp', '"hum"\t"temp"', '# hum temp'])
+      expect(columnsOfHeader(header, columns), header).toEqual(['hum', 'temp']);
+    for (const other of ['hum,hum', 'hum', 'hum,temp,co2', '40,21.5'])
+      expect(columnsOfHeader(other, columns), other).toBeUndefined();
   });
 
   it('may have gaps, units and a final separator, and is never a header', () => {
