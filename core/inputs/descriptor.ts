@@ -1,4 +1,4 @@
-import type { PayloadRules } from '../protocol/index.ts';
+import type { DeviceMeta, PayloadRules } from '../protocol/index.ts';
 import type { Decoder, RoutedMessage } from './decoder.ts';
 
 export interface Login {
@@ -8,6 +8,21 @@ export interface Login {
   password: string;
   /** Whether the device must use TLS, because the mesh accepts no plaintext. */
   isTls?: boolean;
+}
+
+export interface SwitchMessage {
+  topic: string;
+  payload: string;
+}
+
+/** A countdown in the device that switches an output off. */
+export interface SwitchTimer {
+  /** Sent in order instead of the plain on command. Each repetition restarts the countdown. */
+  on: SwitchMessage[];
+  /** Cancels the countdown without switching the output. Empty if the firmware has no such command. */
+  release: SwitchMessage[];
+  /** Tells the user when the countdown does not protect them. */
+  caveat?: string;
 }
 
 /** How to switch a firmware's outputs. An address is the part of a command that identifies the device, usually a topic prefix. */
@@ -20,7 +35,9 @@ export interface Switching {
   addressOf: (message: RoutedMessage, device: string) => string;
   /** The address under the settings that `device add` prints. */
   defaultAddress: (device: string) => string;
-  command: (address: string, output: string, isOn: boolean) => { topic: string; payload: string };
+  command: (address: string, output: string, isOn: boolean) => SwitchMessage;
+  /** A countdown of 10 to 3600 seconds, or undefined if this device is known to have no safe one. */
+  timer?: (address: string, output: string, seconds: number, meta: Partial<DeviceMeta>) => SwitchTimer | undefined;
 }
 
 /** Everything that brokers, gateways and `device add --kind` need to know about one firmware. */

@@ -15,7 +15,7 @@ export {
 export { type InputRule, type InputsConfig, inputsSchema, ruleSchema } from './config.ts';
 export { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from './declarations.ts';
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
-export type { Login, Switching } from './descriptor.ts';
+export type { Login, Switching, SwitchMessage, SwitchTimer } from './descriptor.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
 export { type DraftContext, draftRule } from './draft-rule.ts';
 export { type DecodeFault, type ExplainedDevice, type Explanation, explainMessage, inputNameOf } from './explain.ts';

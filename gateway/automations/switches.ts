@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { DECODERS, type Switching } from '../../core/inputs/index.ts';
+import { DECODERS, type Switching, type SwitchMessage, type SwitchTimer } from '../../core/inputs/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 
 export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'metrics'> &
@@ -7,7 +7,12 @@ export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'met
 
 export type Switch =
   /** The device reports the output's state in the metric `output`. */
-  | { kind: 'publish'; output: string; command: (isOn: boolean) => { topic: string; payload: string } }
+  | {
+      kind: 'publish';
+      output: string;
+      command: (isOn: boolean) => SwitchMessage;
+      timer?: (seconds: number) => SwitchTimer | undefined;
+    }
   /** The `gpio` call of the shim or a polled device, whose result has the state. */
   | { kind: 'gpio'; output: string };
 
@@ -60,7 +65,12 @@ export function switchOf(entry: Switchable, channel?: string): Switch {
   if (outputs.length === 0) throw refuse('has not reported an output. If it has one, switch it once by hand');
   const output = choose(outputs, channel === undefined ? outputs : matching(outputs, channel, switching));
   const address = entry.address ?? switching.defaultAddress(device);
-  return { kind: 'publish', output, command: (isOn) => switching.command(address, output, isOn) };
+  return {
+    kind: 'publish',
+    output,
+    command: (isOn) => switching.command(address, output, isOn),
+    timer: (seconds) => switching.timer?.(address, output, seconds, entry.meta ?? {}),
+  };
 }
 
 function matching(outputs: string[], channel: string, { mainOutput }: Switching): string[] {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { createInputRouter, createInputs, descriptorOf, inputsSchema } from '../../../core/inputs/index.ts';
-import { decodeMessage, deviceMetaSchema } from '../../../core/protocol/index.ts';
+import { unreadTest } from '../../../core/inputs/unread-topics.ts';
+import { decodeMessage, deviceMetaSchema, filterMatches } from '../../../core/protocol/index.ts';
 import { outputsOf, type Switchable, switchOf } from '../../../gateway/automations/switches.ts';
 
 const config = inputsSchema.parse({ aliases: { z2m: 'zigbee2mqtt' } });
@@ -120,5 +121,43 @@ describe('switch commands', () => {
     ['homie/box/air/temperature', '3', 'no switch commands'],
   ])('are refused for %s', (topic, payload, reason) => {
     expect(() => switchOf(deviceOf([topic, payload]))).toThrow(reason);
+  });
+});
+
+describe('firmware timers', () => {
+  function timerOf(topic: string, state: string, meta = {}) {
+    const found = switchOf({ ...deviceOf([topic, state]), meta: deviceMetaSchema.parse({ name: 'plug', ...meta }) });
+    return found.kind === 'publish' ? found.timer?.(90) : expect.unreachable();
+  }
+  const timedOn = ['{"state":"ON"}', '{"state":"ON","on_time":90,"off_wait_time":0}'];
+  const flipBack = '{"id":1,"src":"plug/lattice","method":"Switch.Set","params":{"id":1,"on":true,"toggle_after":90}}';
+
+  it.each([
+    ['tasmota', 'stat/plug/POWER', 'OFF', 'cmnd/plug/TimedPower1', ['90000'], ['']],
+    ['tasmota', 'stat/plug/POWER2', 'OFF', 'cmnd/plug/TimedPower2', ['90000'], ['']],
+    ['shelly-gen2', 'plug/status/switch:1', '{"id":1,"output":false}', 'plug/rpc', [flipBack], []],
+    ['zigbee2mqtt', 'zigbee2mqtt/plug', '{"state":"OFF"}', 'zigbee2mqtt/plug/set', timedOn, []],
+    ['zigbee2mqtt', 'zigbee2mqtt/plug', '{"state_top_left":"OFF"}', 'zigbee2mqtt/plug/top_left/set', timedOn, []],
+  ] as const)("of %s use the account's topics (%s %s)", (kind, stateTopic, state, topic, on, release) => {
+    expect(timerOf(stateTopic, state, { software: '13.4.0(tasmota)' })).toMatchObject({
+      on: on.map((payload) => ({ topic, payload })),
+      release: release.map((payload) => ({ topic, payload })),
+    });
+    expect(descriptorOf(kind).subscribe.some((filter) => filterMatches(filter.replace('%u', 'plug'), topic))).toBe(
+      true,
+    );
+    expect([createInputRouter(config)(topic), unreadTest(config)(topic)]).toEqual([undefined, false]);
+  });
+
+  it.each([
+    ['stat/plug/POWER', 'OFF', { software: '13.3.0(tasmota)' }],
+    ['stat/plug/POWER', 'OFF', { software: '9.5.0(lite)' }],
+    ['tele/zb/SENSOR', zigbee({}), {}],
+    ['shellies/one/relay/0', 'off', {}],
+    ['node/switch/pump/state', 'OFF', {}],
+    ['zigbee2mqtt/plug', '{"state":"OFF"}', { manufacturer: 'TuYa' }],
+    ['zigbee2mqtt/plug', '{"state":"OFF"}', { model: 'TS011F_plug_1' }],
+  ])('are not offered for %s %s %j', (topic, state, meta) => {
+    expect(timerOf(topic, state, meta)).toBeUndefined();
   });
 });

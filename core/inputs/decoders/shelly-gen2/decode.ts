@@ -101,6 +101,7 @@ function componentFields(component: string, status: unknown, isMeter: boolean): 
     const phase = /^[abcn]_/.test(field) ? `${field[0]}.` : '';
     const [name, unit] = QUANTITIES.get(field.slice(phase.length)) ?? QUANTITIES.get(`${type}.${field}`) ?? [];
     const source = `${component}.${field}`;
+    if (field.startsWith('timer_')) return value === null ? [] : [{ source, value, role: 'diagnostic' }];
     if (isMeter && source === 'temperature:0.tC')
       return [{ source, name: 'device_temperature', id: `${component}.device_temperature`, value }];
     if (name !== undefined) {

@@ -1,6 +1,13 @@
-import type { Descriptor } from '../../descriptor.ts';
+import type { Descriptor, SwitchMessage } from '../../descriptor.ts';
 import { channelOf } from '../shelly-gen1/decode.ts';
 import { decodeShellyGen2 } from './decode.ts';
+
+function setOutput(address: string, output: string, params: object): SwitchMessage {
+  const method = output.startsWith('light') ? 'Light.Set' : 'Switch.Set';
+  // The device responds on `{src}/rpc`, so `src` must be below its own prefix: a forbidden publish closes its connection.
+  const request = { id: 1, src: `${address}lattice`, method, params: { id: channelOf(output), ...params } };
+  return { topic: `${address}rpc`, payload: JSON.stringify(request) };
+}
 
 export const shellyGen2: Descriptor<'shelly-gen2'> = {
   name: 'shelly-gen2',
@@ -15,15 +22,11 @@ export const shellyGen2: Descriptor<'shelly-gen2'> = {
     mainOutput: 'relay',
     addressOf: ({ topic, path }) => topic.slice(0, -path.length),
     defaultAddress: (device) => `${device}/`,
-    command: (address, output, isOn) => ({
-      topic: `${address}rpc`,
-      // The device responds on `{src}/rpc`, so `src` must be below its own prefix: a forbidden publish closes its connection.
-      payload: JSON.stringify({
-        id: 1,
-        src: `${address}lattice`,
-        method: output.startsWith('light') ? 'Light.Set' : 'Switch.Set',
-        params: { id: channelOf(output), on: isOn },
-      }),
+    command: (address, output, on) => setOutput(address, output, { on }),
+    timer: (address, output, seconds) => ({
+      on: [setOutput(address, output, { on: true, toggle_after: seconds })],
+      release: [],
+      caveat: "A restart clears the timer, so set the Shelly's action on power on to off.",
     }),
   },
   publish: ['%u/#', 'shellies/announce'],

@@ -5,6 +5,7 @@ import type { Switching } from '../../descriptor.ts';
 
 /** Separates a Zigbee bridge's topic from its device, since no topic may contain it. */
 const NODE = '#';
+const BEFORE_TIMED_POWER = /^(?:\d|1[0-2]|13\.[0-3])\./;
 
 function commandPrefix({ topic, path }: RoutedMessage): string {
   return topic.slice(0, -path.length).replace(/(^|\/)(?:tele|stat)\//, '$1cmnd/');
@@ -31,5 +32,16 @@ export const tasmotaSwitching: Switching = {
       Send: { Power: Number(isOn) },
     };
     return { topic: `${address.slice(0, at)}ZbSend`, payload: JSON.stringify(request) };
+  },
+  // PulseTime is unsuitable: it overwrites the user's saved setting, and with `PowerOnState 5` its expiry switches the relay on.
+  timer(address, output, seconds, { software }) {
+    if (address.includes(NODE) || BEFORE_TIMED_POWER.test(software ?? '')) return undefined;
+    const topic = `${address}TimedPower${output.slice('relay_'.length) || 1}`;
+    return {
+      on: [{ topic, payload: String(Math.round(seconds * 1_000)) }],
+      release: [{ topic, payload: '' }],
+      caveat:
+        'The timer needs Tasmota 13.4 or later; an older plug stays off. A restart clears it, so set PowerOnState 0 on the plug.',
+    };
   },
 };
