@@ -34,6 +34,21 @@ test.each<[string, unknown]>([
   ["{{value_json['hc1']['a b'][0] if value_json.hc1 is defined and value_json['hc1']['a b'] is defined else 0}}", 4],
   ["{% if value_json.t is defined %}{{ value_json.t }}{% else %}{{ states('sensor.t') }}{% endif %}", 21.46],
   ['{{ value_json.t if value_json.t is defined else this.state }}', 21.46],
+  ["{{ 'OFF' if 'Heat' in value else 'ON'}}", 'OFF'],
+  ["{{ 'OFF' if 'no error' in value else 'ON'}}", 'ON'],
+  ["{% if 'ea' not in value_json.word %}a{% else %}b{% endif %}", 'b'],
+  ["{{ 1 if 'x' in value_json else 0 }}", 0],
+  ["{{ 5 in value_json.hc1['a b'] }}", true],
+  ["{{ 'a' in value_json.t }}", Number.NaN],
+  ["{{ 'ON' if value_json.word | lower in ['heat', 'cool'] else 'OFF' }}", 'ON'],
+  ['{{ value_json.s in (12.7, 1) }}', false],
+  ['{{ {0: "idle",1: "Smoke (50%)"}[value_json.on] | default(value_json.on) }}', 'Smoke (50%)'],
+  ['{{ {0: "idle"}[value_json.t] | default(value_json.t) }}', 21.46],
+  ['{{ {0: "idle"}[value_json.t] | default(\'other\') }}', 'other'],
+  ['{{ {0: "idle"}[value_json.t] }}', Number.NaN],
+  ['{{ {-1: 0, 12: 5}[value_json.s | int] * 2 }}', 10],
+  ["{{ {'21.46': 'a'}[value_json.t | string | trim] }}", 'a'],
+  ["{{ {'Cool': 'Heat', 'Fan': 2}.get(value_json.word, 'other') }}", 'other'],
 ])('reads %s', (template, value) => {
   expect(read(template, JSON_STATE)).toBe(value);
 });
@@ -46,6 +61,7 @@ test.each([
   '{{ value_json.x.y if value_json.x is defined else 0 }}',
   "{{ 'ON' if value_json.x == 1 else 'OFF' }}",
   '{{ value_json.constructor }}',
+  "{{ {0: 'idle'}[value_json.x] | default('idle') }}",
 ])('takes nothing from %s', (template) => {
   expect(read(template, JSON_STATE)).toBeUndefined();
 });
@@ -66,10 +82,18 @@ test.each([
   '{% if value_json.on %}a{% elif value_json.t %}b{% endif %}',
   '{% set a = 1 %}{{ a }}',
   '{{ now() }}',
+  '{{ {0: 1}[value_json.t] | default(value_json.s) }}',
+  '{{ value_json.x | default(value_json.t) }}',
+  ...['(', '[', '{', 'not ', 'value['].map((open) => `{{ ${open.repeat(8_000 / open.length)} }}`),
   '{{ 5 }}',
   `{{ ${'('.repeat(5_000)}value${')'.repeat(5_000)} }}`,
 ])('does not support template %#', (template) => {
   expect(parseTemplate(template)).toBeUndefined();
+});
+
+test('reads a dictionary of 100 states', () => {
+  const entries = Array.from({ length: 100 }, (_, key) => `${key}: "Keypad unlock operation ${key}"`);
+  expect(read(`{{ {${entries}}[value_json.value] }}`, { value: 99 })).toBe('Keypad unlock operation 99');
 });
 
 test('rounds ties as Python does', () => {
@@ -95,7 +119,7 @@ test('computes arithmetic with the usual precedence', () => {
 });
 
 test('never throws, and gives steps that survive replication', () => {
-  const tokens = `value value_json .t .get( [0] ['t'] | float round( default( ( ) , 1 -2 'a' " if else and not in is defined == > + * / {} }} {{ %} {% endif`;
+  const tokens = `value value_json .t .get( [0] ['t'] | float round( default( ( ) , 1 -2 'a' " if else and not in is defined == > + * / {} {1:2}[value] [ ] { : } }} {{ %} {% endif`;
   const text = fc.array(fc.constantFrom(...tokens.split(' ')), { maxLength: 6 }).map((list) => list.join(' '));
   fc.assert(
     fc.property(text, fc.jsonValue({ maxDepth: 2 }), (rest, json) => {

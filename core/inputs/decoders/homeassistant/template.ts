@@ -6,14 +6,19 @@ import { extract, type Literal, type Step } from './extract.ts';
  * Defaults and `else` branches for a missing value are dropped, because they are not measurements.
  */
 
-/** A parsed subexpression: a constant, a value taken from the payload, or a test that such values are present. */
+/** A parsed subexpression: a constant, a list or dictionary of them, a value from the payload, or a test that such values are present. */
 interface Term {
   constant?: Literal;
+  keys?: Literal[];
+  /** A dictionary's values, in the order of `keys`. */
+  values?: Literal[];
   steps?: Step[];
   present?: Step[][];
 }
 
-const LENGTH_MAX = 1_024;
+/** Z-Wave JS UI lists every state of a sensor in its template. */
+const LENGTH_MAX = 8_192;
+const DEPTH_MAX = 32;
 const TOKEN = /\d+(?:\.\d+)?|\w+|'[^'\\]*'|"[^"\\]*"|[=!<>]=|\S/g;
 const OUTPUT = /^\{\{-?([^\0]*?)-?\}\}$/;
 const TAG = /\{%-?([^%]*?)-?%\}/;
@@ -61,7 +66,8 @@ function constantOf({ constant }: Term): Literal {
 
 function choice(condition: Term, then: Term, otherwise: Term = { constant: null }): Term {
   const fallback = constantOf(otherwise);
-  if (condition.present === undefined) return followedBy(condition, 'choose', constantOf(then), fallback);
+  if (condition.present === undefined || (condition.steps && then.constant !== undefined))
+    return followedBy(condition, 'choose', constantOf(then), fallback);
   // Drop a presence test if it only checks the path to the value itself; any other test is unsupported.
   const isImplied = (steps: Step[]): boolean =>
     JSON.stringify(steps) === JSON.stringify(then.steps?.slice(0, steps.length));
@@ -79,6 +85,28 @@ function arithmetic(left: Term, operator: string, right: Term): Term {
   return operator === '-' ? followedBy(followedBy(right, '*', -1), '+', operand) : followedBy(right, operator, operand);
 }
 
+/** `item in container`, where one side is constant. */
+function membership(item: Term, container: Term): Term {
+  if (container.keys !== undefined) return followedBy(item, 'in', ...container.keys);
+  const key = constantOf(item);
+  return { ...followedBy(container, 'has', key), present: [followedBy(container, 'at', key).steps as Step[]] };
+}
+
+function indexed(term: Term, key: Term): Term {
+  const { keys = [], values } = term;
+  if (values === undefined) return followedBy(term, 'at', constantOf(key));
+  return followedBy(key, 'lookup', 'none', null, ...keys.flatMap((each, at) => [each, values[at] as Literal]));
+}
+
+/** Only a dictionary keeps its default: there it stands for a key that the device did send. */
+function withDefault({ steps = unsupported() }: Term, fallback: Term = { constant: null }): Term {
+  const [key, [operation, , , ...entries]] = [steps.slice(0, -1), steps.at(-1) as Step];
+  const isKey = operation === 'lookup' && JSON.stringify(fallback.steps) === JSON.stringify(key);
+  const constant = isKey ? null : constantOf(fallback);
+  if (operation !== 'lookup') return { steps };
+  return followedBy({ steps: key }, operation, isKey ? 'key' : 'constant', constant, ...entries);
+}
+
 function filtered(term: Term, name: string, operands: Literal[]): Term {
   const [first = 0] = operands;
   if (['default', 'd', 'is_defined'].includes(name)) return term.steps ? term : unsupported();
@@ -88,7 +116,9 @@ function filtered(term: Term, name: string, operands: Literal[]): Term {
   // Ignore a numeric filter on an integer constant: in `x / 10 | round(1)`, Jinja applies it to the 10.
   if (Number.isInteger(term.constant) && ['float', 'int', 'round'].includes(name)) return term;
   if (name === 'round') return followedBy(term, name, first);
-  return ['float', 'int', 'abs', 'lower', 'upper'].includes(name) ? followedBy(term, name) : unsupported();
+  return ['float', 'int', 'abs', 'lower', 'upper', 'string', 'trim'].includes(name)
+    ? followedBy(term, name)
+    : unsupported();
 }
 
 /** Recursive descent, with Jinja's precedence. */
@@ -99,9 +129,14 @@ function expression(text: string): Term {
     words.every((word, at) => tokens[at] === word) && tokens.splice(0, words.length).length > 0;
   const closedBy = <T>(result: T, bracket: string): T => (accept(bracket) ? result : unsupported());
 
+  let depth = 0;
+
   function conditional(): Term {
+    if (++depth > DEPTH_MAX) unsupported();
     const then = conjunction();
-    return accept('if') ? choice(conjunction(), then, accept('else') ? conditional() : undefined) : then;
+    const term = accept('if') ? choice(conjunction(), then, accept('else') ? conditional() : undefined) : then;
+    depth--;
+    return term;
   }
 
   function conjunction(): Term {
@@ -115,7 +150,8 @@ function expression(text: string): Term {
     const left = sum();
     if (accept('is', 'defined') || accept('is', 'not', 'none') || accept('is', 'not', 'None'))
       return { present: [left.steps ?? unsupported()] };
-    if (accept('in')) return { present: [followedBy(sum(), 'at', constantOf(left)).steps as Step[]] };
+    if (accept('in')) return membership(left, sum());
+    if (accept('not', 'in')) return followedBy(membership(left, sum()), 'choose', false, true);
     return COMPARISONS.includes(tokens[0] ?? '') ? followedBy(left, next(), constantOf(sum())) : left;
   }
 
@@ -137,12 +173,24 @@ function expression(text: string): Term {
     return list;
   }
 
+  /** Parses the items of a list, a dictionary or a call, up to its closing bracket. */
+  function items<T>(bracket: string, item: () => T): T[] {
+    const list: T[] = [];
+    for (; !accept(bracket); accept(',')) list.push(item());
+    return list;
+  }
+  const literal = (): Literal => constantOf(conditional());
+
   function postfix(): Term {
     for (let term = primary(); ; ) {
-      if (accept('.', 'get', '(')) term = followedBy(term, 'at', operands()[0] ?? unsupported());
+      if (accept('.', 'get', '(')) {
+        const [key = unsupported(), fallback] = items(')', conditional);
+        term = withDefault(indexed(term, key), fallback);
+      } else if (accept('|', 'default', '(') || accept('|', 'd', '('))
+        term = withDefault(term, items(')', conditional)[0]);
       else if (accept('.', 'split', '(')) term = followedBy(term, 'split', closedBy(constantOf(primary()), ')'));
       else if (accept('.')) term = followedBy(term, 'at', /^\w+$/.exec(next())?.[0] ?? unsupported());
-      else if (accept('[')) term = followedBy(term, 'at', closedBy(constantOf(primary()), ']'));
+      else if (accept('[')) term = indexed(term, closedBy(conditional(), ']'));
       else if (accept('|')) term = filtered(term, next(), accept('(') ? operands() : []);
       else return term;
     }
@@ -150,8 +198,17 @@ function expression(text: string): Term {
 
   function primary(): Term {
     if (accept('{', '}')) return { constant: null };
-    if (accept('(')) return closedBy(conditional(), ')');
-    const token = next();
+    if (accept('[')) return { keys: items(']', literal) };
+    if (accept('{')) {
+      const entries = items('}', () => [closedBy(literal(), ':'), literal()] as const);
+      return { keys: entries.map(([key]) => key), values: entries.map(([, value]) => value) };
+    }
+    if (!accept('(')) return atom(next());
+    const first = conditional();
+    return accept(',') ? { keys: [constantOf(first), ...items(')', literal)] } : closedBy(first, ')');
+  }
+
+  function atom(token: string): Term {
     if (token === 'value' || token === 'value_json') return { steps: [[token]] };
     if (/^(?:float|int)$/.test(token) && accept('(')) return closedBy(followedBy(conditional(), token), ')');
     if (/^['"]./s.test(token)) return { constant: token.slice(1, -1) };
