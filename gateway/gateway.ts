@@ -38,6 +38,7 @@ import {
   editRoutes,
   exportRoutes,
   inputRoutes,
+  isStoredNumber,
   metricRoutes,
   prometheusRoutes,
   storeRoutes,
@@ -416,6 +417,7 @@ class Gateway {
       store: this.#config.store,
       timeZone: decodeOptionsOf(this.#config).timeZone,
       device: (name) => this.#fleet.device(site, name, registry.get(site, name)),
+      setting: (name, metric) => this.#fleet.state?.settings.latest(`${site}/${name}`)?.settings.get(metric),
       calibrations: (name, metric) => this.#fleet.state?.settings.calibrations(`${site}/${name}`, metric) ?? [],
       clock: this.#site.meshClock,
     });
@@ -445,7 +447,9 @@ class Gateway {
     });
     editRoutes(api, { service: this.#edits.service, log: this.#fleet.edits, names: this.#fleet.names }, admin);
     inputRoutes(api, this.#siteInputs(this.#inspector), admin);
-    const metrics = createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector);
+    const metrics = createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector, (name, metric) =>
+      isStoredNumber({ site, store: this.#config.store, clock: this.#deps.clock }, name, metric),
+    );
     const { formulas, tasks } = createFormulas(
       {
         site,

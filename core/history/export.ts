@@ -1,5 +1,5 @@
 import { LatticeError } from '../errors/index.ts';
-import { deviceId, isRawField, metricOf, rolesOf } from '../protocol/index.ts';
+import { deviceId, guessedKindOf, isRawField, isRising, metricOf, type NumberKind } from '../protocol/index.ts';
 import { type Aggregate, type Calibration, counterAggregates, gaugeAggregates } from './aggregate.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { type Periods, periodsOf } from './periods.ts';
@@ -17,8 +17,8 @@ export interface ExportRequest extends Selection {
 
 interface MetricFacts {
   unit?: string | undefined;
-  /** Undefined if the site does not know the metric, as after an import. */
-  isCounter?: boolean | undefined;
+  /** From the user or the device. Default: guessed from the name. */
+  kind?: NumberKind | undefined;
 }
 
 export interface ExportSite {
@@ -124,7 +124,7 @@ function columnsOf(request: ExportRequest, site: ExportSite, device: string, fie
     if (!isNamed && (isByNameOnly || !isSelected(request.metric, name))) return [];
     const facts = site.describe(device, name);
     const unit = isNumeric ? (facts.unit ?? metricOf(name)?.symbol ?? '') : '';
-    const isCounter = request.counter ?? facts.isCounter ?? rolesOf({ [name]: 0 })[name] === 'counter';
+    const isCounter = request.counter ?? isRising(facts.kind ?? guessedKindOf(name));
     if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && !isCounter)) return [];
     // A metric that has both numbers and text keeps them apart, under the name of the text's field.
     return [{ field, metric: fields.has(name) ? field : name, unit, isCounter }];

@@ -22,7 +22,7 @@ export const metricChangedSchema = metricViewSchema.extend({
 });
 export type MetricChanged = z.output<typeof metricChangedSchema>;
 
-const { scale, offset, min, max, unit, label, counter, optional } = metricSettingSchema.shape;
+const { scale, offset, min, max, unit, label, counter, kind, optional } = metricSettingSchema.shape;
 const setRequestSchema = z.strictObject({
   metric: z.string().min(1).max(256),
   scale: scale.nullable(),
@@ -32,6 +32,7 @@ const setRequestSchema = z.strictObject({
   unit: unit.nullable(),
   label: label.nullable(),
   counter: counter.nullable(),
+  kind: kind.nullable(),
   optional: optional.nullable(),
 });
 export type SetRequest = z.output<typeof setRequestSchema>;
@@ -56,7 +57,7 @@ export const METRIC_SETTINGS = {
   }),
   set: operation(
     'POST /devices/:site/:device/metrics',
-    "Change a metric's calibration, valid range, unit or label. An absent option is kept, and null clears one.",
+    "Change a metric's calibration, valid range, kind, unit or label. An absent option is kept, and null clears one.",
     { ...change, audit: 'metric.set', body: setRequestSchema },
   ),
   add: operation(

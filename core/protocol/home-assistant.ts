@@ -3,6 +3,7 @@ import type { DeviceMeta } from './device-meta.ts';
 import { rolesOf } from './field-kinds.ts';
 import type { MetricSetting } from './metric-settings.ts';
 import { metricOf } from './metrics.ts';
+import { isRising, type NumberKind, statedKindOf } from './number-kinds.ts';
 import type { FieldRole } from './payload/types.ts';
 import type { MetricValue } from './reading.ts';
 import { meshTopic } from './topics.ts';
@@ -30,6 +31,7 @@ export interface DiscoveredDevice {
   units?: Record<string, string> | undefined;
   labels?: Record<string, string> | undefined;
   roles?: Record<string, FieldRole> | undefined;
+  kinds?: Record<string, NumberKind> | undefined;
   settings?: Record<string, MetricSetting> | undefined;
   /** Numeric metrics whose sensors are to be removed. Leaving one out would keep it. */
   removed?: readonly string[] | undefined;
@@ -132,13 +134,15 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
     return { p: 'sensor', ...common, val_tpl: template(name, `(${value} | string)[:${STATE_LENGTH_MAX}]`, keep) };
   }
   const metric = metricOf(name);
-  const { label, counter = rolesOf({ [name]: sample }, input.roles)[name] === 'counter' } =
-    input.settings?.[name] ?? {};
+  const setting = input.settings?.[name];
+  const label = setting?.label;
+  const role = rolesOf({ [name]: sample }, input.roles)[name];
+  const kind = (own(input.kinds) as NumberKind | undefined) ?? statedKindOf(name, setting, role) ?? 'measurement';
   // Keep the channel number, so that sensors of one kind get distinct names. A path such as `inside.temperature` keeps its own
   // name.
   const number = /_\d+$/.exec(name)?.[0].replace('_', ' ') ?? '';
   const unit = metric === undefined ? own(input.units) : (metric.haUnit ?? metric.symbol);
-  const [deviceClass, stateClass] = classesOf(metric?.haDeviceClass, counter);
+  const [deviceClass, stateClass] = classesOf(metric?.haDeviceClass, kind);
   return {
     p: 'sensor',
     ...common,
@@ -146,7 +150,7 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
     val_tpl: template(name, value),
     ...(deviceClass === undefined ? {} : { dev_cla: deviceClass }),
     ...(unit ? { unit_of_meas: unit } : {}),
-    stat_cla: stateClass,
+    ...(stateClass === undefined ? {} : { stat_cla: stateClass }),
     ...(metric === undefined ? {} : { sug_dsp_prc: metric.decimals }),
   };
 }
@@ -159,9 +163,12 @@ const COUNTABLE: Record<string, string> = {
 };
 
 /** A pair that DEVICE_CLASS_STATE_CLASSES in Home Assistant's sensor/const.py allows. A counter loses any other device class. */
-function classesOf(deviceClass: string | undefined, isCounter: boolean): [device: string | undefined, state: string] {
+function classesOf(deviceClass: string | undefined, kind: NumberKind): [device: string | undefined, state?: string] {
   const otherwise = COUNTABLE[deviceClass ?? ''];
-  if (isCounter) return [otherwise && deviceClass, 'total_increasing'];
+  if (isRising(kind)) return [otherwise && deviceClass, 'total_increasing'];
+  if (kind === 'net') return [otherwise && deviceClass, 'total'];
+  // Home Assistant adds up amounts only with a `last_reset` for each one. With any state class, its statistics would be wrong.
+  if (kind === 'amount') return [deviceClass];
   // The mean of 350° and 10° is 0°, not 180°.
   return [deviceClass, deviceClass === 'wind_direction' ? 'measurement_angle' : (otherwise ?? 'measurement')];
 }

@@ -150,6 +150,15 @@ export {
   metricSettingSchema,
 } from './metric-settings.ts';
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
+export {
+  counterKindOf,
+  guessedKindOf,
+  isNumberKind,
+  isRising,
+  NUMBER_KINDS,
+  type NumberKind,
+  statedKindOf,
+} from './number-kinds.ts';
 export { DECLARE_KEY, type Declared } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
 export { declarationOf, declaring } from './payload/flat.ts';

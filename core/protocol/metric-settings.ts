@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { deviceLabelSchema } from './device-labels.ts';
+import { NUMBER_KINDS } from './number-kinds.ts';
 
 const text = deviceLabelSchema.shape.label.unwrap().min(1, 'must not be empty');
 
@@ -13,6 +14,9 @@ export const metricSettingSchema = z
     unit: text.max(32, 'must be at most 32 characters'),
     label: text,
     counter: z.boolean().describe('Whether the metric is a running total. Default: from its device or name.'),
+    kind: z
+      .enum(NUMBER_KINDS)
+      .describe('What the numbers mean. It replaces `counter`. Default: from the device or the name.'),
     optional: z.boolean().describe('Alert rules do not report the metric as missing.'),
     formula: z.string(),
     maxAgeMs: z

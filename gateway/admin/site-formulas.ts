@@ -88,7 +88,8 @@ export class SiteFormulas {
     const warnings = this.#readersOf({ key: deviceKey(this.#options.site, changed.device), metric: changed.metric })
       .filter(
         ({ output, setting }) =>
-          setting.counter ?? this.#options.device(deviceOf(output))?.roles?.[output.metric] === 'counter',
+          setting.kind === 'net' ||
+          (setting.counter ?? this.#options.device(deviceOf(output))?.roles?.[output.metric] === 'counter'),
       )
       .map(({ output }) => `${nameOf(output)} reads this metric, so its consumption may include the step once.`);
     return { ...changed, warnings: [...changed.warnings, ...warnings] };

@@ -20,6 +20,8 @@ export interface SiteMetricsOptions {
   devices: () => DeviceEntry[];
   /** The unit that the device states for a metric. */
   statedUnit: (device: string, metric: string) => string | undefined;
+  /** Whether the store has numbers of a metric, as after an import. */
+  isStored?: (device: string, metric: string) => Promise<boolean>;
   /** Warnings about gateways that do not apply a change yet. */
   warnings: () => Promise<string[]>;
 }
@@ -38,7 +40,13 @@ export class SiteMetrics {
 
   /** Throws ACCOUNT_NOT_FOUND. */
   list(device?: string): MetricView[] {
-    const entries = device === undefined ? this.#entries() : [this.entry(device)];
+    const { site, settings } = this.#options;
+    const imported = [...settings.keys()]
+      .flatMap((key) => (key.startsWith(`${site}/`) ? [key.slice(site.length + 1)] : []))
+      .filter((name) => (device ?? name) === name && this.#options.device(name) === undefined)
+      .map((name) => this.#entryOrBlank(name))
+      .filter((entry) => metricsOf(entry).length > 0);
+    const entries = device === undefined ? [...this.#entries(), ...imported] : [imported[0] ?? this.entry(device)];
     return entries.flatMap((entry) => metricsOf(entry).map((metric) => this.#view(entry, metric)));
   }
 
@@ -60,9 +68,16 @@ export class SiteMetrics {
 
   /** Throws USAGE, and as `view` does. */
   async set(device: string, { metric, ...change }: SetRequest, audit: Audit): Promise<MetricChanged> {
-    checkChange(this.view(device, metric), change);
+    const isImported =
+      (change.kind !== undefined || change.counter !== undefined) && (await this.#isImported(device, metric));
+    checkChange(isImported ? this.#view(this.#entryOrBlank(device), metric) : this.view(device, metric), change);
     if (typeof change.unit === 'string') checkUnit(metric, change.unit, this.#options.statedUnit(device, metric));
-    return this.change(device, metric, change, audit);
+    // `kind` and `counter` answer the same question, so each replaces the other.
+    const replaced =
+      change.kind !== undefined || change.counter !== undefined
+        ? { kind: change.kind ?? null, counter: change.counter ?? null }
+        : {};
+    return this.change(device, metric, { ...change, ...replaced }, audit);
   }
 
   /** Audits and makes a change that the caller has checked. */
@@ -72,7 +87,20 @@ export class SiteMetrics {
       audit(() => settings.change([[deviceKey(site, device), metric, change]])),
       warnings(),
     ]);
-    return { ...this.#view(this.entry(device), metric), warnings: isOnTime ? known : [...known, LATE] };
+    return { ...this.#view(this.#entryOrBlank(device), metric), warnings: isOnTime ? known : [...known, LATE] };
+  }
+
+  async #isImported(device: string, metric: string): Promise<boolean> {
+    const entry = this.#options.device(device);
+    return !(entry && metricsOf(entry).includes(metric)) && (await this.#options.isStored?.(device, metric)) === true;
+  }
+
+  /** A device with only imported history has settings, but no entry. */
+  #entryOrBlank(device: string): DeviceEntry {
+    const { site, settings } = this.#options;
+    const set = Object.fromEntries(settings.latest(deviceKey(site, device))?.settings ?? []);
+    const blank = { site, device, availability: undefined, meta: undefined, lastSeenMs: undefined, metrics: {} };
+    return this.#options.device(device) ?? { ...blank, settings: set };
   }
 
   #entries(): DeviceEntry[] {
@@ -113,10 +141,11 @@ function checkChange({ metric, value, settings }: MetricView, change: MetricChan
   const isSet = (option: keyof MetricSetting): boolean => (change[option] ?? undefined) !== undefined;
   const isCorrection = (['scale', 'offset', 'min', 'max'] as const).some(isSet);
   if (Object.keys(change).length === 0) refuse('Name at least one option to set or clear.');
-  if (typeof (value ?? 0) !== 'number' && (isCorrection || isSet('unit') || isSet('counter')))
+  if (typeof (value ?? 0) !== 'number' && (isCorrection || isSet('unit') || isSet('counter') || isSet('kind')))
     refuse(
       `${metric} is ${typeof value === 'string' ? 'a text' : 'on or off'}, not a number; it can only get a label.`,
     );
+  if (isSet('kind') && isSet('counter')) refuse('Set either the kind or counter, not both.');
   const { min, max } = { ...settings, ...change };
   if (typeof min === 'number' && typeof max === 'number' && min > max)
     refuse(`The minimum, ${min}, is above the maximum, ${max}, so no value would be valid.`);

@@ -8,9 +8,11 @@ import {
   exportEvents,
   influxQlSource,
   metricsQlSource,
+  type Source,
 } from '../../core/history/index.ts';
 import { EXPORT } from '../../core/operations/export.ts';
 import { bulkWork } from '../../core/process/index.ts';
+import { type MetricSetting, statedKindOf } from '../../core/protocol/index.ts';
 import {
   createReader,
   hasPolicies,
@@ -32,6 +34,8 @@ export interface ExportApi {
   timeZone: string;
   store: StoreConfig;
   device: (name: string) => DeviceEntry | undefined;
+  /** Also for a device that has only imported history, and so no entry. */
+  setting: (device: string, metric: string) => MetricSetting | undefined;
   calibrations: NonNullable<ExportSite['calibrations']>;
   clock: Clock;
 }
@@ -59,8 +63,13 @@ async function* linesOf(request: ExportRequest, api: ExportApi): AsyncGenerator<
   }
 }
 
-async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
-  const { site, timeZone, store, calibrations, clock } = api;
+type StoreAccess = Pick<ExportApi, 'site' | 'store' | 'clock'>;
+
+/** The caller closes the readers. */
+function openSource({ site, store, clock }: StoreAccess): {
+  source: Source;
+  readers: ReturnType<typeof createReader>[];
+} {
   const urls = new Set([store.url, ...(store.group?.members ?? []).map(({ url }) => url)]);
   const timeoutMs = Math.max(store.timeoutMs, QUERY_TIMEOUT_MS);
   const readers = [...urls].map((url) => createReader({ ...store, url, timeoutMs }, { clock }));
@@ -78,12 +87,30 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
   const [first] = readers;
   const source =
     first instanceof MetricsQlReader ? metricsQlSource(first, site) : influxQlSource(query, site, hasPolicies(store));
+  return { source, readers };
+}
+
+/** Throws the store's error. */
+export async function isStoredNumber(access: StoreAccess, device: string, metric: string): Promise<boolean> {
+  const { source, readers } = openSource(access);
+  try {
+    return (await source.fields(device)).get(metric) === true;
+  } finally {
+    for (const reader of readers) reader.close();
+  }
+}
+
+async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
+  const { timeZone, calibrations, clock } = api;
+  const { source, readers } = openSource(api);
   const describe: ExportSite['describe'] = (device, metric) => {
-    const { metrics, units, roles, settings } = api.device(device) ?? {};
+    const { units, roles, kinds } = api.device(device) ?? {};
     const own = <T>(all: Record<string, T> = {}): T | undefined =>
       Object.hasOwn(all, metric) ? all[metric] : undefined;
-    const { counter = own(metrics) === undefined ? undefined : own(roles) === 'counter' } = own(settings) ?? {};
-    return { unit: own(units), isCounter: counter };
+    const setting = api.setting(device, metric);
+    const hasOtherRole = (own(roles) ?? 'counter') !== 'counter';
+    const kind = own(kinds) ?? statedKindOf(metric, setting, hasOtherRole ? 'measurement' : undefined);
+    return { unit: own(units) ?? setting?.unit, kind };
   };
   try {
     const nowMs = clock.wallMs();

@@ -5,7 +5,7 @@ export type { ShardsApi, TimeService } from './cluster.ts';
 export { decodeRoutes } from './decode.ts';
 export { deviceRoutes } from './devices.ts';
 export { editRoutes } from './edits.ts';
-export { exportRoutes } from './export.ts';
+export { exportRoutes, isStoredNumber } from './export.ts';
 export { inputRoutes } from './inputs.ts';
 export { metricRoutes } from './metric-settings.ts';
 export { prometheusRoutes } from './readings-metrics.ts';

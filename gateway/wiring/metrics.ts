@@ -12,6 +12,7 @@ export function createSiteMetrics(
   fleet: FleetParts,
   { registry, discovery }: Readings,
   inspector: SiteInspector,
+  isStored: (device: string, metric: string) => Promise<boolean>,
 ): SiteMetrics {
   const state = fleet.state as FleetState;
   state.settings.onChange((key) => {
@@ -24,6 +25,7 @@ export function createSiteMetrics(
     device: (name) => fleet.device(site, name, registry.get(site, name)),
     devices: () => fleet.devices(registry.entries()),
     statedUnit: (device, metric) => state.devices.statedUnit(site, device, metric),
+    isStored,
     warnings: async () =>
       (await inspector.withoutMetricSettings()).map(
         (name) =>

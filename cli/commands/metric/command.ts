@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
+import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
 import { SETTABLE } from './settable.ts';
 
 function number(text: string): number {
@@ -26,15 +27,16 @@ export function addMetricCommands(program: Command): void {
     .addHelpText('after', '\nExamples:\n  $ lattice metric list\n  $ lattice metric list cellar')
     .action(run(async (options, device) => (await load()).listMetrics(device, options)));
   meshOptions(metric.command('set <device> <metric>'))
-    .description('calibrate a metric, or set its valid range, unit or label')
+    .description('calibrate a metric, or set its valid range, kind, unit or label')
     .option('--scale <factor>', 'multiply the raw value', number)
     .option('--offset <number>', 'add this after scaling', number)
     .option('--min <number>', 'treat a lower corrected value as unavailable', number)
     .option('--max <number>', 'treat a higher corrected value as unavailable', number)
     .option('--unit <unit>', 'unit of the corrected value, for a metric that has none')
     .option('--label <text>', 'name to show in the console and Home Assistant')
-    .addOption(new Option('--counter', 'the metric is a running total, such as a meter reading'))
-    .addOption(new Option('--no-counter', 'the metric is not a running total, despite its name'))
+    .addOption(kindOption('what the numbers mean, for consumption').conflicts('counter'))
+    .addOption(new Option('--counter', 'like --kind total, or daily for a name such as energy_today'))
+    .addOption(new Option('--no-counter', 'like --kind measurement'))
     .option('--optional', 'do not alert when it is missing, as for a probe that was removed')
     .addHelpText(
       'after',
@@ -42,9 +44,13 @@ export function addMetricCommands(program: Command): void {
 The value is raw × scale + offset, in the metric's stored unit; the range applies to the result. Options that you do not name are
 kept. The change applies to readings that arrive after it, and their raw values are stored as METRIC~raw.
 
+${KINDS_HELP}
+A kind applies to the stored readings too, including imported ones.
+
 Examples:
   $ lattice metric set cellar temperature --offset -0.7
   $ lattice metric set cellar temperature --min -50 --max 80
+  $ lattice metric set grid energy --kind net
   $ lattice metric set tank level --scale 0.1 --unit cm --label 'Water level'`,
     )
     .action(run(async (options, device, name) => (await load()).setMetric(device, name, options)));

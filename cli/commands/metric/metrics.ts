@@ -75,9 +75,9 @@ export async function removeMetric(device: string, metric: string, options: Opti
 
 function printChanged(changed: MetricChanged, { json }: { json: boolean }, summary?: string): number {
   const { device, metric, warnings } = changed;
-  const text =
-    summary ??
-    `${metric} of ${device} has ${settingText(changed.settings) || 'no settings'}, from its next reading on.`;
+  const isKindOnly = Object.keys(changed.settings).join() === 'kind';
+  const when = isKindOnly ? 'also for its stored readings' : 'from its next reading on';
+  const text = summary ?? `${metric} of ${device} has ${settingText(changed.settings) || 'no settings'}, ${when}.`;
   process.stdout.write(`${json ? JSON.stringify(changed) : oneLine(text, 2_000)}\n`);
   for (const warning of json ? [] : warnings) process.stderr.write(`Warning: ${warning}\n`);
   return EXIT.ok;

@@ -1,12 +1,12 @@
 import { z } from 'zod';
-import type { Sample } from './types.ts';
+import { FIELD_ROLES, type Sample } from './types.ts';
 
 /** The key under which a `state` message describes its own fields, as in `"$declare":{"units":{"flow":"l/min"}}`. */
 export const DECLARE_KEY = '$declare';
 
 const declaredSchema = z.strictObject({
   units: z.record(z.string(), z.string()).optional(),
-  roles: z.record(z.string(), z.enum(['diagnostic', 'counter', 'state'])).optional(),
+  roles: z.record(z.string(), z.enum(FIELD_ROLES)).optional(),
   textNames: z.array(z.string()).optional(),
   /** The message comes from whatever reads the device, and does not show that the device itself is alive. */
   isUnheard: z.boolean().optional(),

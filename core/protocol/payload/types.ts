@@ -16,8 +16,12 @@ export interface FieldIssue {
   reason: string;
 }
 
-/** A field without a role is a measurement. A counter only rises, apart from resets. */
-export type FieldRole = 'diagnostic' | 'counter' | 'state';
+/**
+ * What a device may declare a field to be. A counter only rises, apart from resets. The last four are kinds of number
+ * (number-kinds.ts), which a device's entry lists under `kinds` instead of `roles`.
+ */
+export const FIELD_ROLES = ['diagnostic', 'counter', 'state', 'daily', 'net', 'amount', 'measurement'] as const;
+export type FieldRole = (typeof FIELD_ROLES)[number];
 
 /** The raw values of one instant. */
 export interface Sample {

@@ -3,10 +3,12 @@ import {
   deviceMetaSchema,
   type FieldRole,
   isProbe,
+  isRising,
   metricOf as knownMetric,
   type MetricSetting,
   type MetricValue,
   rolesOf,
+  statedKindOf,
 } from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
@@ -21,6 +23,7 @@ import {
   FRESHNESS_LEAF,
   INPUT_LEAF,
   ISSUES_LEAF,
+  KIND_PREFIX,
   LABEL_PREFIX,
   META_LEAF,
   metricLeaf,
@@ -171,6 +174,7 @@ function notesOf(
   const issues = issuesOf(doc.leaf(ISSUES_LEAF)?.value);
   const notes: Partial<DeviceEntry> = issues === undefined ? {} : { issues };
   const roles: Record<string, FieldRole> = Object.create(null);
+  const kinds: Record<string, FieldRole> = Object.create(null);
   for (const { leaf, value } of doc.leaves()) {
     if (typeof value === 'number' && leaf.startsWith(RAW_PREFIX))
       notes.raw = { ...notes.raw, [leaf.slice(RAW_PREFIX.length)]: value };
@@ -184,16 +188,22 @@ function notesOf(
     else if (leaf === ADDRESS_LEAF) notes.address = value;
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
     else if (leaf.startsWith(ROLE_PREFIX)) roles[leaf.slice(ROLE_PREFIX.length)] = value as FieldRole;
+    else if (leaf.startsWith(KIND_PREFIX)) kinds[leaf.slice(KIND_PREFIX.length)] = value as FieldRole;
     else if (leaf.startsWith(LABEL_PREFIX))
       notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
   }
   const all = rolesOf(metrics, roles);
   if (settings !== undefined && settings.size > 0) notes.settings = Object.fromEntries(settings);
-  for (const [metric, { unit, label, counter }] of settings ?? []) {
+  for (const [metric, { unit, label }] of settings ?? []) {
     if (unit !== undefined && knownMetric(metric) === undefined) notes.units = { ...notes.units, [metric]: unit };
     if (label !== undefined) notes.labels = { ...notes.labels, [metric]: label };
-    if (counter === true) all[metric] = 'counter';
-    else if (counter === false && all[metric] === 'counter') delete all[metric];
+  }
+  for (const metric of Object.keys({ ...roles, ...kinds, ...notes.settings })) {
+    const kind = statedKindOf(metric, settings?.get(metric), kinds[metric] ?? roles[metric]);
+    if (kind === undefined) continue;
+    notes.kinds = { ...notes.kinds, [metric]: kind };
+    if (isRising(kind)) all[metric] = 'counter';
+    else if (all[metric] === 'counter') delete all[metric];
   }
   return Object.keys(all).length === 0 ? notes : { ...notes, roles: all };
 }

@@ -1,6 +1,19 @@
-import { type CountedIssue, countedIssueSchema, type NormalReading } from '../../../core/protocol/index.ts';
+import {
+  type CountedIssue,
+  countedIssueSchema,
+  isNumberKind,
+  type NormalReading,
+} from '../../../core/protocol/index.ts';
 import type { StateValue } from '../../cluster/crdt/index.ts';
-import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, OUT_OF_RANGE_PREFIX, ROLE_PREFIX, UNIT_PREFIX } from './places.ts';
+import {
+  ISSUES_LEAF,
+  KIND_PREFIX,
+  LABEL_PREFIX,
+  metricLeaf,
+  OUT_OF_RANGE_PREFIX,
+  ROLE_PREFIX,
+  UNIT_PREFIX,
+} from './places.ts';
 
 /** Limit on the issues (fields not stored as they were sent) kept per device; at the limit, the least recent is dropped. */
 const ISSUES_MAX = 20;
@@ -68,7 +81,12 @@ export class FieldNotes {
     for (const [key, { units, labels, roles, issues }] of this.#pending) {
       this.#describe(key, UNIT_PREFIX, units);
       this.#describe(key, LABEL_PREFIX, labels);
-      this.#describe(key, ROLE_PREFIX, roles);
+      for (const [name, role] of Object.entries(roles)) {
+        if (!isNumberKind(role)) this.#describe(key, ROLE_PREFIX, { [name]: role });
+        // Any later declaration replaces a declared kind.
+        if (isNumberKind(role) || this.#leaves.get(key, KIND_PREFIX + name) !== undefined)
+          this.#describe(key, KIND_PREFIX, { [name]: role });
+      }
       if (issues !== undefined) this.#leaves.set(key, ISSUES_LEAF, issues);
     }
     this.#pending.clear();

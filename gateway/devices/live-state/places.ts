@@ -18,6 +18,8 @@ export const NAMES_LEAF = '=names';
 export const UNIT_PREFIX = '=u.';
 export const LABEL_PREFIX = '=l.';
 export const ROLE_PREFIX = '=r.';
+/** A declared role that is a kind of number. It has its own leaf, because a console of 0.3.0 rejects a role that it does not know. */
+export const KIND_PREFIX = '=k.';
 /** `boolean` or `string`: the type that a metric had when it became unavailable. Absent for a number. */
 export const TYPE_PREFIX = '=t.';
 /** A metric's latest value before calibration and the range check. */

@@ -168,6 +168,7 @@ export class Discovery {
         units: known?.units,
         labels: known?.labels,
         roles: known?.roles,
+        kinds: known?.kinds,
         settings: known?.settings,
         removed,
         ownName: this.#options.ownName?.(device.row.device),

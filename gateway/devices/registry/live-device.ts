@@ -5,6 +5,7 @@ import type {
   FieldRole,
   MetricSetting,
   MetricValue,
+  NumberKind,
   Values,
 } from '../../../core/protocol/index.ts';
 import { Column, type DeviceRow, liveValue, nextIntervalMs, type ReadingBatch, Shape } from '../../series/index.ts';
@@ -30,6 +31,8 @@ export interface DeviceEntry {
   labels?: Record<string, string>;
   /** Each metric's role (diagnostic, counter or state) by name. Ordinary measurements have no entry. */
   roles?: Record<string, FieldRole>;
+  /** The kinds of number that the user has set or the device declares. The others are guessed from their names. */
+  kinds?: Record<string, NumberKind>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: CountedIssue[];
   /** What the user has set, by metric. `units`, `labels` and `roles` include it. */

@@ -35,6 +35,7 @@ const device = outline<DeviceEntry>({
   units: 'object',
   labels: 'object',
   roles: 'object',
+  kinds: 'object',
   issues: 'array',
   settings: 'object',
   raw: 'object',

@@ -22,6 +22,7 @@ async function site() {
     device: (name) => devices.get('home', name),
     devices: () => [...devices.entries()],
     statedUnit: (device, metric) => devices.statedUnit('home', device, metric),
+    isStored: async (device, metric) => device === 'utility' && metric === 'energy',
     warnings: async () => [],
   });
   const set = async (body: SetRequest, device = 'cellar') =>
@@ -47,6 +48,32 @@ test('refuses a change that cannot be meant, and names the cause', async () => {
   ];
   for (const [body, reason] of refusals) await expect(set(body)).rejects.toThrow(reason);
   await expect(set({ metric: 'level', offset: 1 }, 'Celar')).rejects.toThrow(/Did you mean cellar\?/);
+});
+
+test.each([
+  ['total', 'counter', 'total_increasing'],
+  ['daily', 'counter', 'total_increasing'],
+  ['net', undefined, 'total'],
+  ['amount', undefined, undefined],
+  ['measurement', undefined, 'measurement'],
+] as const)('the kind %s replaces --counter, in the entry and in Home Assistant', async (kind, role, stateClass) => {
+  const { set, metrics } = await site();
+  await set({ metric: 'level', counter: true });
+  expect((await set({ metric: 'level', kind })).settings).toEqual({ kind });
+  const entry = metrics.entry('cellar');
+  expect([entry.kinds, entry.roles?.['level']]).toEqual([{ level: kind }, role]);
+  const input = { ...entry, metrics: { level: 5 }, hasAvailability: false, softwareVersion: '1' };
+  expect(/"stat_cla":"(\w+)"/.exec(JSON.stringify(discoveryMessages(input, 'home-assistant')))?.[1]).toBe(stateClass);
+  expect((await set({ metric: 'level', counter: false })).settings).toEqual({ counter: false });
+});
+
+test('sets, lists and clears the kind of a metric that was only imported', async () => {
+  const { set, metrics } = await site();
+  await expect(set({ metric: 'energi', kind: 'amount' }, 'utility')).rejects.toThrow(/No device named utility/);
+  await set({ metric: 'energy', kind: 'amount' }, 'utility');
+  expect(metrics.list('utility')).toMatchObject([{ metric: 'energy', settings: { kind: 'amount' } }]);
+  await set({ metric: 'energy', kind: null }, 'utility');
+  expect(metrics.list().filter(({ device }) => device === 'utility')).toEqual([]);
 });
 
 test('shows labels, units and counters in the device entry and in Home Assistant', async () => {

@@ -21,6 +21,7 @@ it.each(['ends', 'fails', 'loses its client'])('counts as bulk work until it %s'
     timeZone: 'UTC',
     store: storeTargetSchema.parse({ url: `http://127.0.0.1:${(store.address() as AddressInfo).port}` }),
     device: () => undefined,
+    setting: () => undefined,
     calibrations: () => [],
     clock: systemClock,
   });

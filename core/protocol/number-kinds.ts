@@ -1,0 +1,36 @@
+import { rolesOf } from './field-kinds.ts';
+import type { FieldRole } from './payload/types.ts';
+
+/**
+ * What a numeric metric's values mean. `total` only rises, apart from resets. `daily` is a total that restarts each day. `net` is a
+ * total that may fall. `amount` is what was consumed in one interval. A `measurement` has no consumption.
+ */
+export const NUMBER_KINDS = ['total', 'daily', 'net', 'amount', 'measurement'] as const;
+export type NumberKind = (typeof NUMBER_KINDS)[number];
+
+export const isNumberKind = (text: unknown): text is NumberKind => NUMBER_KINDS.includes(text as NumberKind);
+
+/** Whether a fall of this kind of number is a reset, which is what Prometheus and Home Assistant mean by a counter. */
+export const isRising = (kind: NumberKind): boolean => kind === 'total' || kind === 'daily';
+
+/** The kind of a metric that is known to be a counter. */
+export const counterKindOf = (name: string): NumberKind => (/today|daily/i.test(name) ? 'daily' : 'total');
+
+/** The kind that the user has set, or else the one that the device declares. */
+export function statedKindOf(
+  name: string,
+  { kind, counter }: { kind?: NumberKind | undefined; counter?: boolean | undefined } = {},
+  declared?: FieldRole,
+): NumberKind | undefined {
+  if (kind !== undefined) return kind;
+  if (counter !== undefined) return counter ? counterKindOf(name) : 'measurement';
+  // Home Assistant's `total`, which may fall, is also used for today's yield.
+  if (declared === 'counter' || (declared === 'net' && counterKindOf(name) === 'daily' && !/net/i.test(name)))
+    return counterKindOf(name);
+  return isNumberKind(declared) ? declared : undefined;
+}
+
+/** The kind that a metric's name suggests. */
+export function guessedKindOf(name: string): NumberKind {
+  return rolesOf({ [name]: 0 })[name] === 'counter' ? counterKindOf(name) : 'measurement';
+}
