@@ -83,7 +83,7 @@ export const gatewayStatusSchema = z.object({
   /** End-to-end accounting from the brokers; see `meshDelivery`. */
   delivery: deliveryStatusSchema.optional(),
   /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`, and the faults of its devices; see `isDeviceProblem`. */
-  problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
+  problems: z.array(z.object({ code: z.string(), reason: z.string(), automation: z.string().optional() })).optional(),
   /** This gateway's own store writes, regardless of which gateway owns the devices now. */
   written: z.object({ stored: count, rejected: count }).optional(),
   /** Absent when shards are static, as without a cluster. */

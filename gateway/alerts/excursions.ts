@@ -5,6 +5,7 @@ import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
   type Alert,
+  alertVerdictOf,
   amount,
   hysteresisOf,
   isSilenced,
@@ -16,7 +17,6 @@ import {
   type Threshold,
   unitOf,
   type Verdict,
-  verdictOf,
   writtenWhen,
 } from './core/index.ts';
 import type { Directory } from './directory.ts';
@@ -172,7 +172,7 @@ export class Excursions {
     for (const rule of track.rules) {
       if (atMs < rule.createdAtMs) continue;
       // Other devices' values of that time are unknown.
-      const verdict = verdictOf(rule.condition as Threshold, hysteresisOf(rule), (input) =>
+      const verdict = alertVerdictOf(rule.condition as Threshold, hysteresisOf(rule), (input) =>
         input.device === undefined ? samplesIn(values, input) : [],
       );
       const { level } = verdict;

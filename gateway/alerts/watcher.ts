@@ -6,6 +6,7 @@ import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import { type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
   ALERTS_PER_RULE_MAX,
+  alertVerdictOf,
   causeText,
   hysteresisOf,
   type Input,
@@ -20,7 +21,6 @@ import {
   samplesIn,
   selects,
   type Threshold,
-  verdictOf,
 } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { InboxWriter } from './inbox-writer.ts';
@@ -328,7 +328,7 @@ export class Watcher {
   #check(rule: Rule, watched: Watched, key: string, latest: Latest, moment: Moment): void {
     const condition = rule.condition as Threshold;
     // A metric that the device lacks must not keep `a or b` from recovering.
-    const { level, causes } = verdictOf(
+    const { level, causes } = alertVerdictOf(
       condition,
       hysteresisOf(rule),
       latest,

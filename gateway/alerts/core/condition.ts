@@ -21,7 +21,7 @@ const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable'] as const;
 const DISK_PERCENT = 90;
 
-const FORMULA_LIKE = /\b(?:and|or|not|any)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
+const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
 const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
 const WRAPPED = /^"([^"]*)" == "needs a newer Lattice"$/;
 

@@ -1,6 +1,7 @@
 export { Cadence } from './cadence.ts';
 export { type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, parseCondition, storedWhen, writtenWhen } from './condition.ts';
+export { hysteresisWarnings } from './hysteresis.ts';
 export {
   ALERTS_PER_RULE_MAX,
   type Alert,
@@ -11,7 +12,7 @@ export {
   type Transition,
 } from './machine.ts';
 export { type Machines, machineOf } from './machines.ts';
-export { isOptional, own, quantityOf } from './quantity.ts';
+export { isHeldState, isOptional, own, quantityOf } from './quantity.ts';
 export {
   CLOCK_STEP_MS,
   hysteresisOf,
@@ -30,5 +31,6 @@ export { isOld, nodeLevels, type Report, reportSchema, type SiteView, siteLevels
 export { keyOf, subjectOf } from './subject.ts';
 export { type Names, notificationOf } from './summary.ts';
 export { defaultHysteresis, type Input, parseThreshold, type Threshold } from './threshold.ts';
-export { type Latest, type Sample, samplesIn, type Verdict, verdictOf } from './verdict.ts';
+export { checkThreshold, withUntil } from './until.ts';
+export { alertVerdictOf, type Latest, readsField, type Sample, samplesIn, type Verdict, verdictOf } from './verdict.ts';
 export { amount, causeText, metricLabel, unitOf } from './wording.ts';

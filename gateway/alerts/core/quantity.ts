@@ -1,4 +1,11 @@
-import { type Converter, converterOf, METRICS, type MetricName, rolesOf } from '../../../core/protocol/index.ts';
+import {
+  type Converter,
+  converterOf,
+  METRICS,
+  type MetricName,
+  type MetricValue,
+  rolesOf,
+} from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
@@ -41,6 +48,10 @@ const NOT_MEASURED = word(
     'absolute|heat_?index|feels|feelslike|wind_?chill|wet_?bulb|apparent(?!_power)|mcu|soc|pcb|(?:cpu|chip|board|color|set|target)temp[a-z]*|' +
     '(?:id|status|count|time|timestamp|ts|interval|resolution|address|pin|channel|seq|ok|quality)$',
 );
+const TWO_STATES =
+  /(?:^|_)(?:contact|door|window|reed|float|switch|relay|input|open|closed|leak|flood|motion|occupancy|presence|state|mode|full|empty|low)(?:_?\d+)?$/;
+/** Ecowitt's battery levels, from 0 to 5. */
+export const BATTERY_STEPS = /^(?:wh57|co2|pm25|leak)\.battery_level/;
 const FAHRENHEIT = /(?:temp_?f|_f|fahrenheit)\d*$|temp_?f_/;
 
 export function isQuantity(name: string): name is MetricName {
@@ -95,7 +106,20 @@ export function isOptional(entry: Pick<DeviceEntry, 'metrics' | 'settings'> | un
   );
 }
 
-function wordsOf(name: string): string {
+/**
+ * Whether a field is a state, such as a contact or a mode. A device may report a state only when it changes, so its value holds
+ * while the device is known to be online. A measurement's does not.
+ */
+export function isHeldState(field: string, value: MetricValue | null, notes: FieldNotes = {}): boolean {
+  // A formula's result is as old as the measurements that it was computed from.
+  if (value === null || own(notes.settings, field)?.formula !== undefined) return false;
+  if (typeof value === 'boolean') return true;
+  if (quantityOf(field, notes) !== undefined || own(notes.units, field) !== undefined) return false;
+  if (typeof value === 'string' || own(notes.roles, field) === 'state') return true;
+  return (value === 0 || value === 1) && TWO_STATES.test(wordsOf(field));
+}
+
+export function wordsOf(name: string): string {
   return name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
 }
 

@@ -5,6 +5,7 @@ import {
   parseExpression,
   type Reference,
 } from '../../../core/expression/index.ts';
+import { BATTERY_LOW } from './battery.ts';
 import { comparable, isEquality, OPERATORS, type Operator } from './comparison.ts';
 import { isQuantity, quantityOf } from './quantity.ts';
 
@@ -34,7 +35,10 @@ export interface Threshold {
   kind: 'threshold';
   test: Test;
   checks: Check[];
+  /** Includes those of `until`. */
   inputs: Input[];
+  /** Ends the condition, in place of a hysteresis. */
+  until?: Threshold;
   /** By the index of a reference node. */
   references: Input[];
   /** In the syntax that 0.2.0 reads. */
@@ -49,7 +53,7 @@ const NEGATED = { '>': '<=', '>=': '<', '<': '>=', '<=': '>', '==': '!=', '!=': 
 const MIRRORED = { '>': '<', '>=': '<=', '<': '>', '<=': '>=', '==': '==', '!=': '!=' } as const;
 /** A letter that replaces the spaces in `any temperature`, so that the formula parser reads one name at the same position. */
 const GLUE = '\u01c0';
-const ANY = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\w.@-])(any) +(?=\p{L})/giu;
+const ANY = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\w.@-])(any|battery(?= +low\b)) +(?=\p{L})/giu;
 
 const literal = (value: number | string): ExpressionNode => ({ type: 'literal', value });
 
@@ -65,7 +69,8 @@ export function simpleThreshold(metric: string, operator: Operator, limit: numbe
 export function parseThreshold(text: string): Threshold {
   const { root, references: named } = withAny(text, parseExpression);
   const references = named.map(inputOf);
-  if (root.type === 'reference') refuse('Expected a comparison, as in `any temperature < 2`.');
+  if (root.type === 'reference' && !references.some(isBatteryLow))
+    refuse('Expected a comparison, as in `any temperature < 2`.');
   const checks: Check[] = [];
   let hasAnd = false;
   const testOf = (node: ExpressionNode, isNegated: boolean): Test => {
@@ -101,6 +106,8 @@ function inputOf(reference: Reference): Input {
   if (/^(?:silent|anomaly)$/i.test(reference.metric)) refuse(`\`${reference.metric}\` needs a rule of its own.`);
   if (!reference.metric.includes(GLUE)) return reference;
   const metric = (reference.metric.split(GLUE).at(-1) as string).toLowerCase();
+  if (/^battery/i.test(reference.metric)) return { ...reference, metric: BATTERY_LOW.metric, isQuantity: true };
+  if (metric === 'low') refuse('Write `battery low`, which covers every battery of a device.');
   if (!isQuantity(metric)) refuse(`${metric} is not a quantity, such as temperature, humidity, co2 or battery.`);
   return { ...reference, metric, isQuantity: true };
 }
@@ -126,6 +133,12 @@ function checkOf(node: ExpressionNode, isNegated: boolean, references: Input[]):
   const [first] = inputs;
   if (first === undefined) return refuse('A comparison needs a metric.');
   if (inputs.filter((input) => input.isQuantity).length > 1) refuse('A comparison can have one `any`.');
+  if (inputs.some(isBatteryLow)) {
+    if (node.type !== 'reference') refuse('`battery low` takes no comparison.');
+    const { limit, hysteresis } = BATTERY_LOW;
+    const check = { left, right: literal(limit), inputs, limit, isForAll: isNegated };
+    return isNegated ? { ...check, operator: '>=', hysteresis: 0 } : { ...check, operator: '<', hysteresis };
+  }
   const limit = left.type === 'reference' && right.type === 'literal' ? right.value : undefined;
   const hysteresis = left.type === 'reference' ? defaultHysteresis(first.metric, operator) : 0;
   return { operator, left, right, inputs, limit, hysteresis, isForAll: isNegated && inputs.some((i) => i.isQuantity) };
@@ -143,6 +156,14 @@ function indexesIn(node: ExpressionNode): number[] {
   return node.type === 'call' ? node.args.flatMap(indexesIn) : [];
 }
 
-function refuse(problem: string): never {
+export function isBatteryLow({ metric, isQuantity }: Input): boolean {
+  return isQuantity === true && metric === BATTERY_LOW.metric;
+}
+
+export function isSameInput(a: Input, b: Input): boolean {
+  return a.metric === b.metric && a.device === b.device && a.isQuantity === b.isQuantity;
+}
+
+export function refuse(problem: string): never {
   throw new LatticeError('ALERT_RULE_INVALID', problem);
 }
