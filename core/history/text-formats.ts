@@ -16,6 +16,8 @@ export const BYTE_ORDER_MARK = '\uFEFF';
  * line despite the quotes. https://owasp.org/www-community/attacks/CSV_Injection
  */
 const FORMULA_START = /(?<=^|[;\t\r\n])(?=[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/gu;
+/** A file with semicolons may also be split at its commas. */
+const FORMULA_AFTER_COMMA = /(?<=,)(?=[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/gu;
 const PLAIN = /^[\w°%][\w./-]*$/;
 
 // biome-ignore lint/style/noRestrictedGlobals: formats a timestamp, and reads no clock
@@ -29,18 +31,41 @@ export function localTime(timeMs: number, timeZone: string): string {
 
 export const columnsOf = ({ everyMs }: ExportStart): string[] => (everyMs ? AGGREGATE_COLUMNS : RAW_COLUMNS);
 
+export interface CsvDialect {
+  separator: ',' | ';';
+  decimalMark: '.' | ',';
+}
+
+const RFC_4180: CsvDialect = { separator: ',', decimalMark: '.' };
+
+/** The CSV that spreadsheets expect in a locale, such as `de`, `pt-BR` or `fr_FR.UTF-8`. Undefined for an unknown locale. */
+export function csvDialect(locale: string): CsvDialect | undefined {
+  const tag = locale.replace(/[.@].*/, '').replaceAll('_', '-');
+  if (tag === 'C' || tag === 'POSIX') return RFC_4180;
+  try {
+    if (Intl.NumberFormat.supportedLocalesOf(tag).length === 0) return undefined;
+  } catch {
+    return undefined;
+  }
+  if ((0.5).toLocaleString(tag, { numberingSystem: 'latn' }).includes(',')) return { separator: ';', decimalMark: ',' };
+  // Switzerland and Liechtenstein separate with semicolons despite their decimal point.
+  return /-(?:CH|LI)\b/i.test(tag) ? { separator: ';', decimalMark: '.' } : RFC_4180;
+}
+
 /** RFC 4180 quoting. Numbers stay numbers, and text is never a formula. */
-export function csvCell(value: string | number | null): string {
+export function csvCell(value: string | number | null, { separator, decimalMark }: CsvDialect = RFC_4180): string {
+  if (typeof value === 'number' && decimalMark === ',') return String(value).replace('.', ',');
   if (typeof value !== 'string' || PLAIN.test(value)) return String(value ?? '');
-  const text = value.replace(FORMULA_START, "'");
+  const text = (separator === ',' ? value : value.replace(FORMULA_AFTER_COMMA, "'")).replace(FORMULA_START, "'");
   return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
 /** `time_utc` has the milliseconds, and disambiguates the hour that daylight saving repeats. */
-export function csvEncoder(start: ExportStart, columns = columnsOf(start)): Encoder {
+export function csvEncoder(start: ExportStart, columns = columnsOf(start), dialect: CsvDialect = RFC_4180): Encoder {
+  const { separator } = dialect;
   const line = ([timeMs, ...cells]: ExportRow): string =>
-    `${localTime(timeMs, start.timeZone)},${cells.map(csvCell).join(',')},${isoOf(timeMs)}\n`;
-  return { head: `time,${columns.join(',')},time_utc\n`, rows: (rows) => rows.map(line).join('') };
+    `${localTime(timeMs, start.timeZone)}${separator}${cells.map((cell) => csvCell(cell, dialect)).join(separator)}${separator}${isoOf(timeMs)}\n`;
+  return { head: `${['time', ...columns, 'time_utc'].join(separator)}\n`, rows: (rows) => rows.map(line).join('') };
 }
 
 export function ndjsonEncoder(start: ExportStart): Encoder {

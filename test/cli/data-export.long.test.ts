@@ -169,6 +169,17 @@ Total              58.2
     expect(points).not.toMatch(/[ ,]time\w*=/);
   });
 
+  it('writes consumption in a locale, and refuses one that it cannot follow', async () => {
+    expect(await laptop.output('data consumption --from 2025-10 --locale de')).toMatch(
+      /^2025-10-27 00:00:00;meter;energy;.*;14,4;/m,
+    );
+    for (const options of ['--locale german', '--locale de --format ndjson'])
+      expect(await laptop.run(`data export ${options}`)).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining('--locale'),
+      });
+  });
+
   it('keeps the old file when it fails, and names what matches nothing', async () => {
     writeFileSync(join(laptop.folder, 'kept.csv'), 'old');
     const { code, stderr } = await laptop.run('data export --metric humidity --output kept.csv');

@@ -26,6 +26,7 @@ const PEERS = {
   tcpdump: 'tcpdump',
   keepalived: 'keepalived',
   chromium: 'chromium',
+  '/usr/lib/libreoffice/program/libsclo.so': 'libreoffice-calc-nogui',
   chronyd: 'chrony',
   ntpdig: 'ntpsec-ntpdig',
   faketime: 'faketime',

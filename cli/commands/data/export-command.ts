@@ -9,6 +9,7 @@ function exportOptions(command: Command, every: string, format: string): Command
     .option('--every <period>', `period in the site's time zone: 15m, 1h, 1d, 1w, 1mo, 1y (default: ${every})`)
     .option('--counter', 'treat the metrics as counters (default: as `lattice metric list` shows)')
     .addOption(new Option('--format <name>', `(default: by the file's extension; ${format})`).choices(FORMATS))
+    .option('--locale <tag>', 'write CSV for a spreadsheet in this locale: de gives semicolons and a decimal comma')
     .option('-o, --output <file>', 'write this file instead of standard output');
 }
 
@@ -27,6 +28,7 @@ ${TIMES_HELP}
 Examples:
   $ lattice data export --device 'cold-*' --metric temperature --from 2026-03 --to 2026-04 --output march.csv
   $ lattice data export --metric temperature --from 7d --every 1d
+  $ lattice data export --from 7d --locale de --output woche.csv
   $ lattice data export --output all.parquet`,
     )
     .action(run(async (options) => (await import('./export.ts')).exportData(options)));

@@ -5,6 +5,7 @@ import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways, errorOf, openAtGateways } from '../../../core/gateway-client/index.ts';
 import * as history from '../../../core/history/index.ts';
+import { type CsvDialect, csvDialect } from '../../../core/history/text-formats.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
@@ -21,6 +22,7 @@ export interface ExportOptions extends history.ExportRequest {
   device?: string[] | undefined;
   metric?: string[] | undefined;
   format?: Format | undefined;
+  locale?: string | undefined;
   output?: string | undefined;
 }
 
@@ -39,8 +41,8 @@ const INCOMPLETE = {
 };
 
 export function showConsumption(options: ExportOptions): Promise<number> {
-  const { from, to, every, output, json } = options;
-  const format = options.format ?? (output === undefined && !json ? 'table' : undefined);
+  const { from, to, every, output, json, locale } = options;
+  const format = options.format ?? ((output ?? locale) === undefined && !json ? 'table' : undefined);
   const range = (from ?? to ?? every) === undefined ? { from: '30d' } : {};
   return exportData({ ...options, ...range, format, every: every ?? '1d', onlyCounters: true });
 }
@@ -50,6 +52,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
   const { device, metric, from, to, every, counter, onlyCounters } = options;
   const output = options.output === '-' ? undefined : options.output;
   const format = formatOf({ ...options, output });
+  const dialect = options.locale === undefined ? undefined : dialectOf(options.locale, format);
   if (counter !== undefined && every === undefined) throw new LatticeError('USAGE', '--counter needs --every.');
   // By default, V8 would grow its heap severalfold for this stream of short-lived rows.
   for (const flag of ['--semi-space-growth-factor=1', '--heap-growing-percent=30']) setFlagsFromString(flag);
@@ -61,7 +64,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
   try {
     const body = { device, metric, from, to, every, counter, onlyCounters };
     const response = await openAtGateways(endpoints, EXPORT.readings, { body, signal });
-    const { rows, warnings } = await writeExport(history.readEvents(response), format, sink);
+    const { rows, warnings } = await writeExport(history.readEvents(response), format, sink, dialect);
     if (rows === 0) warnings.push('No readings in this time range.');
     for (const warning of warnings) process.stderr.write(`${warning}\n`);
     if (output !== undefined && options.json) printJson({ output, format, rows, warnings });
@@ -77,17 +80,29 @@ export async function exportData(options: ExportOptions): Promise<number> {
   }
 }
 
-function formatOf({ format, output, json, every }: ExportOptions): Format {
+function formatOf({ format, output, json, every, locale }: ExportOptions): Format {
   const isTerminal = output === undefined && process.stdout.isTTY;
   if (format === 'parquet' && isTerminal) throw new LatticeError('USAGE', 'Parquet is binary; add --output FILE.');
   if (format !== undefined) return format;
-  if (output === undefined) return json ? 'ndjson' : isTerminal && every !== undefined ? 'table' : 'csv';
+  if (output === undefined) return json ? 'ndjson' : isTerminal && every !== undefined && !locale ? 'table' : 'csv';
   const extension = extname(output).toLowerCase();
   if (!OTHER_FORMATS.test(extension)) return EXTENSIONS.get(extension) ?? 'csv';
   throw new LatticeError('USAGE', `Lattice writes no ${extension} files. Use .csv, .ndjson or .parquet.`);
 }
 
-async function writeExport(events: AsyncIterable<history.ExportEvent>, format: Format, sink: Sink) {
+function dialectOf(locale: string, format: Format): CsvDialect {
+  if (format !== 'csv') throw new LatticeError('USAGE', `--locale applies to CSV, not to the format ${format}.`);
+  const dialect = csvDialect(locale);
+  if (dialect !== undefined) return dialect;
+  throw new LatticeError('USAGE', `--locale "${locale}" is unknown. Give a language tag, such as de, fr or en-GB.`);
+}
+
+async function writeExport(
+  events: AsyncIterable<history.ExportEvent>,
+  format: Format,
+  sink: Sink,
+  dialect?: CsvDialect,
+) {
   const intervalMs = process.stderr.isTTY ? PROGRESS_MS.terminal : PROGRESS_MS.log;
   let [rows, devices, shownMs] = [0, 0, systemClock.monotonicMs()];
   let encoder: history.Encoder<string | Uint8Array> | undefined;
@@ -100,7 +115,7 @@ async function writeExport(events: AsyncIterable<history.ExportEvent>, format: F
   try {
     for await (const event of events) {
       if (event.type === 'error') throw errorOf(event) ?? new LatticeError('UNREACHABLE', event.detail);
-      if (event.type === 'start') [encoder, devices] = [await encoderOf(format, event), event.devices];
+      if (event.type === 'start') [encoder, devices] = [await encoderOf(format, event, dialect), event.devices];
       else if (event.type === 'end') {
         await begin();
         await sink.write(encoder?.end?.() ?? '');
@@ -123,7 +138,12 @@ async function writeExport(events: AsyncIterable<history.ExportEvent>, format: F
   }
 }
 
-async function encoderOf(format: Format, start: history.ExportStart): Promise<history.Encoder<string | Uint8Array>> {
+async function encoderOf(
+  format: Format,
+  start: history.ExportStart,
+  dialect?: CsvDialect,
+): Promise<history.Encoder<string | Uint8Array>> {
   if (format === 'parquet') return (await import('./parquet.ts')).parquetEncoder(start);
-  return { csv: history.csvEncoder, ndjson: history.ndjsonEncoder, table: tableEncoder }[format](start);
+  if (format === 'csv') return history.csvEncoder(start, history.columnsOf(start), dialect);
+  return { ndjson: history.ndjsonEncoder, table: tableEncoder }[format](start);
 }

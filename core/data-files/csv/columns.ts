@@ -2,7 +2,7 @@ import type { FileOptions } from '../options.ts';
 import { isQuantity, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
-import { findColumn, HEADINGS, keyOf, namedColumn } from './headings.ts';
+import { findColumn, HEADINGS, isOwnExport, keyOf, namedColumn } from './headings.ts';
 import type { Layout } from './layout.ts';
 import { isUnit, parseNumber } from './numbers.ts';
 import { cellAt } from './records.ts';
@@ -54,7 +54,7 @@ export function findColumns(
   const periods = [...headings.keys()].filter((at) => isPeriodColumn(sample.map((cells) => cellAt(cells, at))));
   const starts = sample.map((cells) => cells.map((cell, at) => (periods.includes(at) ? startOf(cell) : cell)));
   // In a file of `lattice data export`, `time` is local and lacks the milliseconds.
-  const exact = /^time,device,metric,.*,time_utc$/.test(headings.join()) ? headings.length - 1 : undefined;
+  const exact = isOwnExport(headings) ? headings.indexOf('time_utc') : undefined;
   const chosen = options.timeColumn === undefined ? exact : namedColumn(layout.headings, options.timeColumn);
   const time = options.needsTime ? timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]) : [];
   if (options.needsTime && time.length === 0)

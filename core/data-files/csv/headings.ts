@@ -25,6 +25,11 @@ export function findColumn(headings: readonly string[], keys: readonly string[])
   return keys.map((key) => present.indexOf(key)).find((column) => column >= 0);
 }
 
+/** Whether these are the headings of `lattice data export`. */
+export function isOwnExport(headings: readonly string[]): boolean {
+  return /^time,device,metric,.*,time_utc(?:,|$)/.test(headings.join());
+}
+
 /** The column that the user named, exactly or else loosely. */
 export function namedColumn(headings: readonly string[], name: string): number | undefined {
   return headings.includes(name) ? headings.indexOf(name) : findColumn(headings, [keyOf(name)].filter(Boolean));

@@ -5,6 +5,7 @@ import type { FileReport } from '../report.ts';
 import { headOf, type LineBatches, passesOf, type TextFile } from '../text-file.ts';
 import { type Columns, findColumns, timeText } from './columns.ts';
 import { fieldNames } from './field-names.ts';
+import { isOwnExport } from './headings.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { parseNumber } from './numbers.ts';
 import { type CsvRecord, cellAt, readRecords } from './records.ts';
@@ -185,12 +186,18 @@ class RowReader {
     this.finder?.check(report);
     const columns = this.#values.filter(({ choice }) => !choice.isDropped);
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
+    const isUngrouped = isOwnExport(headings);
     // A final C or F is a probe letter rather than a unit if the preceding letter exists too, as with Temp_E and Temp_F.
     const isLettered = (label: string): boolean =>
       /[CF]$/i.test(label) &&
       headings.includes(label.replace(/.$/, (last) => String.fromCharCode(last.charCodeAt(0) - 1)));
     for (const column of columns)
-      column.settle(marks, { decimal, keepsText: !isReplay, keepsName: keepNames || isLettered(column.label) });
+      column.settle(marks, {
+        decimal,
+        isUngrouped,
+        keepsText: !isReplay,
+        keepsName: keepNames || isLettered(column.label),
+      });
     for (const names of [this.devices, this.#bySeries.keys()]) {
       const seen = new Map<string, string>();
       for (const name of names) {

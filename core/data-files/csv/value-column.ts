@@ -19,6 +19,8 @@ const UNITS_MAX = 16;
 
 interface Settings {
   decimal: DecimalMark | undefined;
+  /** Whether the file's writer never groups thousands, so that `12,125` has a decimal comma. */
+  isUngrouped: boolean;
   keepsText: boolean;
   keepsName: boolean;
 }
@@ -73,7 +75,7 @@ export class ValueColumn {
    * Chooses the column's type, unit and decimal mark. `keepsText`: whether the caller accepts text. Throws FILE_INVALID if the
    * mark is ambiguous.
    */
-  settle(fileMarks: ReadonlySet<DecimalMark>, { decimal, keepsText, keepsName }: Settings): void {
+  settle(fileMarks: ReadonlySet<DecimalMark>, { decimal, isUngrouped, keepsText, keepsName }: Settings): void {
     const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
     const quantity = this.#quantityIn(this.choice.unit === undefined ? units : [this.choice.unit], keepsName);
     const isKnown = quantity !== undefined;
@@ -93,7 +95,7 @@ export class ValueColumn {
     this.#unit = this.#headingUnit || (isShort ? '' : (units[0] ?? ''));
     if (!isKnown && units.length > 1 && !isShort)
       this.#report.warn(`"${this.label}" has several units, and was read in ${this.#unit}`);
-    this.#mark = decimal ?? this.#settledMark(fileMarks);
+    this.#mark = decimal ?? this.#settledMark(fileMarks, isUngrouped);
   }
 
   /** The column's unit in the file; empty if unknown. */
@@ -156,9 +158,10 @@ export class ValueColumn {
     throw this.#report.error(`"${label}" is in ${units[0]}, which is no unit of ${choice.name}`);
   }
 
-  #settledMark(fileMarks: ReadonlySet<DecimalMark>): DecimalMark {
+  #settledMark(fileMarks: ReadonlySet<DecimalMark>, isUngrouped: boolean): DecimalMark {
     if (this.#ambiguous === undefined) return 'point';
     const { cell, line } = this.#ambiguous;
+    if (isUngrouped && this.marks.size !== 1) return cell.includes(',') ? 'comma' : 'point';
     const [mark, other] = this.marks.size > 0 ? this.marks : fileMarks;
     if (mark === undefined && !cell.includes(',')) return 'point';
     if (mark !== undefined && other === undefined) return mark;

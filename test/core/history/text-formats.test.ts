@@ -3,10 +3,12 @@ import { parse } from 'csv-parse/sync';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { csvEncoder, type ExportRow, ndjsonEncoder, readEvents } from '../../../core/history/index.ts';
-import { csvCell } from '../../../core/history/text-formats.ts';
+import { csvCell, csvDialect } from '../../../core/history/text-formats.ts';
+import { read as readCsv } from '../data-files/read.ts';
 import { collect } from './collect.ts';
 
-const csvOf = (rows: (string | number)[][]): string => rows.map((row) => `${row.map(csvCell).join()}\r\n`).join('');
+const csvOf = (rows: (string | number)[][]): string =>
+  rows.map((row) => `${row.map((cell) => csvCell(cell)).join()}\r\n`).join('');
 
 describe('the CSV file', () => {
   it.each([
@@ -42,6 +44,39 @@ describe('the CSV file', () => {
       for (const cell of [...rows[0]!, ...csv.split(/[;\t\r\n]/)]) expect(cell).not.toMatch(/^[\s"]*[=+\-@]/);
     });
     fc.assert(property, { seed: 30, numRuns: 500 });
+  });
+});
+
+describe('CSV in a locale', () => {
+  const start = { type: 'start', timeZone: 'Europe/Berlin', devices: 1 } as const;
+
+  it.each([
+    [';,', 'de DE de-AT de_DE.UTF-8 de_DE@euro fr nl pt-BR es sv'],
+    [',.', 'en en-GB es-MX ja ar-EG C.UTF-8'],
+    [';.', 'de-CH it_CH'],
+    ['', 'german xx de,fr '],
+  ])('has the marks "%s" in %s', (marks, locales) => {
+    for (const locale of locales.split(' '))
+      expect(Object.values(csvDialect(locale) ?? {}).join(''), locale).toBe(marks);
+  });
+
+  it('keeps the points in text, and starts no formula after a comma', () => {
+    const cells = [-12.125, 'v1.2', 'a;b', 'a,=1', null].map((cell) => csvCell(cell, csvDialect('de')));
+    expect(cells).toEqual(['-12,125', 'v1.2', '"a;b"', `"a,'=1"`, '']);
+  });
+
+  it.each(['en', 'de', 'de-CH'])('is read back from %s, also if each number could be grouped', async (locale) => {
+    const { head, rows } = csvEncoder(start, undefined, csvDialect(locale));
+    const number = fc.oneof(
+      fc.integer({ min: -99_000, max: 99_000 }).map((whole) => whole / 1_000),
+      fc.constantFrom(1.5e-7, 2.5e21),
+    );
+    const property = fc.asyncProperty(fc.array(number, { minLength: 1, maxLength: 3 }), async (numbers) => {
+      const readings = numbers.map((value, at): ExportRow => [1.8e12 + at, 'tank', 'level', value, '']);
+      const { values } = await readCsv(head + rows([...readings, [1.8e12, 'tank', 'firmware', '1.2', '']]));
+      expect(values.slice(0, -1)).toEqual(numbers.map((level) => ({ level })));
+    });
+    await fc.assert(property, { seed: 51, numRuns: 40, examples: [[[12.125]]] });
   });
 });
 

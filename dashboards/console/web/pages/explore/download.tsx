@@ -1,6 +1,12 @@
 import { useState } from 'preact/hooks';
 import type { ExportEvent, ExportRow } from '../../../../../core/history/events.ts';
-import { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder } from '../../../../../core/history/text-formats.ts';
+import {
+  BYTE_ORDER_MARK,
+  columnsOf,
+  csvDialect,
+  csvEncoder,
+  type Encoder,
+} from '../../../../../core/history/text-formats.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { boundsOf } from '../../chart/index.ts';
 import { Card, ErrorMessage, SelectField } from '../../components/index.ts';
@@ -37,7 +43,7 @@ export function DownloadCard(props: Props) {
   );
 }
 
-/** Saves the view as the CSV of `lattice data export`, with each device's name and location. */
+/** Saves the view as the CSV of `lattice data export` in the browser's locale, with each device's name and location. */
 export function DownloadButton({ view, known, every }: Props & { every?: string }) {
   const [status, setStatus] = useState('');
   const action = useAction();
@@ -54,7 +60,8 @@ export function DownloadButton({ view, known, every }: Props & { every?: string 
     let encoder: Encoder | undefined;
     let rows = 0;
     const onEvent = (event: ExportEvent): void => {
-      if (event.type === 'start') encoder = csvEncoder(event, [...columnsOf(event), 'name', 'location']);
+      if (event.type === 'start')
+        encoder = csvEncoder(event, [...columnsOf(event), 'name', 'location'], csvDialect(navigator.language));
       if (event.type !== 'rows') return;
       parts.push(new Blob([encoder?.rows(event.rows.map(named)) ?? '']));
       rows += event.rows.length;
