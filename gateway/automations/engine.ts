@@ -1,20 +1,28 @@
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
-import type { Clock, ClockStep, Timer } from '../../core/time/index.ts';
+import { type Clock, type ClockStep, delay, type Timer } from '../../core/time/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import { Actor, logged, type Now, type Round } from './core/actor.ts';
 import type { Override } from './core/controller.ts';
-import { type Beat, Election, SILENCE_MS } from './core/election.ts';
+import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
 import { type Directory, Inputs } from './core/inputs.ts';
 import { type Action, keyOf, type Rule, type Sample, type Target } from './core/rule.ts';
 import { type Output, type Snapshot, Table } from './core/table.ts';
 
 const CHANNEL = 'automations';
+const STOPPED = 'Lattice was stopped';
 const TICK_MS = { regular: 500, soon: 20 };
 /** Inputs and running timers are saved at least this often. */
 const SAVE_MS_MAX = 60_000;
 /** An action that had to wait longer than this for the disk is dropped. */
 const ACTION_MS_MAX = 10_000;
+/** How long the switches get to confirm their safe state. It allows for one retry. */
+const SAFE_MS_MAX = 3_000;
+/**
+ * After a start, saved rules wait `start` for the KV store. Rules that were last read `cutOff` ago may be outdated, which is
+ * reported after `reported`, so that an election does not raise an alarm.
+ */
+const CONFIRM_MS = { start: 5_000, cutOff: 8_000, reported: 60_000 };
 
 export interface Saved extends Snapshot {
   wallMs: number;
@@ -67,6 +75,12 @@ export class Engine {
   #tickedMs: number | undefined;
   /** The time that the machine has slept, which its monotonic clock omits. */
   #sleptMs = 0;
+  readonly #startedMs: number;
+  /** When the rules were last read from the KV store. */
+  #confirmedMs: number | undefined;
+  #suspension: string | undefined;
+  #isStopping = false;
+  #actionsInFlight = 0;
   #savedMs = 0;
   #saving: Promise<void> = Promise.resolve();
   #isSaveQueued = false;
@@ -75,7 +89,8 @@ export class Engine {
   constructor(options: EngineOptions) {
     this.#options = options;
     this.table = new Table(new Inputs(options.directory));
-    this.election = new Election(options.gateway, this.nowMs());
+    this.#startedMs = this.nowMs();
+    this.election = new Election(options.gateway, this.#startedMs);
   }
 
   nowMs(): number {
@@ -92,6 +107,16 @@ export class Engine {
     return (
       this.rules.size > 0 || [...outputs.values()].some(({ mode }) => mode !== 'idle') || [...overrides].some(isNew)
     );
+  }
+
+  /** Whether this gateway has rules that may have been changed or removed without its knowledge. */
+  get isUnconfirmed(): boolean {
+    const { start, reported } = CONFIRM_MS;
+    return this.nowMs() >= (this.#confirmedMs === undefined ? this.#startedMs + start : this.#confirmedMs + reported);
+  }
+
+  get offlinePeers(): string[] {
+    return this.#peers().flatMap(({ id, isUp }) => (isUp ? [] : id));
   }
 
   start(saved: Saved | undefined): void {
@@ -111,11 +136,32 @@ export class Engine {
       isKnown ? saved : { ...saved, samples: [] },
       this.nowMs() - (isKnown ? Math.max(0, downMs) : SAVE_MS_MAX),
     );
-    this.setRules(saved.rules);
+    this.#applyRules(saved.rules);
   }
 
-  /** Leaves the switches as they are, for the next gateway or the next start. */
+  /**
+   * Puts each switch that has no timer of its own in its safe state, until `resume`. Only an acting gateway sends anything.
+   * Resolves when the switches have confirmed, or after SAFE_MS_MAX.
+   */
+  async suspend(cause: string): Promise<void> {
+    this.#suspension = cause;
+    // A peer that is also stopping may need this node's broker for its own last commands.
+    const isDone = (): boolean => this.#actor?.isSettled ?? this.election.hasReadyPeer(this.nowMs());
+    await this.#tickUntil(() => isDone() && this.#actionsInFlight === 0, SAFE_MS_MAX);
+  }
+
+  resume(): void {
+    if (!this.#isStopping) this.#suspension = undefined;
+    this.#wake();
+  }
+
+  /** Hands the switches to another gateway, or else sends their safe state. Call it while the broker still delivers. */
   async stop(): Promise<void> {
+    this.#isStopping = true;
+    // The wait shows whether the peers are alive, and are not being stopped at the same time.
+    const isLast = (): boolean => !this.election.hasReadyPeer(this.nowMs());
+    await this.#tickUntil(isLast, READY_MS);
+    if (isLast()) await this.suspend(STOPPED);
     this.#unlisten?.();
     this.#unlisten = undefined;
     if (this.#tickedMs !== undefined) void this.#save();
@@ -123,7 +169,13 @@ export class Engine {
     await this.#saving;
   }
 
-  setRules(rules: readonly Rule[]): void {
+  /** Call after each read of the KV store. Without `rules`, they have not changed. */
+  setRules(rules?: readonly Rule[]): void {
+    this.#confirmedMs = this.nowMs();
+    if (rules !== undefined) this.#applyRules(rules);
+  }
+
+  #applyRules(rules: readonly Rule[]): void {
     const hadRules = this.rules.size > 0;
     this.rules = new Map(rules.map((rule) => [keyOf(rule), rule]));
     this.isLoaded = true;
@@ -217,6 +269,23 @@ export class Engine {
     if (wasAwake) this.#send({ nowMs: this.nowMs() });
   }
 
+  async #tickUntil(isDone: () => boolean, maxMs: number): Promise<void> {
+    const endMs = this.nowMs() + maxMs;
+    while (this.#timer !== undefined) {
+      this.#timer.cancel();
+      this.#tick();
+      if (isDone() || this.nowMs() >= endMs) return;
+      await delay(this.#options.clock, 50);
+    }
+  }
+
+  /** Without its rules, a gateway can carry out manual commands, but would take a peer's rule for a removed one. */
+  #hasRules(nowMs: number): boolean {
+    if (this.#confirmedMs !== undefined) return true;
+    if (!this.isLoaded) return [...this.table.outputs.values()].every(({ rule }) => rule === undefined);
+    return this.#isStopping || nowMs - this.#startedMs >= CONFIRM_MS.start;
+  }
+
   #tick(): void {
     const { effects, timeZone, log } = this.#options;
     const { election, table } = this;
@@ -224,10 +293,16 @@ export class Engine {
     const hasStalled = nowMs - (this.#tickedMs ?? nowMs) >= SILENCE_MS;
     if (hasStalled || this.#tickedMs === undefined) election.reset(nowMs, hasStalled);
     [this.#timer, this.#tickedMs] = [undefined, nowMs];
-    election.update(effects.use(true) && this.isLoaded, this.#peers(), nowMs);
+    const canAct = effects.use(true) && this.#hasRules(nowMs);
+    if (this.#isStopping) election.retire(canAct, nowMs);
+    else election.update(canAct, this.#peers(), nowMs);
+    // An actor that starts during a stop must not send `on` before the safe state.
+    if (this.#isStopping && !election.hasReadyPeer(nowMs)) this.#suspension = STOPPED;
+    const isCutOff = nowMs - (this.#confirmedMs ?? Number.NEGATIVE_INFINITY) >= CONFIRM_MS.cutOff;
     this.#actor = election.isActing ? (this.#actor ?? new Actor(table, timeZone)) : undefined;
     try {
-      if (this.#actor !== undefined) this.#act(this.#actor.round(this.rules, this.now()));
+      if (this.#actor !== undefined)
+        this.#act(this.#actor.round(this.rules, this.now(), { isCutOff, suspension: this.#suspension }));
     } catch (error) {
       log.error({ reason: messageOf(error) }, 'automations failed; retrying');
     }
@@ -243,8 +318,10 @@ export class Engine {
     const { effects, log } = this.#options;
     const nowMs = this.nowMs();
     if (changed.length > 0) this.#send({ nowMs, outputs: changed });
-    for (const { target, isOn } of commands) {
-      effects.switch(target, isOn).then(
+    for (const { target, isOn, messages } of commands) {
+      const cause = { isEntered: isOn, reason: '' };
+      const published = messages?.map((message) => effects.run({ kind: 'publish', ...message }, cause));
+      (published ? Promise.all(published).then(() => undefined) : effects.switch(target, isOn)).then(
         (value) =>
           value === undefined ||
           this.note([{ device: target.device, metric: target.output, value, atMs: this.nowMs() }]),
@@ -255,12 +332,14 @@ export class Engine {
     // Actions run after the save, so that a crash can lose one but not repeat it.
     const saved = this.#save();
     for (const { key, output, action } of actions) {
+      this.#actionsInFlight++;
       saved
         .then(() => {
           if (this.nowMs() - nowMs > ACTION_MS_MAX) throw new Error('it expired');
           return effects.run(action, output);
         })
-        .catch((error: unknown) => this.#noteFailure(key, `the ${action.kind} action failed: ${messageOf(error)}`));
+        .catch((error: unknown) => this.#noteFailure(key, `the ${action.kind} action failed: ${messageOf(error)}`))
+        .finally(() => this.#actionsInFlight--);
     }
   }
 

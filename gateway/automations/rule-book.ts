@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { delay } from '../../core/time/index.ts';
+import { delay, repeat, type Timer } from '../../core/time/index.ts';
 import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import type { Rule } from './core/rule.ts';
@@ -9,10 +9,13 @@ const PREFIX = 'lattice/automations/v1/rules/';
 /** Written with every change, so that two rules cannot pass their conflict checks at the same time. */
 const HEAD_KEY = 'lattice/automations/v1/head';
 const RETRY_MS = 500;
+/** A watch stays silent while its gateway is cut off, so only a read shows that the rules are current. */
+const CONFIRM_MS = 5_000;
 
 export interface RuleBookOptions extends AuditLogOptions {
   group: Coordinator;
-  onRules: (rules: Rule[]) => void;
+  /** Called after each read; without `rules` if they have not changed. */
+  onRules: (rules?: Rule[]) => void;
   log: Logger;
 }
 
@@ -20,6 +23,7 @@ export interface RuleBookOptions extends AuditLogOptions {
 export class RuleBook {
   readonly #options: RuleBookOptions;
   #revision = -1;
+  #version: string | undefined;
 
   constructor(options: RuleBookOptions) {
     this.#options = options;
@@ -27,16 +31,27 @@ export class RuleBook {
 
   async follow(signal: AbortSignal): Promise<void> {
     const { group, clock, log } = this.#options;
+    const failed = (error: unknown): void =>
+      log.debug({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the automations; retrying');
+    let confirming: Timer | undefined;
+    const load = async (): Promise<number> => {
+      const { rules, revision } = await this.#load(signal);
+      confirming?.cancel();
+      if (rules.length > 0 && !signal.aborted)
+        confirming = repeat(clock, CONFIRM_MS, () => load().then(() => {}, failed));
+      return revision;
+    };
     while (!signal.aborted) {
       try {
-        const { revision } = await this.#load(signal);
+        const revision = await load();
         for await (const { events } of group.watch({ key: HEAD_KEY }, { fromRevision: revision + 1, signal }))
-          if (events.length > 0) await this.#load(signal);
+          if (events.length > 0) await load();
       } catch (error) {
-        log.debug({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the automations; retrying');
+        failed(error);
       }
       await delay(clock, RETRY_MS, signal);
     }
+    confirming?.cancel();
   }
 
   /** `next` gets all rules, and returns the new value of the named one; undefined removes it. */
@@ -67,8 +82,11 @@ export class RuleBook {
   async #load(signal?: AbortSignal): Promise<{ rules: Rule[]; revision: number }> {
     const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, signal && { signal });
     const rules = keyValues.map(({ value }) => JSON.parse(value) as Rule);
-    if (revision > this.#revision) this.#options.onRules(rules);
-    this.#revision = Math.max(revision, this.#revision);
+    if (revision >= this.#revision) {
+      const version = keyValues.map(({ modRevision }) => modRevision).join();
+      this.#options.onRules(version === this.#version ? undefined : rules);
+      [this.#revision, this.#version] = [revision, version];
+    }
     return { rules, revision };
   }
 }

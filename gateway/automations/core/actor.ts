@@ -2,18 +2,44 @@ import { isDeepStrictEqual } from 'node:util';
 import { oneLine } from '../../../core/command/output.ts';
 import type { AutomationEvent } from '../../../core/protocol/automations.ts';
 import { NEW_CONTROL, type Situation, step } from './controller.ts';
-import { Relay } from './relay.ts';
-import { type Action, onOff, type Rule, type Sample, switchName, type Target } from './rule.ts';
+import { Relay, type Report } from './relay.ts';
+import {
+  type Action,
+  isProtected,
+  type Message,
+  onOff,
+  type Rule,
+  type Sample,
+  switchName,
+  type Target,
+} from './rule.ts';
 import { Schedule } from './schedule.ts';
 import type { Output, Table } from './table.ts';
 
 const HISTORY_MAX = 100;
 /** Reasons that come and go with every reading, and would fill the history. */
 const PASSING = /^(the condition|minimum)/;
+const REPEAT_MS = 60_000;
+/** More changes than an output can have had on other gateways while this one was cut off. */
+const VERSION_LEAD = 1_000_000;
+
+export interface Command {
+  target: Target;
+  isOn: boolean;
+  /** Replaces the plain command, to arm or cancel the device's timer. */
+  messages?: Message[] | undefined;
+}
+
+export interface Authority {
+  /** The rules may have changed without this gateway's knowledge. */
+  isCutOff: boolean;
+  /** Why it is about to lose control. */
+  suspension: string | undefined;
+}
 
 export interface Round {
   changed: [key: string, output: Output][];
-  commands: { target: Target; isOn: boolean }[];
+  commands: Command[];
   actions: { key: string; output: Output; action: Action }[];
 }
 
@@ -27,7 +53,9 @@ export interface Now {
 export class Actor {
   readonly #table: Table;
   readonly #timeZone: string;
-  readonly #relays = new Map<string, { relay: Relay; serial: number }>();
+  readonly #relays = new Map<string, { relay: Relay; command: string }>();
+  /** The outputs whose version was raised since this gateway was cut off. */
+  readonly #claimed = new Set<string>();
   readonly #schedules = new WeakMap<Rule, Schedule>();
 
   constructor(table: Table, timeZone: string) {
@@ -35,10 +63,16 @@ export class Actor {
     this.#timeZone = timeZone;
   }
 
-  round(rules: ReadonlyMap<string, Rule>, now: Now): Round {
+  /** Whether every switch has taken its last command. */
+  get isSettled(): boolean {
+    return [...this.#relays.values()].every(({ relay }) => relay.isSettled);
+  }
+
+  round(rules: ReadonlyMap<string, Rule>, now: Now, { isCutOff, suspension }: Authority): Round {
     const { outputs, overrides, inputs } = this.#table;
     const { nowMs, wallMs } = now;
     const round: Round = { changed: [], commands: [], actions: [] };
+    if (!isCutOff) this.#claimed.clear();
     // A rule that moves to another switch must leave the old one first, or its leave actions would undo its enter actions.
     const unruled = [...outputs.keys(), ...overrides.keys()].filter((key) => !rules.has(key));
     for (const key of new Set([...unruled, ...rules.keys()])) {
@@ -56,26 +90,21 @@ export class Actor {
         time: rule && this.timeOf(rule, now),
         reported: report?.isOn,
         isSettled: this.#relays.get(key)?.relay.isSettled ?? false,
+        suspension: isProtected(target) && !before.fault && !rule?.onLeave.length ? undefined : suspension,
       });
       let output: Output = { ...before, ...control, target };
-      const { isOn, reason, mode, serial } = output;
+      const { isOn, reason, mode } = output;
       if (isOn !== undefined && (isOn !== before.isOn || (reason !== before.reason && !PASSING.test(reason)))) {
         const values = PASSING.test(reason) ? ` (${oneLine(samples.map(sampleText).join(', '))})` : '';
         output = logged(output, onOff(isOn), reason + values, wallMs);
       }
       // A fault is about one command.
       if (mode === 'idle' || isOn !== before.isOn) output.fault &&= undefined;
-      if (target === undefined || isOn === undefined || mode === 'idle') this.#relays.delete(key);
-      else {
-        const known = this.#relays.get(key);
-        const relay = known?.relay.isOn === isOn && known.serial === serial ? known.relay : new Relay(isOn, nowMs);
-        this.#relays.set(key, { relay, serial });
-        if (relay.poll(report, nowMs)) round.commands.push({ target, isOn });
-        const state = report?.isOn === undefined ? 'reports no state' : `reports ${onOff(report.isOn)}`;
-        const fault = `${switchName(target)} does not obey: it was switched ${onOff(isOn)}, but ${report?.isOffline ? 'is offline' : state}`;
-        if (relay.isFaulty && !output.fault) output = logged({ ...output, fault }, 'fault', fault, wallMs);
-        else if (relay.isFaulty === false && output.fault)
-          output = logged({ ...output, fault: undefined }, 'recovered', 'the switch obeys again', wallMs);
+      output = this.#drive(key, output, report, now, round.commands);
+      // The peers may have removed this rule. Its state must win the merge with theirs, or nobody would undo the command.
+      if (isCutOff && mode === 'rule' && onOff(isOn === true) !== rule?.safe && !this.#claimed.has(key)) {
+        output.version = Math.max(output.version + VERSION_LEAD, Math.floor(wallMs));
+        this.#claimed.add(key);
       }
       if (isDeepStrictEqual(defined(output), defined(before))) continue;
       output.version++;
@@ -92,6 +121,33 @@ export class Actor {
     const schedule = this.#schedules.get(rule) ?? new Schedule(rule, this.#timeZone);
     this.#schedules.set(rule, schedule);
     return schedule.at(wallMs);
+  }
+
+  /** Adds the output's command if it is due, and returns the output with its fault and timer updated. */
+  #drive(key: string, given: Output, report: Report | undefined, { nowMs, wallMs }: Now, commands: Command[]): Output {
+    const { target, isOn, mode, serial, release } = given;
+    if (target === undefined || isOn === undefined || mode === 'idle') {
+      this.#relays.delete(key);
+      return given;
+    }
+    const timer = isOn && mode !== 'leaving' ? target.timer : undefined;
+    const [known, command] = [this.#relays.get(key), `${isOn} ${serial} ${timer?.ms}`];
+    // Two repetitions in a row can be lost before the timer ends. Repeated writes could wear out a Modbus unit's memory.
+    const repeatMs = timer ? Math.min(REPEAT_MS, timer.ms / 4) : isOn || target.commands ? REPEAT_MS : Number.MAX_VALUE;
+    const relay = known?.command === command ? known.relay : new Relay(isOn, nowMs, repeatMs);
+    this.#relays.set(key, { relay, command });
+    if (relay.poll(report, nowMs)) {
+      const plain = target.commands?.[onOff(isOn)];
+      const released = release && plain && (isOn ? [...release, plain] : [plain, ...release]);
+      commands.push({ target, isOn, messages: timer?.on ?? released });
+    }
+    const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };
+    const state = report?.isOn === undefined ? 'reports no state' : `reports ${onOff(report.isOn)}`;
+    const fault = `${switchName(target)} does not obey: it was switched ${onOff(isOn)}, but ${report?.isOffline ? 'is offline' : state}`;
+    if (relay.isFaulty && !output.fault) return logged({ ...output, fault }, 'fault', fault, wallMs);
+    if (relay.isFaulty === false && output.fault)
+      return logged({ ...output, fault: undefined }, 'recovered', 'the switch obeys again', wallMs);
+    return output;
   }
 }
 

@@ -11,8 +11,8 @@ import type { Action, Rule, Target } from './rule.ts';
 /*
  * Decides the state of one output, as a pure function. In order of precedence:
  *
- *     manual override, pause or removal, maximum run time, minimum off time, loop stop, schedule, safe state,
- *     minimum on time, condition
+ *     manual override, pause or removal, maximum run time, minimum off time, loop stop, schedule, suspension,
+ *     safe state, minimum on time, condition
  *
  * Times are monotonic unless they are named wall times. The timers follow the commanded state, never the reported one.
  */
@@ -46,6 +46,8 @@ export interface Control {
   breaches: { device: string; sinceMs: number; isFiring: boolean }[];
   /** The latest cron run. */
   run?: { startWallMs: number; untilMs: number } | undefined;
+  /** How long the run had lasted when a suspension interrupted it. It counts towards the maximum run time. */
+  ranMs?: number | undefined;
   isLockedOut: boolean;
   isStopped: boolean;
   /** The rule's changes within LOOP.withinMs. */
@@ -63,12 +65,14 @@ export interface Situation {
   reported: boolean | undefined;
   /** Whether the switch has taken the last command. */
   isSettled: boolean;
+  /** Why the gateway is about to lose control of the switch, which must therefore be in its safe state. */
+  suspension?: string | undefined;
 }
 
 interface Demand {
   isOn: boolean;
   reason: string;
-  /** The safe state, for lack of an input. */
+  /** The safe state, for lack of an input or of control. */
   isSafe?: boolean;
 }
 
@@ -91,10 +95,11 @@ const LEAVE_MS = { on: 10_000, off: 3_600_000 };
 const SET_BACK_MS_MAX = 86_400_000;
 
 export function step(before: Control, situation: Situation): { control: Control; actions: Action[] } {
-  const { rule, override, nowMs } = situation;
+  const { rule, override, nowMs, suspension } = situation;
   const control = { ...before, rule: rule ?? before.rule, target: rule?.target ?? override?.target ?? before.target };
   const active = rule?.isPaused === false ? rule : undefined;
   if (rule?.id !== before.rule?.id) Object.assign(control, { isLockedOut: false, isStopped: false, changesMs: [] });
+  if (active === undefined) control.ranMs = undefined;
   if (active === undefined || active.when !== before.rule?.when) control.breaches = [];
   const demand = active && demandOf(control, active, situation);
   const command = (isOn: boolean, reason: string): void => {
@@ -111,13 +116,16 @@ export function step(before: Control, situation: Situation): { control: Control;
   control.serial = override?.serial ?? before.serial;
   if (manual?.isOn !== undefined && !manual.isOnce) {
     control.mode = 'override';
-    command(manual.isOn, `switched by ${manual.by}`);
+    // Nothing could end a timed `on`. A manual `off` stays, since someone may be working on the machine.
+    if (suspension && manual.isOn && rule?.safe !== 'on') command(false, `${suspension}: safe state`);
+    else command(manual.isOn, `switched by ${manual.by}`);
   } else if (active !== undefined && demand !== undefined) {
     // Nobody knows what an idle switch did meanwhile, so its run starts now.
     if (before.mode === 'idle' && control.isOn) control.isOn = undefined;
     control.mode = 'rule';
     const { isOn, reason } = limited(control, active, demand, nowMs);
     if (isOn !== control.isOn) control.changesMs = [...control.changesMs.filter(isWithinLoop(nowMs)), nowMs];
+    if (suspension && control.isOn && !isOn) control.ranMs = (control.ranMs ?? 0) + nowMs - control.changedMs;
     control.isStopped ||= control.changesMs.length >= LOOP.changes;
     command(isOn, reason);
   } else if (manual?.isOn !== undefined && manual.serial !== before.serial) {
@@ -137,7 +145,7 @@ export function step(before: Control, situation: Situation): { control: Control;
 const isWithinLoop = (nowMs: number) => (atMs: number) => nowMs - atMs < LOOP.withinMs;
 
 /** What the schedule and the condition ask for. Advances `control.breaches` and `control.run`. */
-function demandOf(control: Control, rule: Rule, { levels, time, nowMs }: Situation): Demand {
+function demandOf(control: Control, rule: Rule, { levels, time, nowMs, suspension }: Situation): Demand {
   control.breaches = breachesOf(control, rule, levels, nowMs);
   const safe = (cause: string): Demand => ({ isOn: rule.safe === 'on', reason: `${cause}: safe state`, isSafe: true });
   if (control.isStopped) return safe(`stopped after ${LOOP.changes} changes in a minute`);
@@ -148,8 +156,10 @@ function demandOf(control: Control, rule: Rule, { levels, time, nowMs }: Situati
     if (startWallMs !== undefined && (startWallMs > lastMs || lastMs - startWallMs > SET_BACK_MS_MAX))
       control.run = { startWallMs, untilMs: nowMs + startWallMs + (rule.durationMs ?? 0) - wallMs };
     const isRunning = rule.cron === undefined || (control.run !== undefined && nowMs < control.run.untilMs);
-    if (!isInWindow || !isRunning) return { isOn: false, reason: 'outside its schedule' };
+    if (!isInWindow || !isRunning)
+      return { isOn: false, reason: 'outside its schedule', isSafe: suspension !== undefined };
   }
+  if (suspension !== undefined) return safe(suspension);
   if (rule.when === undefined) return { isOn: true, reason: 'on schedule' };
   if (levels.size === 0) return safe('no fresh reading');
   if (control.breaches.some(({ isFiring }) => isFiring)) return { isOn: true, reason: 'the condition holds' };
@@ -182,13 +192,17 @@ function breachesOf(
   );
 }
 
-/** Applies the timers to a demand. Advances `control.isLockedOut`. */
+/** Applies the timers to a demand. Advances `control.isLockedOut` and `control.ranMs`. */
 function limited(control: Control, rule: Rule, demand: Demand, nowMs: number): Demand {
   const heldMs = nowMs - control.changedMs;
-  if (control.isOn && demand.isOn && heldMs >= (rule.maxRunMs ?? Number.POSITIVE_INFINITY)) control.isLockedOut = true;
+  const maxRunMs = rule.maxRunMs ?? Number.POSITIVE_INFINITY;
+  if (control.isOn && demand.isOn && heldMs + (control.ranMs ?? 0) >= maxRunMs) control.isLockedOut = true;
   // Neither a stale input nor a pending condition ends the lockout, or an unreliable sensor would restart the run.
   const isPending = control.breaches.length > 0 && demand.reason !== 'outside its schedule';
-  if (!demand.isOn && !demand.isSafe && !isPending) control.isLockedOut = false;
+  const hasEnded = !demand.isOn && !demand.isSafe && !isPending;
+  if (hasEnded) control.isLockedOut = false;
+  // An interruption as long as a whole run is a rest, after which a new run begins.
+  if (hasEnded || control.isLockedOut || (!control.isOn && heldMs >= maxRunMs)) control.ranMs = undefined;
   if (control.isLockedOut) return { isOn: false, reason: 'locked out after the maximum run time' };
   if (control.isOn === false && demand.isOn && heldMs < rule.minOffMs)
     return { isOn: false, reason: 'minimum off time' };

@@ -15,6 +15,8 @@ export const SILENCE_MS = 3_000;
  * for a connection and `connected` for a beat. `woken` covers peers of a release without automations.
  */
 const LISTEN_MS = { unreachable: 5_000, connected: 15_000, woken: 2_000 };
+/** A gateway that stops relies only on a peer that it has heard within this time. */
+export const READY_MS = 1_200;
 /** A candidate waits this long, so that its beat and that of another candidate can cross. */
 const CANDIDATE_MS = 300;
 
@@ -52,6 +54,17 @@ export class Election implements Beat {
   actor(nowMs: number): string | undefined {
     if (this.isActing) return this.#name;
     return [...this.#beats].find(([, { isActing, atMs }]) => isActing && nowMs - atMs < SILENCE_MS)?.[0];
+  }
+
+  /** Whether a peer could take over. */
+  hasReadyPeer(nowMs: number): boolean {
+    return [...this.#beats.values()].some(({ isReady, atMs }) => isReady && nowMs - atMs < READY_MS);
+  }
+
+  /** Replaces `update` in a gateway that is stopping: it is no candidate, and takes over only if no other can. */
+  retire(canAct: boolean, nowMs: number): void {
+    this.isReady = false;
+    this.isActing = canAct && (this.isActing || (this.actor(nowMs) === undefined && !this.hasReadyPeer(nowMs)));
   }
 
   update(canAct: boolean, peers: readonly Peer[], nowMs: number): void {

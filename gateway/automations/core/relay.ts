@@ -11,8 +11,8 @@ export interface Report {
 }
 
 /**
- * Decides when to send a switch its command: at once, then with backoff until it reports that state. `on` is also repeated
- * every minute, which restarts the device's own timeout.
+ * Decides when to send a switch its command: at once, then with backoff until it reports that state. After that it is repeated
+ * every `repeatMs`, which restarts the device's own timer, and corrects a device that rebooted without reporting it.
  */
 export class Relay {
   readonly isOn: boolean;
@@ -21,14 +21,16 @@ export class Relay {
   /** Undefined until there is evidence either way. */
   isFaulty: boolean | undefined;
   readonly #sinceMs: number;
+  readonly #repeatMs: number;
   #sentMs = Number.NEGATIVE_INFINITY;
   #heardMs = Number.NEGATIVE_INFINITY;
   #differedMs: number;
   #sends = 0;
   #misses = 0;
 
-  constructor(isOn: boolean, nowMs: number) {
+  constructor(isOn: boolean, nowMs: number, repeatMs: number) {
     this.isOn = isOn;
+    this.#repeatMs = repeatMs;
     this.#sinceMs = nowMs;
     this.#differedMs = nowMs;
   }
@@ -44,9 +46,10 @@ export class Relay {
     if (isCalm) [this.isFaulty, this.#misses] = [false, 0];
     // Obeying at once clears a fault from before a restart or failover.
     if (isConfirmed && this.#misses === 0) this.isFaulty ??= false;
-    if (isConfirmed && !this.isOn) return false;
     const exponent = agrees ? this.#sends - 1 : this.#misses;
-    const waitMs = isConfirmed ? RETRY_MS.max : Math.min(RETRY_MS.max, RETRY_MS.first * 2 ** exponent);
+    const waitMs = isConfirmed
+      ? this.#repeatMs
+      : Math.min(this.#repeatMs, RETRY_MS.max, RETRY_MS.first * 2 ** exponent);
     // A switch that reports after a silence has probably reconnected, and need not wait for the backoff.
     const isBack = !agrees && report !== undefined && report.atMs - this.#heardMs > FAULT.calmMs;
     this.#heardMs = report?.atMs ?? this.#heardMs;

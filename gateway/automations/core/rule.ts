@@ -17,6 +17,13 @@ export interface Target {
   /** The metric that reports its state. */
   output: string;
   commands?: { on: Message; off: Message } | undefined;
+  /** The device's own countdown, which switches it off `ms` after the last `on`. `release` cancels it. */
+  timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string } | undefined;
+}
+
+/** Whether the switch is known to go off without Lattice. */
+export function isProtected(target: Target | undefined): boolean {
+  return target?.timer !== undefined && target.timer.caveat === undefined;
 }
 
 export type Action =

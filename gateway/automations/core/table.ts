@@ -1,7 +1,7 @@
 import type { AutomationEvent } from '../../../core/protocol/automations.ts';
 import { type Control, type Override, shifted } from './controller.ts';
 import type { Inputs } from './inputs.ts';
-import { type Sample, switchKey } from './rule.ts';
+import { type Message, type Sample, switchKey } from './rule.ts';
 
 /** Beyond this many outputs, idle ones are forgotten, with their history. */
 export const OUTPUTS_MAX = 300;
@@ -12,6 +12,8 @@ export interface Output extends Control {
   /** Grows with every change. The highest wins. */
   version: number;
   fault?: string | undefined;
+  /** Cancels the device's timer, which may be armed. Sent with the next command that does not arm it. */
+  release?: Message[] | undefined;
   history: AutomationEvent[];
 }
 
