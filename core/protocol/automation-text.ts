@@ -17,6 +17,7 @@ export function triggerText(automation: Automation): string {
   const parts = [
     when && `when ${when}${list('on', devices)}${list('except', exclude)}${list('in', locations)}`,
     timed('after', forMs),
+    automation.until && `until ${automation.until}`,
     hysteresis && `hysteresis ${hysteresis}`,
     list('between', between).trim(),
     cron && `for ${span(durationMs)} from ${cron}`,
@@ -25,4 +26,9 @@ export function triggerText(automation: Automation): string {
     timed('off at least', automation.minOffMs),
   ];
   return parts.filter(Boolean).join(', ');
+}
+
+/** What a switch that is on does if Lattice fails. Undefined for an automation without one. */
+export function protectionText({ switch: target, deviceTimerMs }: Automation): string | undefined {
+  return target && (deviceTimerMs === undefined ? 'no timer' : `off after ${span(deviceTimerMs)}`);
 }

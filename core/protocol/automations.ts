@@ -17,6 +17,7 @@ const actions = z.array(z.string().max(2_000)).max(4).default([]);
 export const automationRequestSchema = z.strictObject({
   name: alertNameSchema,
   when: z.string().max(300).optional(),
+  until: z.string().max(300).optional().describe('Once `when` has held, the automation stays on until this does.'),
   devices: patterns,
   exclude: patterns,
   locations: z.array(z.string().min(1).max(100)).max(20).default([]),
@@ -30,6 +31,13 @@ export const automationRequestSchema = z.strictObject({
   minOffMs: span(0, 1).default(0),
   maxRunMs: span(1_000, 30).optional(),
   staleMs: span(1_000, 30).default(900_000),
+  staleMsByInput: z
+    .record(z.string().max(200), span(1_000, 30))
+    .optional()
+    .describe('Replaces `staleMs` for inputs such as `power@solar`.'),
+  deviceTimerMs: span(10_000, 1 / 24)
+    .optional()
+    .describe("Keeps the switch's own timer armed, so that it goes off this long after Lattice fails."),
   safe: onOff.default('off'),
   onEnter: actions,
   onLeave: actions,
@@ -54,6 +62,10 @@ export const automationSchema = z.object({
   ...switchStateSchema.shape,
   isPaused: z.boolean(),
   createdBy: z.string(),
+  /** The gateway could not check its saved copy of the rule against the KV store. */
+  isUnconfirmed: z.boolean().optional(),
+  /** Whether `deviceTimerMs` would be accepted. */
+  canUseDeviceTimer: z.boolean().optional(),
   warnings: z.array(z.string()),
 });
 export type Automation = z.infer<typeof automationSchema>;

@@ -1,5 +1,6 @@
+import { checkThreshold } from '../alerts/core/index.ts';
 import { refuse } from './actions.ts';
-import { type Directory, inputsFrom, thresholdOf } from './core/inputs.ts';
+import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { keyOf, type Rule, switchName } from './core/rule.ts';
 import { Schedule } from './core/schedule.ts';
 
@@ -16,10 +17,23 @@ export function checkRule(rule: Rule, timeZone: string): void {
   if (target === undefined && rule.onEnter.length + rule.onLeave.length === 0)
     refuse('Give --switch, --on-enter or --on-leave.');
   if (hasOwnInputs && devices.length === 0) refuse('Name the sensor with --device.');
-  if (when === undefined && (devices.length > 0 || hysteresis !== undefined || forMs > 0))
-    refuse('--device, --for and --hysteresis need --when.');
+  if (when === undefined && (devices.length > 0 || hysteresis !== undefined || rule.until !== undefined || forMs > 0))
+    refuse('--device, --for, --until and --hysteresis need --when.');
   if (hysteresis && threshold?.checks.every(({ operator }) => operator === '==' || operator === '!='))
     refuse('Hysteresis applies only to >, >=, < and <=.');
+  if (threshold !== undefined) checkThreshold(threshold, hysteresis);
+  const inputs = threshold?.inputs.map(inputName) ?? [];
+  for (const name of Object.keys(rule.staleMsByInput ?? {}))
+    if (!inputs.includes(name))
+      refuse(`--stale names ${name}, but the condition uses ${inputs.join(', ') || 'nothing'}.`);
+  if (rule.deviceTimerMs !== undefined) {
+    if (rule.safe === 'on') refuse("A device's timer switches it off, so it cannot be used with the safe state on.");
+    if (target === undefined) refuse('--device-timer needs --switch.');
+    if (target.timer === undefined)
+      refuse(
+        `${target.device} has no timer that Lattice can set. Tasmota from 13.4, Shelly from Gen 2 and some Zigbee plugs have one.`,
+      );
+  }
   if ((cron === undefined) !== (durationMs === undefined))
     refuse('--cron and --duration go together, as in --duration 10m.');
   if (rule.minOnMs > (rule.maxRunMs ?? rule.minOnMs)) refuse('The minimum on time exceeds the maximum run time.');

@@ -1,12 +1,14 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
 import { type Clock, type ClockStep, delay, type Timer } from '../../core/time/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
-import { Actor, logged, type Now, type Round } from './core/actor.ts';
+import { Actor, logged, type Round } from './core/actor.ts';
+import type { Directory } from './core/condition.ts';
 import type { Override } from './core/controller.ts';
 import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
-import { type Directory, Inputs } from './core/inputs.ts';
-import { type Action, keyOf, type Rule, type Sample, type Target } from './core/rule.ts';
+import { Inputs } from './core/inputs.ts';
+import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
 import { type Output, type Snapshot, Table } from './core/table.ts';
 
 const CHANNEL = 'automations';
@@ -16,13 +18,15 @@ const TICK_MS = { regular: 500, soon: 20 };
 const SAVE_MS_MAX = 60_000;
 /** An action that had to wait longer than this for the disk is dropped. */
 const ACTION_MS_MAX = 10_000;
+/** How long a new rule waits for the latest values that other gateways have. */
+const INPUTS_MS_MAX = 1_500;
 /** How long the switches get to confirm their safe state. It allows for one retry. */
 const SAFE_MS_MAX = 3_000;
 /**
- * After a start, saved rules wait `start` for the KV store. Rules that were last read `cutOff` ago may be outdated, which is
- * reported after `reported`, so that an election does not raise an alarm.
+ * After a start, saved rules wait `alone` for the KV store, or `connected` if a peer is reachable. Rules that were last read
+ * `cutOff` ago may be outdated, which is reported after `reported`, so that an election does not raise an alarm.
  */
-const CONFIRM_MS = { start: 5_000, cutOff: 8_000, reported: 60_000 };
+const CONFIRM_MS = { alone: 5_000, connected: 15_000, cutOff: 8_000, reported: 60_000 };
 
 export interface Saved extends Snapshot {
   wallMs: number;
@@ -57,6 +61,8 @@ export interface EngineOptions {
   save: (saved: Saved) => Promise<void>;
   /** Called when the devices to watch may have changed. */
   onChange?: () => void;
+  /** Called with the rules that are new or edited, whose inputs have not been collected. */
+  onNewRules?: (rules: Rule[]) => void;
   log: Logger;
 }
 
@@ -79,6 +85,7 @@ export class Engine {
   /** When the rules were last read from the KV store. */
   #confirmedMs: number | undefined;
   #suspension: string | undefined;
+  #addedMs = Number.NEGATIVE_INFINITY;
   #isStopping = false;
   #actionsInFlight = 0;
   #savedMs = 0;
@@ -111,7 +118,8 @@ export class Engine {
 
   /** Whether this gateway has rules that may have been changed or removed without its knowledge. */
   get isUnconfirmed(): boolean {
-    const { start, reported } = CONFIRM_MS;
+    const { alone, connected, reported } = CONFIRM_MS;
+    const start = this.election.isActing || !this.#peers().some(({ isUp }) => isUp) ? alone : connected;
     return this.nowMs() >= (this.#confirmedMs === undefined ? this.#startedMs + start : this.#confirmedMs + reported);
   }
 
@@ -176,13 +184,20 @@ export class Engine {
   }
 
   #applyRules(rules: readonly Rule[]): void {
-    const hadRules = this.rules.size > 0;
+    const known = new Map([...this.rules.values()].map((rule) => [rule.id, rule]));
     this.rules = new Map(rules.map((rule) => [keyOf(rule), rule]));
     this.isLoaded = true;
     const { inputs } = this.table;
-    for (const { from, to } of rules.flatMap(({ moved }) => moved ?? []))
-      for (const sample of inputs.all()) if (sample.device === from) inputs.note({ ...sample, device: to });
-    if (hadRules || rules.length > 0) void this.#save();
+    for (const { id, moved } of rules) {
+      if (moved === undefined || !known.has(id) || isDeepStrictEqual(moved, known.get(id)?.moved)) continue;
+      for (const sample of inputs.all()) if (sample.device === moved.from) inputs.note({ ...sample, device: moved.to });
+    }
+    const added = rules.filter(({ id, isPaused }) => !known.has(id) && !isPaused);
+    if (added.length > 0) {
+      this.#addedMs = this.nowMs();
+      this.#options.onNewRules?.(added);
+    }
+    if (known.size + rules.length > 0) void this.#save();
     this.#changed();
   }
 
@@ -283,7 +298,7 @@ export class Engine {
   #hasRules(nowMs: number): boolean {
     if (this.#confirmedMs !== undefined) return true;
     if (!this.isLoaded) return [...this.table.outputs.values()].every(({ rule }) => rule === undefined);
-    return this.#isStopping || nowMs - this.#startedMs >= CONFIRM_MS.start;
+    return this.#isStopping || this.isUnconfirmed;
   }
 
   #tick(): void {
@@ -298,11 +313,14 @@ export class Engine {
     else election.update(canAct, this.#peers(), nowMs);
     // An actor that starts during a stop must not send `on` before the safe state.
     if (this.#isStopping && !election.hasReadyPeer(nowMs)) this.#suspension = STOPPED;
+    const isAwaitingInputs = nowMs - this.#addedMs < INPUTS_MS_MAX && this.#peers().length > 0;
     const isCutOff = nowMs - (this.#confirmedMs ?? Number.NEGATIVE_INFINITY) >= CONFIRM_MS.cutOff;
     this.#actor = election.isActing ? (this.#actor ?? new Actor(table, timeZone)) : undefined;
     try {
       if (this.#actor !== undefined)
-        this.#act(this.#actor.round(this.rules, this.now(), { isCutOff, suspension: this.#suspension }));
+        this.#act(
+          this.#actor.round(this.rules, this.now(), { isCutOff, isAwaitingInputs, suspension: this.#suspension }),
+        );
     } catch (error) {
       log.error({ reason: messageOf(error) }, 'automations failed; retrying');
     }

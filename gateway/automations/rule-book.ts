@@ -3,6 +3,7 @@ import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { delay, repeat, type Timer } from '../../core/time/index.ts';
 import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
+import { thresholdOf } from './core/condition.ts';
 import type { Rule } from './core/rule.ts';
 
 const PREFIX = 'lattice/automations/v1/rules/';
@@ -66,7 +67,7 @@ export class RuleBook {
         {
           compare: [{ key: HEAD_KEY, target: 'modRevision', op: '=', value: head?.modRevision ?? 0 }],
           operations: [
-            rule === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: JSON.stringify(rule) },
+            rule === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: encode(rule) },
             { op: 'put', key: HEAD_KEY, value: name },
           ],
         },
@@ -81,7 +82,7 @@ export class RuleBook {
 
   async #load(signal?: AbortSignal): Promise<{ rules: Rule[]; revision: number }> {
     const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, signal && { signal });
-    const rules = keyValues.map(({ value }) => JSON.parse(value) as Rule);
+    const rules = keyValues.map(({ value }) => decode(value));
     if (revision >= this.#revision) {
       const version = keyValues.map(({ modRevision }) => modRevision).join();
       this.#options.onRules(version === this.#version ? undefined : rules);
@@ -89,4 +90,16 @@ export class RuleBook {
     }
     return { rules, revision };
   }
+}
+
+/** A 0.3.0 gateway would misread the newer conditions. It gets one on a metric that no device has, and so keeps the safe state. */
+function encode(rule: Rule): string {
+  const isNewer =
+    rule.until ?? rule.staleMsByInput ?? thresholdOf(rule)?.inputs.some(({ metric }) => metric === 'battery low');
+  return JSON.stringify(isNewer ? { ...rule, when: '"needs a newer Lattice" > 0', newerWhen: rule.when } : rule);
+}
+
+function decode(value: string): Rule {
+  const { newerWhen, ...rule } = JSON.parse(value) as Rule & { newerWhen?: string };
+  return newerWhen === undefined ? rule : { ...rule, when: newerWhen };
 }

@@ -4,36 +4,20 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
 import type * as api from '../../core/protocol/automations.ts';
 import { AUTOMATIONS_MAX } from '../../core/protocol/automations.ts';
-import { type GatewayStatus, parseValue } from '../../core/protocol/index.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import {
-  clarifiedWhen,
-  movedSelector,
-  movedWhen,
-  parseSelector,
-  quantityOf,
-  type Selector,
-  selectorText,
-} from '../alerts/core/index.ts';
+import { clarifiedWhen, hysteresisWarnings, parseSelector, selectorText } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
 import { checkRule, conflictOf } from './checks.ts';
-import { Actor, sampleText } from './core/actor.ts';
-import { NEW_CONTROL, step } from './core/controller.ts';
-import { type Directory, INPUT_DEVICES_MAX, inputsFrom, thresholdOf } from './core/inputs.ts';
-import {
-  type Action,
-  keyOf,
-  onOff,
-  type Request,
-  type Rule,
-  type Sample,
-  switchKey,
-  type Target,
-} from './core/rule.ts';
+import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
+import { INPUT_DEVICES_MAX } from './core/inputs.ts';
+import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
+import { dryRun } from './dry-run.ts';
 import type { Effects, Engine } from './engine.ts';
+import { movedRule } from './moves.ts';
 import type { RuleBook } from './rule-book.ts';
 import { outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
@@ -42,6 +26,7 @@ import { problemOf, ruleView, switchView } from './views.ts';
 const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
 /** How long a request waits for its effect. */
 const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
+const UNCONFIRMED = 'This node has no quorum, and acts on its saved copy, which may have been changed or removed.';
 
 export interface AutomationServiceOptions {
   engine: Engine;
@@ -87,11 +72,20 @@ export class AutomationService {
       .slice(0, limit);
   }
 
-  /** Only the acting gateway reports them. */
+  /** Faults are reported by the acting gateway only. */
   problems(): NonNullable<GatewayStatus['problems']> {
-    const { election, table } = this.#options.engine;
-    const reasons = election.isActing ? [...table.outputs.values()].flatMap((output) => problemOf(output) ?? []) : [];
-    return reasons.map((reason) => ({ code: 'AUTOMATION_FAULT', reason: `${reason}.` }));
+    const { engine } = this.#options;
+    const { election, table, rules } = engine;
+    const faults = [...(election.isActing ? table.outputs : [])].flatMap(([key, { rule, target }]) => {
+      const reason = problemOf(engine, key);
+      return reason ? { code: 'AUTOMATION_FAULT', reason: `${reason}.`, automation: rule?.name ?? target?.device } : [];
+    });
+    const unconfirmed = [...(engine.isUnconfirmed ? rules.values() : [])].map(({ name }) => ({
+      code: 'AUTOMATION_UNCONFIRMED',
+      reason: `The automation ${name} is unconfirmed. ${UNCONFIRMED}`,
+      automation: name,
+    }));
+    return [...faults, ...unconfirmed];
   }
 
   async add({ replace, switch: name, ...request }: Request, by: string): Promise<api.Automation> {
@@ -100,15 +94,23 @@ export class AutomationService {
     const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
       texts.map((text) => parseAction(text, keys)),
     );
-    const target = device === undefined ? undefined : this.#targetOf(device, output.join(':') || undefined, by);
+    const target =
+      device === undefined
+        ? undefined
+        : this.#targetOf(device, output.join(':') || undefined, by, request.deviceTimerMs);
     const rule: Rule = { ...request, id: randomUUID(), target, onEnter, onLeave, isPaused: false, createdBy: by };
     const isReported = (metric: string): boolean => [...directory.entries()].some(({ metrics }) => metric in metrics);
-    rule.when &&= clarifiedWhen(rule.when.replace(/\p{Cc}/gu, ' ').trim(), isReported);
+    for (const part of ['when', 'until'] as const)
+      rule[part] &&= clarifiedWhen(rule[part].replace(/\p{Cc}/gu, ' ').trim(), isReported);
     if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
     if (rule.cron !== undefined && target === undefined) rule.durationMs ??= AGE_MS_MAX;
     for (const action of [...onEnter, ...onLeave]) if (action.kind === 'publish') this.#checkTopic(action.topic, by);
     checkRule(rule, timeZone);
-    const { state, sinceMs, reason, reported, problem, warnings, createdBy, ...settings } = ruleView(engine, rule, []);
+    const { state, sinceMs, reason, reported, problem, warnings, createdBy, isUnconfirmed, ...settings } = ruleView(
+      engine,
+      rule,
+      [],
+    );
     await book.change(
       rule.name,
       { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...settings, by })) },
@@ -125,7 +127,10 @@ export class AutomationService {
           : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);
       },
     );
-    return this.#applied(rule);
+    const view = await this.#applied(rule);
+    // `list` repeats the caveat only for a timer that may not work at all.
+    if (isProtected(target) && target?.timer?.caveat) view.warnings.push(target.timer.caveat);
+    return view;
   }
 
   async remove(name: string, by: string): Promise<api.Automation> {
@@ -134,7 +139,7 @@ export class AutomationService {
     await book.change(name, { act: AUTOMATIONS.remove.audit, details: { by } }, (rules) => void existing(rules, name));
     await this.#until(() => engine.table.outputs.get(keyOf(rule))?.mode !== 'rule');
     await this.#confirmed(rule);
-    return ruleView(engine, rule, []);
+    return ruleView(engine, rule, this.#offlineWarnings());
   }
 
   async setPaused(name: string, isPaused: boolean, by: string): Promise<api.Automation> {
@@ -149,63 +154,16 @@ export class AutomationService {
     values: [string, string][],
     run: 'enter' | 'leave' | undefined,
   ): Promise<api.AutomationTest> {
-    const { engine, effects, timeZone, directory } = this.#options;
-    const { inputs } = engine.table;
-    const rule = { ...existing([...engine.rules.values()], name), isPaused: false, forMs: 0 };
-    const now = engine.now();
-    const live = inputs.freshFor(rule, now.nowMs);
-    const assumed = values.map(([reference, text]) => {
-      const [metric = '', device = live[0]?.device ?? rule.devices[0]?.replaceAll('*', 'x') ?? ''] =
-        reference.split('@');
-      if (!thresholdOf(rule)?.inputs.some((input) => input.isQuantity || input.metric === metric))
-        refuse(`The condition does not use ${metric}.`);
-      return { device, metric, value: parseValue(text), atMs: now.nowMs };
-    });
-    // A value for a quantity stands for all of its fields.
-    const quantities = thresholdOf(rule)?.inputs.flatMap(({ metric, isQuantity }) => (isQuantity ? metric : [])) ?? [];
-    const isAssumed = ({ metric, device }: Sample): boolean => {
-      const quantity = quantities.find((each) => each === quantityOf(metric, directory.entry(device))?.name);
-      return assumed.some((each) => each.metric === metric || each.metric === quantity);
-    };
-    const samples = [...live.filter((each) => !isAssumed(each)), ...assumed];
-    const situation = {
-      rule,
-      nowMs: now.nowMs,
-      levels: inputs.levels(rule, samples),
-      time: new Actor(engine.table, timeZone).timeOf(rule, now),
-    };
-    const { isOn = false, reason } = step(NEW_CONTROL, {
-      ...situation,
-      override: undefined,
-      reported: undefined,
-      isSettled: false,
-    }).control;
-    const actionsOf = (isEntered: boolean): Action[] => (isEntered ? rule.onEnter : rule.onLeave);
-    const { target } = rule;
-    const command = target?.commands
-      ? [actionText({ kind: 'publish', ...target.commands[onOff(isOn)] })]
-      : target && [
-          actionText({
-            kind: 'call',
-            device: target.device,
-            method: 'gpio',
-            params: { output: target.output, value: Number(isOn) },
-          }),
-        ];
-    const results = (run === undefined ? [] : actionsOf(run === 'enter')).map((action) =>
+    const { engine, effects } = this.#options;
+    const rule = existing([...engine.rules.values()], name);
+    const outcome = dryRun(rule, values, this.#options);
+    const results = (run === undefined ? [] : run === 'enter' ? rule.onEnter : rule.onLeave).map((action) =>
       effects.run(action, { rule, isEntered: run === 'enter', reason: 'this is a test' }).then(
         () => ({ action: actionText(action) }),
         (error: unknown) => ({ action: actionText(action), error: messageOf(error) }),
       ),
     );
-    const commands = [...(command ?? []), ...actionsOf(isOn).map(actionText)];
-    return {
-      state: onOff(isOn),
-      reason,
-      inputs: samples.map(sampleText),
-      commands,
-      results: await Promise.all(results),
-    };
+    return { ...outcome, results: await Promise.all(results) };
   }
 
   /** The outputs that a device has reported, and the GPIO outputs that have been used. */
@@ -252,44 +210,21 @@ export class AutomationService {
   /** Makes the rules follow a renamed or merged device. Idempotent. */
   async moveDevice(from: string, to: string, isMerge = false): Promise<void> {
     const { book, directory } = this.#options;
-    const move = <T extends object>(part: T): T =>
-      'device' in part && part.device === from ? { ...part, device: to } : part;
-    const distinct = ({ devices, exclude }: Selector) => ({ devices: [...new Set(devices)], exclude });
-    const movedTarget = (rule: Rule, rules: Rule[]): Target | undefined => {
-      const target = rule.target && move(rule.target);
-      if (target?.device !== to || target.ownName === directory.ownName(to)) return target;
-      // The switch was replaced. Its successor may run other firmware, with another name for its only output.
-      const others = rules.filter(({ name }) => name !== rule.name);
-      for (const channel of /^(relay|state)$/.test(target.output) ? [target.output, undefined] : [target.output]) {
-        try {
-          const next = this.#targetOf(to, channel, rule.createdBy);
-          return conflictOf({ ...rule, target: next }, others, directory) === undefined ? next : target;
-        } catch {
-          // `list` warns of a rule that still drives the old switch.
-        }
-      }
-      return target;
-    };
-    const movedRule = (rule: Rule, rules: Rule[]): Rule => ({
-      ...rule,
-      ...distinct(movedSelector(rule, from, to, isMerge)),
-      ...(rule.when !== undefined && { when: movedWhen(rule.when, from, to) }),
-      target: movedTarget(rule, rules),
-      onEnter: rule.onEnter.map(move),
-      onLeave: rule.onLeave.map(move),
-    });
+    const targetOf = (rule: Rule, channel: string | undefined): Target =>
+      this.#targetOf(to, channel, rule.createdBy, rule.deviceTimerMs);
+    const move = { from, to, isMerge, directory, targetOf };
     const all = await book.rules();
     for (const rule of all) {
-      const isSame = JSON.stringify(movedRule(rule, all)) === JSON.stringify(rule);
+      const isSame = JSON.stringify(movedRule(rule, all, move)) === JSON.stringify(rule);
       if (isSame && inputsFrom(rule, from, directory).length === 0) continue;
       await book.change(rule.name, { act: 'automation.move', details: { from, to } }, (rules) => {
         const known = rules.find(({ name }) => name === rule.name);
-        return known && { ...movedRule(known, rules), moved: { from, to } };
+        return known && { ...movedRule(known, rules, move), moved: { from, to } };
       });
     }
   }
 
-  #targetOf(device: string, channel: string | undefined, by?: string): Target {
+  #targetOf(device: string, channel: string | undefined, by?: string, timerMs?: number): Target {
     const { directory } = this.#options;
     const entry = directory.entry(device);
     if (entry === undefined)
@@ -301,9 +236,16 @@ export class AutomationService {
     const found = switchOf({ ...entry, device: ownName }, channel);
     if (found.kind === 'gpio') return { device, ownName, output: found.output };
     const commands = { on: found.command(true), off: found.command(false) };
+    const armed = timerMs === undefined ? undefined : found.timer?.(Math.round(timerMs / 1_000));
     // A device chooses its own topic.
-    if (by !== undefined) this.#checkTopic(commands.on.topic, by);
-    return { device, ownName, output: found.output, commands };
+    if (by !== undefined) for (const { topic } of [commands.on, ...(armed?.on ?? [])]) this.#checkTopic(topic, by);
+    return {
+      device,
+      ownName,
+      output: found.output,
+      commands,
+      ...(armed && timerMs && { timer: { ...armed, ms: timerMs } }),
+    };
   }
 
   #checkTopic(topic: string, by: string): void {
@@ -316,7 +258,15 @@ export class AutomationService {
     const { outputs } = this.#options.engine.table;
     await this.#until(() => outputs.get(keyOf(rule))?.rule?.id === rule.id);
     if (rule.isPaused) await this.#confirmed(rule);
-    return this.#viewOf(rule, this.#entries());
+    const view = this.#viewOf(rule, this.#entries());
+    return { ...view, warnings: [...view.warnings, ...this.#offlineWarnings()] };
+  }
+
+  #offlineWarnings(): string[] {
+    return this.#options.engine.offlinePeers.map(
+      (peer) =>
+        `${peer} is offline, and has missed this change. If it runs while the other nodes are down, it acts on its old automations.`,
+    );
   }
 
   /** Waits briefly for the switch, so that the answer can say whether it reached its safe state. */
@@ -343,6 +293,10 @@ export class AutomationService {
           { devices, locationOf: directory.locationOf, detector: undefined, reports: [] },
         )
       : [];
+    if (threshold) warnings.push(...hysteresisWarnings(threshold, rule.hysteresis));
+    if (engine.isUnconfirmed) warnings.push(`It is unconfirmed. ${UNCONFIRMED}`);
+    if (rule.deviceTimerMs !== undefined && !isProtected(target))
+      warnings.push(target?.timer?.caveat ?? `${target?.device} has no timer, unlike the switch that it replaced.`);
     for (const late of tap.lagging)
       if (inputsFrom(rule, late, directory).length > 0)
         warnings.push(
@@ -355,7 +309,18 @@ export class AutomationService {
     if (engine.table.inputs.evicted > 0)
       warnings.push(`Automations watch over ${INPUT_DEVICES_MAX} devices, so values are being dropped.`);
     if (engine.election.actor(engine.nowMs()) === undefined) warnings.push('No gateway is acting at present.');
-    return ruleView(engine, rule, warnings);
+    return { ...ruleView(engine, rule, warnings), canUseDeviceTimer: rule.safe === 'off' && this.#hasTimer(target) };
+  }
+
+  #hasTimer(target: Target | undefined): boolean {
+    try {
+      return (
+        target !== undefined && this.#targetOf(target.device, target.output, undefined, 60_000).timer !== undefined
+      );
+    } catch {
+      // The device was removed.
+      return false;
+    }
   }
 
   async #until(isDone: () => boolean, maxMs = SETTLE_MS.max): Promise<void> {

@@ -1,9 +1,10 @@
 import { isProbe, shardOf } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
-import { liveValue } from '../devices/registry/index.ts';
+import { readsField } from '../alerts/core/index.ts';
+import { type DeviceEntry, type LiveDevice, liveValue } from '../devices/registry/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
-import { type Directory, inputsFrom, thresholdOf } from './core/inputs.ts';
-import type { Sample } from './core/rule.ts';
+import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
+import type { Rule, Sample } from './core/rule.ts';
 import type { Engine } from './engine.ts';
 
 /** An older reading never acts, whether it waited in the device or at a broker. */
@@ -13,14 +14,23 @@ const LATE = { afterMs: 3_000, holdMs: 1_000, gainMs: 200 };
 /** The cache of devices is cleared at this size, and at this age, since locations change. */
 const CACHE = { devicesMax: 100_000, ageMsMax: 10_000 };
 const LAGGING_MAX = 20;
+/** The age of a value whose receive time is not known: more than any rule accepts. */
+const UNKNOWN_AGE_MS = 31 * 86_400_000;
+
+interface Watched {
+  isUsed: (metric: string) => boolean;
+  outputs: string[];
+  /** The age of the device's last reading on arrival. */
+  ageMs: number;
+}
 
 export interface TapOptions {
   site: string;
   clock: Clock;
-  directory: Directory;
+  directory: Directory & { entries(): Iterable<DeviceEntry> };
   engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'nowMs' | 'note'>;
-  /** The shard on which a device's messages arrive, if this gateway has seen one. */
-  shardOf: (device: string) => number | undefined;
+  /** What this gateway has ingested from a device. */
+  liveOf: (device: string) => Pick<LiveDevice, 'shard' | 'tsMs' | 'lastSeenMs' | 'get' | 'forEachArrival'> | undefined;
 }
 
 /** Passes the live readings that automations use from this gateway's ingestion to the engine. */
@@ -29,8 +39,7 @@ export class Tap {
   readonly lagging = new Set<string>();
   usesLocations = false;
   readonly #options: TapOptions;
-  /** By device: which of its metrics are used, and the age of its last reading. */
-  readonly #watched = new Map<string, { isUsed: (metric: string) => boolean; ageMs: number } | null>();
+  readonly #watched = new Map<string, Watched | null>();
   readonly #held = new Map<string, { samples: Map<string, Sample>; timer: Timer }>();
   readonly #shards = new Map<string, number>();
   #clearedMs = 0;
@@ -43,7 +52,7 @@ export class Tap {
   /** Call when the rules or the switches change. Returns whether a shard has become urgent. */
   refresh(): boolean {
     const before = this.urgentShards();
-    const { site, engine, shardOf: knownShardOf } = this.#options;
+    const { site, engine, liveOf } = this.#options;
     this.#isInUse = engine.isInUse;
     this.usesLocations = [...engine.rules.values()].some(({ locations }) => locations.length > 0);
     this.#watched.clear();
@@ -53,8 +62,34 @@ export class Tap {
     ]);
     if (!this.#isInUse) this.#shards.clear();
     for (const device of this.#isInUse ? named : [])
-      this.#shards.set(device, knownShardOf(device) ?? shardOf(site, device));
+      this.#shards.set(device, liveOf(device)?.shard ?? shardOf(site, device));
     return this.urgentShards().some((shard) => !before.includes(shard));
+  }
+
+  /** Gives new rules the values that arrived before them. Only the gateway that ingested a value knows its age. */
+  seed(rules: readonly Rule[]): void {
+    const { engine, directory, clock, liveOf } = this.#options;
+    const { inputs } = engine.table;
+    const timed: Sample[] = [];
+    for (const entry of directory.entries()) {
+      const { device, metrics } = entry;
+      const used = rules.flatMap((rule) => inputsFrom(rule, device, directory));
+      if (used.length === 0 || !inputs.hasRoomFor(device)) continue;
+      const fields = Object.keys(metrics).filter((field) => used.some((input) => readsField(input, field, entry)));
+      // A sample from an earlier rule is outdated if the sensor has failed since.
+      for (const metric of fields) {
+        const value = metrics[metric] ?? null;
+        inputs.note({ device, metric, value, atMs: engine.nowMs() - (value === null ? 0 : UNKNOWN_AGE_MS) });
+      }
+      const live = liveOf(device);
+      if (live?.lastSeenMs === undefined || live.lastSeenMs - live.tsMs > AGE_MS_MAX) continue;
+      live.forEachArrival((metric, seenMs) => {
+        const ageMs = clock.wallMs() - seenMs;
+        if (fields.includes(metric) && metrics[metric] !== null && ageMs > -LATE.afterMs)
+          timed.push({ device, metric, value: live.get(metric) ?? null, atMs: engine.nowMs() - Math.max(0, ageMs) });
+      });
+    }
+    if (timed.length > 0) engine.note(timed);
   }
 
   /** The shards whose messages should be fetched without the usual pause. */
@@ -70,12 +105,7 @@ export class Tap {
     const { device } = row;
     const watched = row.site === site ? this.#watch(device) : null;
     // A replayed dead letter is neither live nor fed.
-    if (
-      watched === null ||
-      batch.has(index, FLAGS.history | FLAGS.unheard) ||
-      !batch.has(index, FLAGS.live | FLAGS.fed)
-    )
-      return;
+    if (watched === null || batch.has(index, FLAGS.history) || !batch.has(index, FLAGS.live | FLAGS.fed)) return;
     const waitedMs = clock.wallMs() - (batch.receivedMs[index] as number);
     const ageMs = Math.max(waitedMs, clock.wallMs() - (batch.tsMs[index] as number));
     const isCatchingUp = ageMs > LATE.afterMs && Math.abs(watched.ageMs - ageMs) > LATE.gainMs;
@@ -89,8 +119,14 @@ export class Tap {
     const held = this.#held.get(device);
     const samples = held?.samples ?? new Map<string, Sample>();
     const atMs = engine.nowMs() - Math.max(0, waitedMs);
+    // A hub's report about a device, such as a motion timeout or a failed poll, is no sign of life and confirms no command.
+    const isNews = (metric: string, value: Sample['value']): boolean =>
+      !batch.has(index, FLAGS.unheard) ||
+      (!watched.outputs.includes(metric) &&
+        (value === null || typeof value === 'boolean') &&
+        value !== (samples.get(metric) ?? engine.table.inputs.get(device, metric))?.value);
     const add = (metric: string, value: Sample['value']): unknown =>
-      watched.isUsed(metric) && samples.set(metric, { device, metric, value, atMs });
+      watched.isUsed(metric) && isNews(metric, value) && samples.set(metric, { device, metric, value, atMs });
     for (let field = 0; field < metricCount; field++)
       add(series[field]?.name as string, liveValue(batch, index, field));
     for (const metric of unavailable) add(metric, null);
@@ -104,7 +140,7 @@ export class Tap {
     this.#held.set(device, { samples, timer });
   }
 
-  #watch(device: string): { isUsed: (metric: string) => boolean; ageMs: number } | null {
+  #watch(device: string): Watched | null {
     const { engine, directory } = this.#options;
     const isOld = this.usesLocations && engine.nowMs() - this.#clearedMs > CACHE.ageMsMax;
     if (isOld || this.#watched.size >= CACHE.devicesMax) {
@@ -121,7 +157,8 @@ export class Tap {
     );
     const names = new Set([...inputs.map(({ metric }) => metric), ...outputs]);
     const isAll = inputs.some(({ isQuantity }) => isQuantity);
-    const watched = names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), ageMs: 0 };
+    const watched =
+      names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), outputs, ageMs: 0 };
     this.#watched.set(device, watched);
     return watched;
   }

@@ -1,13 +1,27 @@
+import { span } from '../../core/protocol/automation-text.ts';
 import type { Automation, SwitchView } from '../../core/protocol/automations.ts';
 import { actionText } from './actions.ts';
+import { unknownText } from './core/condition.ts';
 import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './core/rule.ts';
-import type { Output } from './core/table.ts';
 import type { Engine } from './engine.ts';
 
-export function problemOf({ fault, isStopped, rule }: Output): string | undefined {
-  if (!isStopped) return fault;
-  const cause = 'it switched too often, perhaps in a loop with another';
-  return `${rule?.name} was stopped, because ${cause}. Fix that, then run \`lattice automation resume ${rule?.name}\``;
+/** Why the output under `key` needs attention. */
+export function problemOf(engine: Engine, key: string): string | undefined {
+  const { outputs, inputs } = engine.table;
+  const { fault, isStopped, isLockedOut } = outputs.get(key) ?? {};
+  const rule = engine.rules.get(key);
+  if (rule === undefined || rule.isPaused) return fault;
+  const { name, maxRunMs = 0 } = rule;
+  const missing = inputs.missing(rule, engine.now());
+  const resume = `then run \`lattice automation resume ${name}\``;
+  const problems = [
+    fault,
+    missing.length > 0 && `${name} has ${unknownText(missing)}`,
+    isStopped &&
+      `${name} was stopped, because it switched too often, perhaps in a loop with another. Fix that, ${resume}`,
+    isLockedOut && `${name} is locked out after its maximum run time of ${span(maxRunMs)}. Check why, ${resume}`,
+  ];
+  return problems.filter(Boolean).join('; ') || undefined;
 }
 
 function stateView(engine: Engine, key: string, target: Target | undefined): Omit<SwitchView, 'switch'> {
@@ -20,7 +34,7 @@ function stateView(engine: Engine, key: string, target: Target | undefined): Omi
     ...(output?.isOn !== undefined && { state: onOff(output.isOn), sinceMs: wallOf(output.changedMs) }),
     reason: output?.reason ?? 'not started',
     ...(reported !== undefined && { reported: onOff(reported) }),
-    problem: output && problemOf(output),
+    problem: problemOf(engine, key),
     ...(output?.mode === 'override' && override !== undefined && { overrideUntilMs: wallOf(override.untilMs) }),
   };
 }
@@ -38,6 +52,8 @@ export function ruleView(engine: Engine, rule: Rule, warnings: string[]): Automa
     onEnter: onEnter.map(actionText),
     onLeave: onLeave.map(actionText),
     ...stateView(engine, keyOf(rule), target),
+    deviceTimerMs: target?.timer?.ms,
+    ...(engine.isUnconfirmed && { isUnconfirmed: true }),
     warnings,
   };
 }

@@ -61,6 +61,11 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     directory,
     effects,
     save: (saved) => writeMirrored(path, JSON.stringify(saved)),
+    onNewRules: (rules) => {
+      tap.seed(rules);
+      if (rules.some(({ locations }) => locations.length > 0))
+        void alerts?.engine.directory.load().then(() => tap.seed(rules));
+    },
     onChange: () => {
       if (tap.refresh()) readings.feed.restart();
       if (tap.usesLocations) void alerts?.engine.directory.load();
@@ -72,7 +77,7 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     clock,
     directory,
     engine,
-    shardOf: (device) => registry.find(config.site, device)?.shard,
+    liveOf: (device) => registry.find(config.site, device),
   });
   readings.tap = tap;
   const saved = await loadMirrored(path, (bytes) => JSON.parse(bytes.toString()) as Saved, { log }).catch(

@@ -14,14 +14,17 @@ interface Options {
   name: string;
 }
 
-type Flags = Partial<Record<'for' | 'duration' | 'minOn' | 'minOff' | 'maxRun' | 'stale', number>> &
-  Partial<Record<'device' | 'location', string[]>>;
+type Flags = Partial<Record<'for' | 'duration' | 'minOn' | 'minOff' | 'maxRun' | 'deviceTimer', number>> & {
+  stale?: Record<string, number>;
+} & Partial<Record<'device' | 'location', string[]>>;
 
 export async function add(options: Options & Flags & AutomationRequest): Promise<number> {
   const { name, when, exclude, hysteresis, between, cron, safe, onEnter, onLeave, replace } = options;
+  const { '': staleMs, ...byInput } = options.stale ?? {};
   const body: AutomationRequest = {
     name,
     when,
+    until: options.until,
     devices: options.device,
     exclude,
     locations: options.location,
@@ -34,7 +37,9 @@ export async function add(options: Options & Flags & AutomationRequest): Promise
     minOnMs: options.minOn,
     minOffMs: options.minOff,
     maxRunMs: options.maxRun,
-    staleMs: options.stale,
+    staleMs,
+    staleMsByInput: Object.keys(byInput).length > 0 ? byInput : undefined,
+    deviceTimerMs: options.deviceTimer,
     safe,
     onEnter,
     onLeave,

@@ -18,6 +18,18 @@ function amountOf(text: string): number {
   return Number(text);
 }
 
+/** Collects durations by input. The one for all other inputs has the key ''. */
+function staleOf(text: string, before: Record<string, number> | undefined): Record<string, number> {
+  const at = text.lastIndexOf('=');
+  return {
+    ...before,
+    [text
+      .slice(0, Math.max(0, at))
+      .trim()
+      .replace(/^any +/, '')]: durationOf(text.slice(at + 1).trim()),
+  };
+}
+
 const FAN = "automation add fan --when 'temperature > 30' --device greenhouse --switch plug-fan";
 const ADD_HELP = `
 The automation is on while its condition holds and its schedule allows. Times are in the site's zone.
@@ -28,9 +40,10 @@ Actions:
   'shadow DEVICE JSON'          desired settings
   'webhook URL'                 one POST, without retries
 
-This is no safety system. Give the device a timeout of its own; see docs/automations.md.
+This is no safety system. Use --device-timer, or set a timeout in the device; see docs/automations.md.
 ${examples(
   FAN,
+  "automation add vent --when 'temperature > 30' --until 'temperature < 27' --device greenhouse --switch vent --device-timer 5m",
   "automation add heat --when 'temperature < 4' --device 'bed-*' --switch strip:2 --min-off 5m --max-run 2h",
   "automation add water --cron '0 6 * * *' --duration 10m --switch pi:pump",
   'automation add lamp --between 22:00-06:00 --switch plug-lamp',
@@ -45,6 +58,7 @@ export function addAutomationCommands(program: Command): void {
     meshOptions(group.command(name)).description(description).argument('<name>', 'name of the automation');
   named('add', 'add an automation')
     .option('--when <condition>', 'a condition on metrics, as for an alert')
+    .option('--until <condition>', 'once on, stay on until this holds; instead of --hysteresis')
     .option('--device <pattern>', 'sensor name or * pattern; repeatable; any one sensor switches on', gather)
     .option('--exclude <pattern>', 'leave out these sensors; repeatable', gather)
     .option('--location <name>', 'only sensors in this location; repeatable', gather)
@@ -57,7 +71,16 @@ export function addAutomationCommands(program: Command): void {
     .option('--min-on <duration>', 'minimum on time', durationOf)
     .option('--min-off <duration>', 'minimum off time', durationOf)
     .option('--max-run <duration>', 'then stay off until the condition or the schedule has ended', durationOf)
-    .option('--stale <duration>', 'a reading counts for this long (default: 15m)', durationOf)
+    .option(
+      '--stale <duration>',
+      'a reading counts for this long (default: 15m); for one input, as in power@solar=1m; repeatable',
+      staleOf,
+    )
+    .option(
+      '--device-timer <duration>',
+      "keep the plug's own timer armed, so that it goes off this long after Lattice fails",
+      durationOf,
+    )
     .addOption(new Option('--safe <state>', 'state without a fresh reading (default: off)').choices(['off', 'on']))
     .option('--on-enter <action>', 'run when it turns on; repeatable', gather)
     .option('--on-leave <action>', 'run when it turns off; repeatable', gather)
@@ -69,7 +92,7 @@ export function addAutomationCommands(program: Command): void {
     .addHelpText('after', examples('automation list', 'automation list --json'))
     .action(run(async (options) => (await load()).list(options)));
   named('test', 'show what an automation would do, without switching')
-    .option('--value <metric=value>', 'assume this value; repeatable', gather)
+    .option('--value <metric=value>', 'assume this value, as in temperature=35 or power@solar=900; repeatable', gather)
     .addOption(new Option('--run <actions>', 'really run these actions').choices(['enter', 'leave']))
     .addHelpText('after', examples('automation test fan --value temperature=35', 'automation test fan --run enter'))
     .action(run(async (options, name) => (await load()).test({ ...options, name })));

@@ -1,5 +1,5 @@
 import { oneLine, table } from '../../../core/command/output.ts';
-import { span, triggerText } from '../../../core/protocol/automation-text.ts';
+import { protectionText, span, triggerText } from '../../../core/protocol/automation-text.ts';
 import type * as api from '../../../core/protocol/automations.ts';
 
 const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
@@ -12,14 +12,24 @@ function reasonText({ reason, overrideUntilMs }: Pick<api.SwitchView, 'reason' |
 
 export function addedText(automation: api.Automation): string {
   const { name, switch: target, when, staleMs, safe, state, warnings } = automation;
+  const exceptions = Object.entries(automation.staleMsByInput ?? {}).map(([input, ms]) => ` (${input}: ${span(ms)})`);
   return lines(
     `Added the automation ${name}: ${target === undefined ? 'it' : target} is on ${triggerText(automation)}.`,
-    when !== undefined && `It acts on readings from now on. Without one for ${span(staleMs)}, it is ${safe}.`,
+    when !== undefined && `Without a reading for ${span(staleMs)}${exceptions.join('')}, it is ${safe}.`,
     state !== undefined && `It is ${state} now (${reasonText(automation)}).`,
     automation.isPaused && `It stays paused until: lattice automation resume ${name}`,
     ...warnings.map((warning) => `Warning: ${warning}`),
-    target !== undefined && 'This is no safety system: give the device a timeout of its own (docs/automations.md).',
+    target !== undefined && `This is no safety system. ${timerText(automation)}`,
   );
+}
+
+function timerText({ deviceTimerMs, canUseDeviceTimer, safe }: api.Automation): string {
+  if (deviceTimerMs !== undefined)
+    return `If Lattice fails, the device's timer switches it off within ${span(deviceTimerMs)}.`;
+  const advice = canUseDeviceTimer
+    ? ' To have it go off, repeat this command with --replace --device-timer 5m.'
+    : ' Give the device a timeout of its own (docs/automations.md).';
+  return `If Lattice fails, the switch stays as it is.${safe === 'off' ? advice : ''}`;
 }
 
 export function changedText(verb: 'pause' | 'resume' | 'remove', automation: api.Automation): string {
@@ -34,14 +44,19 @@ export function changedText(verb: 'pause' | 'resume' | 'remove', automation: api
           ? `${target} was switched to its safe state, ${safe}, and is now left alone.`
           : `${target} is ${state ?? 'unchanged'} (${reasonText(automation)}).`),
     problem && `Problem: ${problem}.`,
+    ...automation.warnings.map((warning) => `Warning: ${warning}`),
   );
 }
 
 export function listText({ automations, manual, timeZone }: api.AutomationsView): string {
   if (automations.length + manual.length === 0) return 'No automations. Add one with `lattice automation add`.';
   const rows = [
-    ...automations.map((each) => ({ ...each, trigger: `${each.isPaused ? '(paused) ' : ''}${triggerText(each)}` })),
-    ...manual.map((each) => ({ ...each, name: '-', trigger: 'by hand', warnings: [] })),
+    ...automations.map((each) => ({
+      ...each,
+      protection: protectionText(each),
+      trigger: `${each.isUnconfirmed ? '(unconfirmed) ' : ''}${each.isPaused ? '(paused) ' : ''}${triggerText(each)}`,
+    })),
+    ...manual.map((each) => ({ ...each, name: '-', trigger: 'by hand', protection: undefined, warnings: [] })),
   ];
   const notes = lines(
     ...rows.flatMap(({ name, problem, warnings }) => [
@@ -56,9 +71,10 @@ export function listText({ automations, manual, timeZone }: api.AutomationsView)
     row.state ?? '-',
     row.reported ?? '-',
     reasonText(row),
+    row.protection ?? '-',
     row.trigger,
   ]);
-  return `${table(['NAME', 'SWITCH', 'STATE', 'REPORTED', 'WHY', 'ON'], cells)}${notes && `\n\n${notes}`}`;
+  return `${table(['NAME', 'SWITCH', 'STATE', 'REPORTED', 'WHY', 'IF LATTICE FAILS', 'ON'], cells)}${notes && `\n\n${notes}`}`;
 }
 
 export function testText({ state, reason, inputs, commands, results }: api.AutomationTest): string {

@@ -7,6 +7,7 @@ import {
   type Action,
   isProtected,
   type Message,
+  type Now,
   onOff,
   type Rule,
   type Sample,
@@ -30,10 +31,12 @@ export interface Command {
   messages?: Message[] | undefined;
 }
 
-export interface Authority {
+export interface Context {
+  /** A rule is so new that the other gateways may not have sent its inputs yet. */
+  isAwaitingInputs: boolean;
   /** The rules may have changed without this gateway's knowledge. */
   isCutOff: boolean;
-  /** Why it is about to lose control. */
+  /** Why this gateway is about to lose control. */
   suspension: string | undefined;
 }
 
@@ -41,12 +44,6 @@ export interface Round {
   changed: [key: string, output: Output][];
   commands: Command[];
   actions: { key: string; output: Output; action: Action }[];
-}
-
-export interface Now {
-  nowMs: number;
-  wallMs: number;
-  isTimeKnown: boolean;
 }
 
 /** The work of the acting gateway: steps every output, and says what to send. A new one sends each switch its state again. */
@@ -68,7 +65,7 @@ export class Actor {
     return [...this.#relays.values()].every(({ relay }) => relay.isSettled);
   }
 
-  round(rules: ReadonlyMap<string, Rule>, now: Now, { isCutOff, suspension }: Authority): Round {
+  round(rules: ReadonlyMap<string, Rule>, now: Now, { isCutOff, isAwaitingInputs, suspension }: Context): Round {
     const { outputs, overrides, inputs } = this.#table;
     const { nowMs, wallMs } = now;
     const round: Round = { changed: [], commands: [], actions: [] };
@@ -81,12 +78,14 @@ export class Actor {
       if (!rule && before.mode === 'idle' && (override?.serial ?? 0) <= before.serial) continue;
       const target = inputs.named(rule?.target ?? override?.target ?? before.target);
       const report = target && inputs.reportOf(target, nowMs);
-      const samples = rule === undefined ? [] : inputs.freshFor(rule, nowMs);
+      const { fresh = [], levels = new Map(), unknown = [] } = (rule && inputs.evaluate(rule, now)) ?? {};
+      if (rule && rule.id !== before.rule?.id && unknown.length > 0 && isAwaitingInputs && !suspension) continue;
       const { control, actions } = step(before, {
         rule,
         override,
         nowMs,
-        levels: rule === undefined ? new Map() : inputs.levels(rule, samples),
+        levels,
+        unknown,
         time: rule && this.timeOf(rule, now),
         reported: report?.isOn,
         isSettled: this.#relays.get(key)?.relay.isSettled ?? false,
@@ -95,7 +94,7 @@ export class Actor {
       let output: Output = { ...before, ...control, target };
       const { isOn, reason, mode } = output;
       if (isOn !== undefined && (isOn !== before.isOn || (reason !== before.reason && !PASSING.test(reason)))) {
-        const values = PASSING.test(reason) ? ` (${oneLine(samples.map(sampleText).join(', '))})` : '';
+        const values = PASSING.test(reason) ? ` (${oneLine(fresh.map(sampleText).join(', '))})` : '';
         output = logged(output, onOff(isOn), reason + values, wallMs);
       }
       // A fault is about one command.

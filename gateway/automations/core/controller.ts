@@ -1,11 +1,5 @@
-import {
-  type Alert,
-  type Level,
-  type Observation,
-  step as stepAlerts,
-  type Threshold,
-} from '../../alerts/core/index.ts';
-import { thresholdOf } from './inputs.ts';
+import { type Alert, type Observation, step as stepAlerts, type Threshold } from '../../alerts/core/index.ts';
+import { type Evaluation, thresholdOf, unknownText } from './condition.ts';
 import type { Action, Rule, Target } from './rule.ts';
 
 /*
@@ -54,12 +48,10 @@ export interface Control {
   changesMs: number[];
 }
 
-export interface Situation {
+export interface Situation extends Evaluation {
   rule: Rule | undefined;
   override: Override | undefined;
   nowMs: number;
-  /** The condition's level for each device whose inputs are fresh. */
-  levels: ReadonlyMap<string, Level>;
   /** Undefined while the site's time is not known. `startWallMs` is that of the cron run in progress. */
   time: { wallMs: number; isInWindow: boolean; startWallMs: number | undefined } | undefined;
   reported: boolean | undefined;
@@ -145,7 +137,7 @@ export function step(before: Control, situation: Situation): { control: Control;
 const isWithinLoop = (nowMs: number) => (atMs: number) => nowMs - atMs < LOOP.withinMs;
 
 /** What the schedule and the condition ask for. Advances `control.breaches` and `control.run`. */
-function demandOf(control: Control, rule: Rule, { levels, time, nowMs, suspension }: Situation): Demand {
+function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, suspension }: Situation): Demand {
   control.breaches = breachesOf(control, rule, levels, nowMs);
   const safe = (cause: string): Demand => ({ isOn: rule.safe === 'on', reason: `${cause}: safe state`, isSafe: true });
   if (control.isStopped) return safe(`stopped after ${LOOP.changes} changes in a minute`);
@@ -161,7 +153,7 @@ function demandOf(control: Control, rule: Rule, { levels, time, nowMs, suspensio
   }
   if (suspension !== undefined) return safe(suspension);
   if (rule.when === undefined) return { isOn: true, reason: 'on schedule' };
-  if (levels.size === 0) return safe('no fresh reading');
+  if (levels.size === 0) return safe(unknownText(unknown));
   if (control.breaches.some(({ isFiring }) => isFiring)) return { isOn: true, reason: 'the condition holds' };
   return { isOn: false, reason: `the condition ${control.breaches.length > 0 ? 'is pending' : 'does not hold'}` };
 }

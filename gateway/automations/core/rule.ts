@@ -21,9 +21,9 @@ export interface Target {
   timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string } | undefined;
 }
 
-/** Whether the switch is known to go off without Lattice. */
-export function isProtected(target: Target | undefined): boolean {
-  return target?.timer !== undefined && target.timer.caveat === undefined;
+/** Whether the switch is known to go off without Lattice. One that also gets the plain `on` may have ignored its timer. */
+export function isProtected({ timer, commands }: Partial<Target> = {}): boolean {
+  return timer?.on.every(({ payload }) => payload !== commands?.on.payload) ?? false;
 }
 
 export type Action =
@@ -52,6 +52,12 @@ export interface Sample {
   metric: string;
   value: MetricValue | null;
   atMs: number;
+}
+
+export interface Now {
+  nowMs: number;
+  wallMs: number;
+  isTimeKnown: boolean;
 }
 
 /** Identifies a switch by its command, which is the same under every name of the device or its output. */

@@ -17,7 +17,11 @@ afterEach(() => site.stop());
 describe('conditions', () => {
   test('start in the safe state, and follow the readings with hysteresis', async () => {
     await start({});
-    expect(fan()).toMatchObject({ state: 'off', reason: 'no fresh reading: safe state', switch: 'plug:relay' });
+    expect(fan()).toMatchObject({
+      state: 'off',
+      reason: 'no fresh reading of temperature@greenhouse: safe state',
+      switch: 'plug:relay',
+    });
     const states = [];
     for (const temperature of [29.8, 30.1, 29.8, 29.4]) {
       await site.hold(temperature, 250);

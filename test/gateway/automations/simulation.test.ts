@@ -20,6 +20,7 @@ async function simulate(seed: number): Promise<void> {
   const site = await Site.start(2);
   await site.add({ ...RULE, onEnter: ['publish a/b enter'], onLeave: ['publish a/b leave'] });
   const world = { temperature: 25, isSensorDead: false, isFlapping: false, loss: 0, liveMs: 0, hotMs: 0, upMs: 0 };
+  site.hasQuorum = () => false;
   site.isLost = () => chance(world.loss);
   let [checked, run, starts] = [0, { isOn: false, atMs: Number.NEGATIVE_INFINITY }, 0];
   let repairedAt = 0;
@@ -39,7 +40,7 @@ async function simulate(seed: number): Promise<void> {
     // A gateway that returns needs a moment with its peer to learn what it missed.
     if (repairs.size === 0 && (hasPartitions || second > repairedAt + 1) && chance(0.03)) {
       const [name, kind, end] = [pick(), random.below(hasPartitions ? 4 : 3), second + 4 + random.below(50)];
-      const boot = (each: string): void => site.boot(each, { hasQuorum: false });
+      const boot = (each: string): void => site.boot(each);
       if (kind === 0) repairs.set(end, site.freeze(name));
       else if (kind === 1) {
         site.kill(name);
@@ -83,6 +84,7 @@ async function simulate(seed: number): Promise<void> {
   }
   for (const repair of repairs.values()) repair();
   world.loss = 0;
+  site.hasQuorum = () => true;
   await site.hold(25, 100_000);
   site.setRelay(site.isOn);
   await site.hold(25, 70_000);

@@ -2,12 +2,12 @@ import { pino } from 'pino';
 import { createSigningKey } from '../../../core/auth/index.ts';
 import { type AutomationRequest, automationRequestSchema } from '../../../core/protocol/automations.ts';
 import type { MetricValue } from '../../../core/protocol/index.ts';
-import { type Clock, VirtualClock } from '../../../core/time/index.ts';
+import { type Clock, type Timer, VirtualClock } from '../../../core/time/index.ts';
 import { actionText } from '../../../gateway/automations/actions.ts';
 import { AutomationService, Engine, RuleBook, type Saved, Tap } from '../../../gateway/automations/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
-import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
+import { type DeviceEntry, DeviceRegistry } from '../../../gateway/devices/registry/index.ts';
 import { FLAGS, SeriesTable } from '../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 import { batchOf } from '../series/batch-of.ts';
@@ -18,6 +18,9 @@ export const FAN = { name: 'fan', when: 'temperature > 30', devices: ['greenhous
 interface Node {
   engine: Engine;
   tap: Tap;
+  book: RuleBook;
+  table: SeriesTable;
+  registry: DeviceRegistry;
   service: AutomationService;
   stopped: AbortController;
   onFrame?: Parameters<Transport['onFrame']>[1] | undefined;
@@ -43,6 +46,9 @@ export class Site {
   /** The plug's changes of state. */
   readonly toggles: boolean[] = [];
   isOn = false;
+  /** The plug's own timer, while it runs. */
+  countdown: Timer | undefined;
+  hasQuorum: (gateway: string) => boolean = () => true;
   isLost: () => boolean = () => false;
   isTimeKnown = true;
   /** During a partition, the gateways on whose sides the sensor and the plug are. */
@@ -75,6 +81,10 @@ export class Site {
     return (this.nodes.values().next().value as Node).service;
   }
 
+  get book(): RuleBook {
+    return (this.nodes.values().next().value as Node).book;
+  }
+
   get actors(): string[] {
     return [...this.nodes].flatMap(([name, { engine, frozen }]) => (engine.election.isActing && !frozen ? name : []));
   }
@@ -82,6 +92,12 @@ export class Site {
   describe(device: string, metrics: DeviceEntry['metrics'], input?: string): void {
     const entry = { site: 'home', device, availability: undefined, meta: undefined, lastSeenMs: 0, metrics };
     this.devices.set(device, { ...entry, ...(input && { input }) });
+  }
+
+  update(device: string, { metrics, ...rest }: Partial<DeviceEntry>): void {
+    if (!this.devices.has(device)) this.describe(device, {});
+    const entry = this.devices.get(device) as DeviceEntry;
+    Object.assign(entry, rest, { metrics: { ...entry.metrics, ...metrics } });
   }
 
   add(rule: Partial<AutomationRequest> = {}, by = 'ada'): ReturnType<AutomationService['add']> {
@@ -96,15 +112,20 @@ export class Site {
   ): void {
     const receivedMs = this.clock.wallMs() - waitedMs;
     const reading = { site: 'home', device, boot: undefined, seq: undefined, tsMs: receivedMs - ageMs, metrics };
-    const batch = batchOf([{ ...reading, timeQuality: 'sync' }], this.#table, flags);
+    const owner = this.#owner(device);
+    if (owner === undefined) return;
+    const batch = batchOf([{ ...reading, timeQuality: 'sync' }], owner.table, flags);
     batch.receivedMs[0] = receivedMs;
-    this.#owner(device)?.tap.note(batch, 0);
+    if (!(flags & FLAGS.history)) this.update(device, { metrics, lastSeenMs: receivedMs });
+    owner.registry.noteBatch(batch, 0, 1);
+    owner.tap.note(batch, 0);
   }
 
   sendUnavailable(device: string, metric: string): void {
     const reading = { site: 'home', device, boot: undefined, seq: undefined, tsMs: this.clock.wallMs() };
     const batch = batchOf([{ ...reading, metrics: { uptime: 1 }, timeQuality: 'sync' }], this.#table, FLAGS.fed);
     batch.shapes[0] = this.#table.rowOf('home', device).shapeOf({ uptime: 1 }, 1, [metric]);
+    this.update(device, { metrics: { [metric]: null } });
     this.#owner(device)?.tap.note(batch, 0);
   }
 
@@ -127,8 +148,24 @@ export class Site {
     });
   }
 
+  /** Restarts the plug, which loses its timer. */
+  reboot(isOn: boolean): void {
+    this.#setCountdown(0);
+    this.setRelay(isOn);
+  }
+
+  #setCountdown(ms: number): void {
+    this.countdown?.cancel();
+    this.countdown = ms === 0 ? undefined : this.clock.setTimer(ms, () => this.reboot(false));
+  }
+
   stepClock(byMs: number): void {
     this.clock.setWallMs(this.clock.wallMs() + byMs);
+    for (const { registry } of this.nodes.values())
+      for (const device of this.devices.keys()) {
+        const live = registry.find('home', device);
+        if (live?.lastSeenMs) live.lastSeenMs += byMs;
+      }
     for (const { engine } of this.nodes.values())
       engine.onStep({ byMs, toMs: this.clock.wallMs(), cause: 'correction' });
   }
@@ -160,6 +197,20 @@ export class Site {
     this.nodes.delete(name);
   }
 
+  /** As SIGTERM, to all of them at once. */
+  async shutDown(...names: string[]): Promise<void> {
+    await this.settle(
+      Promise.all(
+        names.map((name) =>
+          this.nodes
+            .get(name)
+            ?.engine.stop()
+            .then(() => this.kill(name)),
+        ),
+      ),
+    );
+  }
+
   /** As SIGSTOP. Returns SIGCONT. */
   freeze(name: string): () => void {
     const node = this.nodes.get(name) as Node;
@@ -177,7 +228,8 @@ export class Site {
   }
 
   boot(name: string, { hasQuorum = true } = {}): void {
-    const node = { stopped: new AbortController() } as Node;
+    const table = new SeriesTable();
+    const node = { stopped: new AbortController(), table, registry: new DeviceRegistry(table, {}) } as Node;
     const { signal } = node.stopped;
     const originMs = this.nowMs - (++this.#boots % 3) * 50_000_000;
     const whenRunning = (of: Node, callback: () => void): unknown =>
@@ -197,18 +249,26 @@ export class Site {
         [...this.names].find(([, name]) => name === device)?.[0] ?? device.replace('-renamed', ''),
       nameOf: (own: string) => this.names.get(own) ?? own,
     };
+    const command = (isOn: boolean | undefined, timerMs?: number): void => {
+      if ((this.partition?.plug ?? name) !== name) return;
+      if (isOn !== undefined) this.commands.push({ isOn, atMs: this.nowMs, by: name });
+      if (this.isLost()) return;
+      if (timerMs !== undefined) this.#setCountdown(timerMs);
+      if (isOn !== undefined) this.setRelay(isOn);
+    };
     const effects: ConstructorParameters<typeof Engine>[0]['effects'] = {
       use: (isNeeded) => isNeeded,
       switch: async ({ ownName, commands }, isOn) => {
-        if (ownName !== 'plug') this.others.set(commands?.on.topic, isOn);
-        if (ownName !== 'plug' || (this.partition?.plug ?? name) !== name) return undefined;
-        this.commands.push({ isOn, atMs: this.nowMs, by: name });
-        if (!this.isLost()) this.setRelay(isOn);
+        if (ownName === 'plug') command(isOn);
+        else this.others.set(commands?.on.topic, isOn);
         return undefined;
       },
       run: async (action) => {
         if (action.kind === 'webhook') throw new Error('HTTP 500');
-        if (!signal.aborted) this.actions.push(actionText(action));
+        const { topic = '', payload = '' } = action.kind === 'publish' ? action : {};
+        if (topic.startsWith('cmnd/plug/TimedPower')) command(payload === '' ? undefined : true, Number(payload));
+        else if (topic === 'cmnd/plug/POWER') command(payload === 'ON');
+        else if (!signal.aborted) this.actions.push(actionText(action));
       },
     };
     const common = { clock, directory, effects, log, timeZone: 'Europe/Berlin' };
@@ -231,11 +291,15 @@ export class Site {
       },
       save: async (saved) => void (signal.aborted || this.#disks.set(name, JSON.stringify(saved))),
       onChange: () => node.tap.refresh(),
+      onNewRules: (rules) => node.tap.seed(rules),
     });
-    const tap = new Tap({ ...common, site: 'home', engine, shardOf: () => undefined });
+    const tap = new Tap({ ...common, site: 'home', engine, liveOf: (device) => node.registry.find('home', device) });
+    const group = new MemoryCoordinator(this.store);
+    group.range = (...args) =>
+      this.hasQuorum(name) && !node.frozen ? this.group.range(...args) : Promise.reject(new Error('no quorum'));
     const book = new RuleBook({
       ...common,
-      group: this.group,
+      group,
       author: this.#author,
       onRules: (rules) => engine.setRules(rules),
     });
@@ -244,6 +308,7 @@ export class Site {
     Object.assign(node, {
       engine,
       tap,
+      book,
       service: new AutomationService({ ...common, engine, tap, book, isDenied, keys }),
     });
     this.nodes.set(name, node);

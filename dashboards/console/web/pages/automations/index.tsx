@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { triggerText } from '../../../../../core/protocol/automation-text.ts';
+import { protectionText, triggerText } from '../../../../../core/protocol/automation-text.ts';
 import type { Automation, AutomationEvent, AutomationsView } from '../../../../../core/protocol/automations.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time } from '../../components/index.ts';
@@ -17,6 +17,13 @@ export function AutomationsPage() {
   const view = useApi<AutomationsView>('/api/gateway/automations', REFRESH_MS);
   const [isAdding, setAdding] = useState(false);
   const [asked, setAsked] = useState<[Verb, Automation]>();
+  const [changed, setChanged] = useState<Automation>();
+  const onChanged = (automation: Automation): void => {
+    setChanged(automation);
+    view.reload();
+  };
+  const listed = view.data?.automations.find(({ name }) => name === changed?.name);
+  const notes = changed?.warnings.filter((text) => !listed?.warnings.includes(text)) ?? [];
   const isOperator = useIsOperator();
   const button = (verb: Verb, row: Automation) => (
     <button type="button" class="quiet" aria-label={`${verb} ${row.name}`} onClick={() => setAsked([verb, row])}>
@@ -34,6 +41,11 @@ export function AutomationsPage() {
         )
       }
     >
+      {notes.map((text) => (
+        <p role="status" key={text}>
+          <Badge tone="warn">Warning</Badge> {changed?.name}: {text}
+        </p>
+      ))}
       <Loaded resource={view}>
         {({ automations, timeZone }) => (
           <Card title="Rules" hint={`times in ${timeZone}`}>
@@ -49,6 +61,7 @@ export function AutomationsPage() {
                 { label: 'Switch', cell: (row) => row.switch ?? '–' },
                 { label: 'State', class: 'wide', cell: (row) => <SwitchState {...row} /> },
                 { label: 'On', class: 'wide', cell: triggerText },
+                { label: 'If Lattice fails', cell: (row) => protectionText(row) ?? '–' },
                 isOperator && {
                   label: 'Actions',
                   class: 'row-actions',
@@ -65,8 +78,8 @@ export function AutomationsPage() {
         )}
       </Loaded>
       <History />
-      {isAdding && <NewAutomationDialog onSaved={view.reload} onClose={() => setAdding(false)} />}
-      {asked && <Confirm verb={asked[0]} row={asked[1]} onDone={view.reload} onClose={() => setAsked(undefined)} />}
+      {isAdding && <NewAutomationDialog onSaved={onChanged} onClose={() => setAdding(false)} />}
+      {asked && <Confirm verb={asked[0]} row={asked[1]} onDone={onChanged} onClose={() => setAsked(undefined)} />}
     </Page>
   );
 }
@@ -79,14 +92,14 @@ function Confirm({
 }: {
   verb: Verb;
   row: Automation;
-  onDone: () => void;
+  onDone: (changed: Automation) => void;
   onClose: () => void;
 }) {
   const path = `/automations/${row.name}`;
   const submit = (): Promise<void> =>
     (verb === 'Remove'
-      ? gateway(path, { method: 'DELETE' })
-      : gateway(`${path}/${verb.toLowerCase()}`, { body: {} })
+      ? gateway<Automation>(path, { method: 'DELETE' })
+      : gateway<Automation>(`${path}/${verb.toLowerCase()}`, { body: {} })
     ).then(onDone);
   const effect = row.switch
     ? `${row.switch} is switched ${row.safe}, and then left alone.`

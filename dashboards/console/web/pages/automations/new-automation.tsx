@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { AutomationRequest } from '../../../../../core/protocol/automations.ts';
+import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
 import { durationMsOf } from '../alerts/duration.ts';
@@ -9,6 +9,7 @@ const FIELDS = {
   name: ['Name', 'fan'],
   switch: ['Switch', 'plug-fan, or strip:2'],
   when: ['Condition', 'temperature > 30'],
+  until: ['Stay on until', 'temperature < 27'],
   devices: ['Sensors', 'greenhouse, bed-*'],
   for: ['Must hold for', '0'],
   hysteresis: ['Hysteresis', 'default'],
@@ -19,12 +20,13 @@ const FIELDS = {
   minOff: ['Minimum off time', 'none'],
   maxRun: ['Maximum run time', 'none'],
   stale: ['A reading is stale after', '15m'],
+  deviceTimer: ['If Lattice fails, off after', 'no timer'],
 } as const;
 type Key = keyof typeof FIELDS;
 const ROWS: Key[][] = [
   ['name', 'switch'],
   ['when', 'devices'],
-  ['for', 'hysteresis'],
+  ['until', 'for', 'hysteresis'],
   ['between', 'cron', 'duration'],
   ['minOn', 'minOff', 'maxRun'],
 ];
@@ -33,7 +35,13 @@ const SAFE = [
   ['on', 'On'],
 ] as const;
 
-export function NewAutomationDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
+export function NewAutomationDialog({
+  onSaved,
+  onClose,
+}: {
+  onSaved: (saved: Automation) => void;
+  onClose: () => void;
+}) {
   const [form, setForm] = useState<Partial<Record<Key, string>>>({});
   const [safe, setSafe] = useState<'on' | 'off'>('off');
   const text = (key: Key): string | undefined => form[key]?.trim() || undefined;
@@ -44,6 +52,7 @@ export function NewAutomationDialog({ onSaved, onClose }: { onSaved: () => void;
       name: text('name') ?? '',
       switch: text('switch'),
       when: text('when'),
+      until: text('until'),
       devices: list('devices'),
       forMs: ms('for'),
       hysteresis: text('hysteresis') ? Number(form.hysteresis) : undefined,
@@ -54,10 +63,10 @@ export function NewAutomationDialog({ onSaved, onClose }: { onSaved: () => void;
       minOffMs: ms('minOff'),
       maxRunMs: ms('maxRun'),
       staleMs: ms('stale'),
+      deviceTimerMs: ms('deviceTimer'),
       safe,
     };
-    await gateway('/automations', { body });
-    onSaved();
+    onSaved(await gateway<Automation>('/automations', { body }));
   };
   const field = (key: Key) => (
     <TextField
@@ -81,6 +90,8 @@ export function NewAutomationDialog({ onSaved, onClose }: { onSaved: () => void;
         {field('stale')}
         <SelectField label="State without a fresh reading" value={safe} options={SAFE} onChange={setSafe} />
       </div>
+      {field('deviceTimer')}
+      <p class="hint">A time such as 5m. It uses the timer in a Tasmota, Shelly or Zigbee plug.</p>
     </FormDialog>
   );
 }
