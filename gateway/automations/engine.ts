@@ -295,7 +295,7 @@ export class Engine {
   }
 
   /** Without its rules, a gateway can carry out manual commands, but would take a peer's rule for a removed one. */
-  #hasRules(nowMs: number): boolean {
+  #hasRules(): boolean {
     if (this.#confirmedMs !== undefined) return true;
     if (!this.isLoaded) return [...this.table.outputs.values()].every(({ rule }) => rule === undefined);
     return this.#isStopping || this.isUnconfirmed;
@@ -308,7 +308,7 @@ export class Engine {
     const hasStalled = nowMs - (this.#tickedMs ?? nowMs) >= SILENCE_MS;
     if (hasStalled || this.#tickedMs === undefined) election.reset(nowMs, hasStalled);
     [this.#timer, this.#tickedMs] = [undefined, nowMs];
-    const canAct = effects.use(true) && this.#hasRules(nowMs);
+    const canAct = effects.use(true) && this.#hasRules();
     if (this.#isStopping) election.retire(canAct, nowMs);
     else election.update(canAct, this.#peers(), nowMs);
     // An actor that starts during a stop must not send `on` before the safe state.
