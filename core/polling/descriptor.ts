@@ -47,6 +47,6 @@ export interface Poller<Settings = unknown> {
   sourceOf(settings: Settings): string;
   /** Empty if only the device's answer tells. */
   pointsOf(settings: Settings): Point[];
-  /** Imports the implementation, and returns a connection for one endpoint. */
-  open(clock: Clock): Promise<Connection<Settings>>;
+  /** Imports the implementation, and returns a connection for one endpoint. `timeZone` is the site's, for local times. */
+  open(clock: Clock, timeZone?: string): Promise<Connection<Settings>>;
 }

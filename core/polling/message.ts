@@ -16,9 +16,9 @@ export function stateEncoder(points: readonly Point[]): (values: Poll['values'],
 }
 
 /** Decodes a `state` payload as gateways will. Throws their error if it has no valid reading. */
-export function decodePoll(payload: Uint8Array, nowMs: number): NormalReading[] {
+export function decodePoll(payload: Uint8Array, nowMs: number, timeZone = 'UTC'): NormalReading[] {
   const message = { topic: meshTopic('site', 'device', 'state'), payload, receivedMs: Math.round(nowMs), account: '' };
-  const updates = decodeMessage(message, { site: 'site', timeZone: 'UTC' });
+  const updates = decodeMessage(message, { site: 'site', timeZone });
   const readings = updates.flatMap(({ reading }) => reading ?? []);
   if (readings.length === 0 && updates[0]?.error !== undefined) throw updates[0].error;
   return readings;

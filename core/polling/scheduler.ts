@@ -17,6 +17,7 @@ export interface Job<Settings = unknown> {
   poller: Poller<Settings>;
   settings: Settings;
   everyMs: number;
+  timeZone?: string;
   /** Gets each poll, or its failure. `skipped` counts the polls before it for which the endpoint had no time. Must not throw. */
   onPoll(result: Poll | Error, skipped: number): void;
 }
@@ -167,8 +168,8 @@ class EndpointQueue {
     return firstMs;
   }
 
-  async #connect({ poller }: Entry): Promise<Connection<unknown>> {
-    this.#connection ??= await poller.open(this.#clock);
+  async #connect({ poller, timeZone }: Entry): Promise<Connection<unknown>> {
+    this.#connection ??= await poller.open(this.#clock, timeZone);
     return this.#connection;
   }
 

@@ -4,6 +4,8 @@ import { z } from 'zod';
 export const pollStateSchema = z.object({
   source: z.string().max(2_048),
   everyMs: z.int(),
+  /** The zone in which the device's local times are read. */
+  timeZone: z.string().max(64).optional(),
   /** The gateway. */
   node: z.string().max(64),
   /** The `updatedMs` of the account record whose settings are in force. */

@@ -8,6 +8,7 @@ import type { PollState } from '../../core/protocol/index.ts';
 import { BrokerLink, type LinkOptions } from './link.ts';
 import { methodsOf } from './methods.ts';
 import { StateMessages } from './states.ts';
+import { UsualFields } from './usual-fields.ts';
 
 /** A poll is dropped, and counted as skipped, while this many of the device's messages await the broker's acknowledgement. */
 const IN_FLIGHT_MAX = 16;
@@ -19,12 +20,13 @@ const SKIPS = { polls: 10, shareMax: 0.25 };
 export interface Host extends Pick<LinkOptions, 'site' | 'brokers' | 'tls' | 'clock'> {
   gateway: string;
   siteKey: string;
+  timeZone: string;
   scheduler: Scheduler;
   counts: { polls: number; failed: number; skipped: number };
   /** The present name of an account's device, which may have been renamed. */
   nameOf(account: string): string;
-  /** The metrics for which an account's device has reported a value. */
-  metricsOf(account: string): string[];
+  /** The latest values that an account's device has reported, and how it was polled. */
+  latestOf(account: string): { values: Poll['values']; poll?: PollState | undefined };
   log: Logger;
 }
 
@@ -43,6 +45,7 @@ export class PolledDevice {
   readonly #link: BrokerLink;
   readonly #points: Point[];
   readonly #messages: StateMessages;
+  readonly #usual: UsualFields;
   /** Set while connected to a broker. */
   #active: { job: ScheduledJob; calls: CallServer } | undefined;
   /** Undefined until the first poll on this connection. */
@@ -56,7 +59,12 @@ export class PolledDevice {
     this.assignment = assignment;
     this.#host = host;
     this.#points = poller.pointsOf(settings);
-    this.#messages = new StateMessages(this.#points, () => host.metricsOf(name));
+    this.#messages = new StateMessages(this.#points, () =>
+      Object.entries(host.latestOf(name).values).flatMap(([metric, value]) => (value === null ? [] : metric)),
+    );
+    // New settings may bring other fields.
+    const { values, poll } = host.latestOf(name);
+    this.#usual = new UsualFields(poll?.revision === assignment.revision ? values : {});
     this.#link = new BrokerLink({
       ...host,
       username: name,
@@ -88,12 +96,14 @@ export class PolledDevice {
   }
 
   #activate(): void {
-    const { scheduler, clock, gateway } = this.#host;
+    const { scheduler, clock, gateway, timeZone } = this.#host;
     const { poller, node = gateway } = this.assignment;
     const job = scheduler.add({
       ...this.assignment,
+      timeZone,
       poller: node === gateway ? poller : unreachable(poller, node),
-      onPoll: (result, skipped) => this.#report(result, skipped),
+      onPoll: (result, skipped) =>
+        this.#report(result instanceof Error ? result : (this.#usual.faultOf(result) ?? result), skipped),
     });
     const calls = new CallServer({
       methods: methodsOf(job, this.#points, clock),
@@ -141,12 +151,12 @@ export class PolledDevice {
   }
 
   #announce(): void {
-    const { gateway, nameOf } = this.#host;
+    const { gateway, nameOf, timeZone } = this.#host;
     const { name, kind, poller, settings, everyMs, revision, node = gateway } = this.assignment;
     const outputs = this.#points.flatMap((point) => (point.writable === 'switch' ? point.name : []));
     const state = this.#state ?? 'failed';
     const source = poller.sourceOf(settings);
-    const poll: PollState = { source, everyMs, node, revision, outputs, state, ...this.#lastError };
+    const poll: PollState = { source, everyMs, timeZone, node, revision, outputs, state, ...this.#lastError };
     this.#announcedName = nameOf(name);
     this.#link.publish('availability', state === 'failed' ? 'offline' : 'online', true);
     const meta = { name: this.#announcedName, model: kind, source: 'sensor', poll };

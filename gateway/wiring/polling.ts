@@ -3,6 +3,7 @@ import { messageOf } from '../../core/errors/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { PollingService } from '../polling/index.ts';
 import type { GatewayDeps } from './deps.ts';
+import { decodeOptionsOf } from './device-notes.ts';
 import type { FleetParts } from './fleet.ts';
 import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';
@@ -36,6 +37,7 @@ export function followPolledDevices(options: PollingPartsOptions): PollingParts 
       site: config.site,
       gateway: config.id,
       siteKey: config.siteKey,
+      timeZone: decodeOptionsOf(config).timeZone,
       brokers: brokersOf(config.broker),
       tls: config.tls,
       clock: site.meshClock,
@@ -43,10 +45,11 @@ export function followPolledDevices(options: PollingPartsOptions): PollingParts 
       accounts,
       isBrokerUp,
       nameOf,
-      metricsOf: (account) => {
+      latestOf: (account) => {
         const [where, name] = [config.site, nameOf(account)];
-        const { metrics = {}, settings } = fleet.device(where, name, readings.registry.get(where, name)) ?? {};
-        return Object.keys(metrics).filter((each) => metrics[each] !== null && settings?.[each]?.formula === undefined);
+        const { metrics = {}, settings, meta } = fleet.device(where, name, readings.registry.get(where, name)) ?? {};
+        const own = Object.entries(metrics).filter(([metric]) => settings?.[metric]?.formula === undefined);
+        return { values: Object.fromEntries(own), poll: meta?.poll };
       },
       log: deps.log,
     });

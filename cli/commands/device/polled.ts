@@ -114,7 +114,7 @@ async function watch(client: MqttClient, site: string, device: string, revision:
   return async (): Promise<FirstPoll> => {
     await waitAtMost(systemClock, FIRST_POLL_MS_MAX, reported.promise);
     if (poll === undefined || poll.state === 'failed' || payload === undefined) return { poll, reading: undefined };
-    return { poll, reading: decodePoll(payload, systemClock.wallMs()).at(-1) };
+    return { poll, reading: decodePoll(payload, systemClock.wallMs(), poll.timeZone).at(-1) };
   };
 }
 

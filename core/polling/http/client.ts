@@ -11,14 +11,14 @@ import type { HttpSettings } from './index.ts';
 const LIMITS = { timeoutMs: 10_000, redirectsMax: 3, bodyBytesMax: READING_LIMITS.payloadBytesMax };
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 
-export function httpConnection(clock: Clock): Connection<HttpSettings> {
+export function httpConnection(clock: Clock, timeZone = 'UTC'): Connection<HttpSettings> {
   return {
     async read(settings) {
       const request = new AbortController();
       const late = (): void => request.abort(failure(`No complete response within ${LIMITS.timeoutMs / 1_000} s`));
       const timer = clock.setTimer(LIMITS.timeoutMs, late);
       try {
-        return pollOf(await bodyOf(await get(settings, request.signal)), clock.wallMs());
+        return pollOf(await bodyOf(await get(settings, request.signal)), clock.wallMs(), timeZone);
       } catch (error) {
         throw error instanceof LatticeError ? error : failure(`The request failed: ${fetchFaultOf(error)}`);
       } finally {
@@ -63,9 +63,9 @@ async function bodyOf({ body }: Response): Promise<Buffer> {
 }
 
 /** A response without readings is a failed poll rather than a dead letter. */
-function pollOf(payload: Buffer, nowMs: number): Poll {
+function pollOf(payload: Buffer, nowMs: number, timeZone: string): Poll {
   if (/^\s*</.test(payload.toString('utf8', 0, 200))) throw failure('The response is HTML or XML, not JSON');
-  const readings = decodePoll(payload, nowMs);
+  const readings = decodePoll(payload, nowMs, timeZone);
   if (readings.length === 0) throw failure('The response has no readings');
   return { values: Object.assign({}, ...readings.map(valuesOf)), errors: [], payload };
 }

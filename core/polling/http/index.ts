@@ -26,5 +26,5 @@ export const http: Poller<HttpSettings> = {
     return origin + pathname.replace(/[\w%-]{20,}/g, '…') + (search && '?…');
   },
   pointsOf: () => [],
-  open: async (clock) => (await import('./client.ts')).httpConnection(clock),
+  open: async (clock, timeZone) => (await import('./client.ts')).httpConnection(clock, timeZone),
 };

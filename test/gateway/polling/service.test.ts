@@ -16,7 +16,8 @@ it('has a timer only while a device is to be polled, and reports settings that i
     transport: undefined,
     isBrokerUp: () => false,
     nameOf: (name) => name,
-    metricsOf: () => [],
+    timeZone: 'UTC',
+    latestOf: () => ({ values: {} }),
     log: pino({ level: 'silent' }),
   });
   accounts.onChange((name) => service.update(name));
