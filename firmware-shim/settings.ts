@@ -1,6 +1,13 @@
 import { z } from 'zod';
 import { BACKFILL_ORDERS, SettingsFile } from '../core/device/uplink/index.ts';
-import type { MetricValue, Values } from '../core/protocol/index.ts';
+import {
+  isHumidity,
+  isProbeMarker,
+  limitHumidity,
+  type MetricValue,
+  rescalesMarker,
+  type Values,
+} from '../core/protocol/index.ts';
 
 const intervalMs = z.int().min(100).max(86_400_000);
 
@@ -25,7 +32,11 @@ export function calibrated(values: Values, { calibration = {} }: Settings): Reco
   const entries = Object.entries(values).map(([metric, value]): [string, MetricValue | null] => {
     const by = Object.hasOwn(calibration, metric) ? calibration[metric] : undefined;
     if (by === undefined || typeof value !== 'number') return [metric, value];
-    return [metric, Number((value * (by.scale ?? 1) + (by.offset ?? 0)).toPrecision(12))];
+    // An offset would disguise the marker, which the gateway reports.
+    if (isProbeMarker(metric, value) && !rescalesMarker(by.scale)) return [metric, value];
+    const scaled = Number((value * (by.scale ?? 1) + (by.offset ?? 0)).toPrecision(12));
+    const limited = isHumidity(metric) ? limitHumidity(value, scaled) : scaled;
+    return [metric, Number.isNaN(limited) ? null : limited];
   });
   return Object.fromEntries(entries);
 }

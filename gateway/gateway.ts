@@ -53,7 +53,7 @@ import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/i
 import { type Recovered, recover } from './pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from './pipeline/dead-letters/index.ts';
 import { FeedClient } from './pipeline/feed/index.ts';
-import { MeshClient } from './pipeline/ingest/index.ts';
+import { MeshClient, watchOffDelays } from './pipeline/ingest/index.ts';
 import { SiteInspector } from './pipeline/trace/index.ts';
 import { decodeOptionsOf } from './wiring/device-notes.ts';
 import {
@@ -138,6 +138,7 @@ class Gateway {
   #inspector: SiteInspector | undefined;
   #alerts: AlertService | undefined;
   #edits: EditParts | undefined;
+  #offDelays: { stop(): void } | undefined;
   #formulaTasks: { stop(): void } | undefined;
   #automations: AutomationParts | undefined;
   #polling: PollingParts | undefined;
@@ -205,6 +206,7 @@ class Gateway {
       meshClock: this.#site.meshClock,
       stores: this.#copies,
       asked: asked.length,
+      reader: this.#store,
       group: asGroup(this.#store),
       knowsTime: () => this.#site.knowsTime && !UNKNOWN_TIME.has(this.#site.timeTrust.doubt()),
       publish: async (topic, payload, retain, qos = 1) => {
@@ -301,6 +303,7 @@ class Gateway {
   async #stop(api: FastifyInstance): Promise<void> {
     this.#health?.cancel();
     this.#formulaTasks?.stop();
+    this.#offDelays?.stop();
     const stops = [
       () => this.#automations?.stop(),
       () => this.#polling?.stop(),
@@ -450,17 +453,14 @@ class Gateway {
     const metrics = createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector, (name, metric) =>
       isStoredNumber({ site, store: this.#config.store, clock: this.#deps.clock }, name, metric),
     );
-    const { formulas, tasks } = createFormulas(
-      {
-        site,
-        clock: this.#site.meshClock,
-        owns: (shard) => this.#owns(shard),
-        publish: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
-      },
-      metrics,
-      this.#fleet,
-      this.#readings,
-    );
+    const publishing = {
+      site,
+      clock: this.#site.meshClock,
+      owns: (shard: number) => this.#owns(shard),
+      publish: (topic: string, payload: string) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
+    };
+    this.#offDelays = watchOffDelays(this.#declarations, publishing);
+    const { formulas, tasks } = createFormulas(publishing, metrics, this.#fleet, this.#readings);
     this.#formulaTasks = tasks;
     metricRoutes(api, site, { metrics, formulas }, admin);
     decodeRoutes(

@@ -115,6 +115,12 @@ export class Declarations {
     return this.#access.noteUsed(this.#access.read(this.#scope, name) as T | undefined);
   }
 
+  /** Writes a value without a version history, for state that changes with most messages. Read it with `latest`. */
+  put(name: string, value: unknown): void {
+    this.#access.isReusable = false;
+    this.#access.write(this.#scope, name, value);
+  }
+
   set(name: string, value: unknown): void {
     if (isDeepStrictEqual(this.get(name), value)) return;
     const { receivedMs } = this.#access;

@@ -13,6 +13,10 @@ export interface RoutedMessage {
   captures: Captures;
   payload: Uint8Array;
   receivedMs: number;
+  /** The same whenever this message is read, and different for a copy of it. Undefined in a dry run. */
+  id?: number | undefined;
+  /** Reports the payload's keys that nothing reads. */
+  onUnreadKeys?: ((keys: string[]) => void) | undefined;
   /** Decoder state that is replicated between gateways, for facts that rarely change, such as units. */
   declared: Declarations;
   /** Decoder state that is local to this process, and may be evicted at any time. */

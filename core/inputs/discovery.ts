@@ -30,6 +30,9 @@ export function isAnnounceable(topic: string, routeOf: InputRouter): boolean {
 export const isAvailability = ({ input, captures }: InputRoute): boolean =>
   input !== 'rule' && AVAILABILITY_PATHS.includes(captures['path'] ?? '');
 
+/** Gets a message that nothing reads; or, with `keys`, one that discovery reads apart from those keys, which may be none. */
+export type OnUnread = (message: InputMessage, keys?: string[]) => void;
+
 /** Decodes a message by discovery; undefined leaves it to its rule or decoder. `scopeOf` gives its account's declarations. */
 export type Discovery = (
   message: InputMessage,
@@ -37,7 +40,7 @@ export type Discovery = (
   scopeOf: (input: string, key: string) => Pick<RoutedMessage, 'declared' | 'recent'>,
 ) => Report[] | undefined;
 
-export function createDiscovery(config: InputsConfig): Discovery | undefined {
+export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Discovery | undefined {
   if (config.disabled.includes('homeassistant')) return undefined;
   // Route as if no decoder were disabled, so that discovery does not store the topics of a decoder that the user turned off.
   const ownerOf = createInputRouter({ ...config, disabled: [] });
@@ -55,6 +58,7 @@ export function createDiscovery(config: InputsConfig): Discovery | undefined {
       captures: {},
       payload,
       receivedMs,
+      onUnreadKeys: (keys: string[]) => onUnread?.(received, keys),
       ...scopeOf('homeassistant', account),
     };
     if (!isConfig) return decodeAnnounced(message);

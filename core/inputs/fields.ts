@@ -25,6 +25,8 @@ export interface Field {
   role?: FieldRole | undefined;
   /** Stores a string as text, even if it looks like a number or on/off. */
   isText?: true | undefined;
+  /** Set on the parts of a `{value, unit}` object. They are stored only for a device that already has them, from release 0.3.0. */
+  isSuperseded?: true | undefined;
 }
 
 /** Maps a vendor's field names to our metric name and the vendor's unit. */
@@ -46,6 +48,28 @@ export function leavesOf(value: unknown, source = '', leaves: Field[] = [], dept
   const prefix = source === '' ? '' : `${fieldName(source)}.`;
   for (const [key, child] of Object.entries(value)) leavesOf(child, prefix + key, leaves, depth + 1);
   return leaves;
+}
+
+const UNIT_LEAF = /\.(?:units?|uom|unit_of_measurement)$/i;
+const VALUE_LEAF = /\.val(?:ue)?$/i;
+
+/** Adds one field, with its unit, for each `{value, unit}` object among the leaves. `map` gives it the decoder's name for it. */
+export function withStatedUnits(fields: readonly Field[], map = (field: Field): Field => field): readonly Field[] {
+  const stated = fields.filter(
+    (each) => typeof each.value === 'string' && !each.isSuperseded && UNIT_LEAF.test(each.source),
+  );
+  if (stated.length === 0) return fields;
+  const units = new Map(stated.map((leaf) => [leaf.source.replace(UNIT_LEAF, ''), leaf]));
+  const parts = new Set<Field>();
+  const joined = fields.flatMap((leaf) => {
+    const source = leaf.source.replace(VALUE_LEAF, '');
+    const unit = VALUE_LEAF.test(leaf.name ?? leaf.source) && units.get(source);
+    if (!unit) return [];
+    parts.add(leaf).add(unit);
+    const name = leaf.name?.replace(VALUE_LEAF, '');
+    return map({ source, name, value: leaf.value, unit: String(unit.value).trim() });
+  });
+  return [...joined, ...fields.map((leaf): Field => (parts.has(leaf) ? { ...leaf, isSuperseded: true } : leaf))];
 }
 
 export function mapFields(fields: readonly Field[], table: Quantities): Field[] {

@@ -14,6 +14,7 @@ export {
 } from './added-rules.ts';
 export { type InputRule, type InputsConfig, inputsSchema, ruleSchema } from './config.ts';
 export { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from './declarations.ts';
+export { isExpired, OFF_TIMERS, type OffTimer } from './decoders/homeassistant/off-delay.ts';
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
 export type { Login, Switching, SwitchMessage, SwitchTimer } from './descriptor.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';

@@ -1,18 +1,13 @@
-import {
-  deviceKey,
-  type InputDecoder,
-  type InputMessage,
-  type Observation,
-  type PayloadRules,
-} from '../protocol/index.ts';
+import { deviceKey, fieldName, type InputDecoder, type Observation, type PayloadRules } from '../protocol/index.ts';
 import { forAddedRules, type RuledMessage } from './added-rules.ts';
 import type { InputsConfig } from './config.ts';
 import { Access, type DeclarationStore, Declarations, recentOf, volatileStore } from './declarations.ts';
 import type { Report, RoutedMessage } from './decoder.ts';
+import { endOffTimers } from './decoders/homeassistant/off-delay.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
-import { createDiscovery, isAvailability } from './discovery.ts';
-import { storeFields } from './fields.ts';
-import { assignNames } from './names.ts';
+import { createDiscovery, isAvailability, type OnUnread } from './discovery.ts';
+import { storeFields, withStatedUnits } from './fields.ts';
+import { assignNames, hasNames } from './names.ts';
 import { refine, refinementFinder } from './refine.ts';
 import { createInputRouter, type InputRoute } from './router.ts';
 import { decodeByRule } from './rule.ts';
@@ -29,30 +24,22 @@ export const PAYLOAD_RULES: ReadonlyMap<string | undefined, PayloadRules | undef
 export function createInputs(
   config: InputsConfig,
   store: DeclarationStore = volatileStore(),
-  onUnread?: (message: InputMessage) => void,
+  onUnread?: OnUnread,
 ): InputDecoder {
   const recentStore = volatileStore();
-  const decodersFor = forAddedRules(config, (all) => ({
-    decode: createDecoder(all, store, recentStore, onUnread),
-    refinementOf: refinementFinder(all),
-  }));
-  return (message: RuledMessage, storedAs) => {
-    const { decode, refinementOf } = decodersFor(message.addedRules);
-    const [observations, rule] = [decode(message, storedAs), refinementOf(message.topic)];
-    if (rule === undefined) return observations;
-    const access = new Access(store, message, false);
-    return observations?.map((each) => (each.input === 'rule' ? each : refine(rule, each, access)));
-  };
+  const decoderFor = forAddedRules(config, (all) => createDecoder(all, store, recentStore, onUnread));
+  return (message: RuledMessage, storedAs) => decoderFor(message.addedRules)(message, storedAs);
 }
 
 function createDecoder(
   config: InputsConfig,
   store: DeclarationStore,
   recentStore: DeclarationStore,
-  onUnread: ((message: InputMessage) => void) | undefined,
+  onUnread: OnUnread | undefined,
 ): InputDecoder {
   const routeOf = createInputRouter(config);
-  const discover = createDiscovery(config);
+  const discover = createDiscovery(config, onUnread);
+  const refinementOf = refinementFinder(config);
 
   return (message, storedAs = (name) => name) => {
     const { topic, payload, receivedMs, account } = message;
@@ -63,23 +50,31 @@ function createDecoder(
       const scope = `${input}/${account}/${key}`;
       return { declared: new Declarations(access, scope), recent: recentOf(access, recentStore, scope) };
     };
-    const observe = ({ fields, ...report }: Report, input: string): Observation => {
-      if (fields !== undefined) {
-        const deviceOf = (): string => {
-          const { site = '', device } = storedAs(report);
-          return deviceKey(site, device);
-        };
+    const keyOf = (report: Report): string => {
+      const { site = '', device } = storedAs(report);
+      return deviceKey(site, device);
+    };
+    const observe = ({ fields: leaves, ...report }: Report, input: string, ofTopic = topic): Observation => {
+      if (leaves !== undefined) {
+        const deviceOf = (): string => keyOf(report);
+        const fields = (input === 'rule' ? leaves : withStatedUnits(leaves)).filter(
+          ({ isSuperseded, source, name = source }) =>
+            !isSuperseded || store.changedMs?.(deviceOf(), fieldName(name)) !== undefined,
+        );
         report.issues = [...(report.issues ?? [])];
         storeFields(report, fields, assignNames(fields, deviceOf, access, report.issues));
       }
-      return Object.assign(report, { input, basis: access.basis });
+      const observation = Object.assign(report, { input, basis: access.basis });
+      const rule = input === 'rule' ? undefined : refinementOf(ofTopic);
+      return rule === undefined ? observation : refine(rule, observation, access);
     };
     const decode = (found: InputRoute): Observation[] => {
       const { input, key, captures } = found;
       const path = captures['path'] ?? '';
       // Ignore an empty payload, which only clears a retained message, unless it clears a Homie unit.
       if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
-      const routed: RoutedMessage = { topic, key, path, captures, payload, receivedMs, ...scopeOf(input, key) };
+      const id = message.isTrial ? undefined : (message.tieBreak ?? receivedMs);
+      const routed: RoutedMessage = { id, topic, key, path, captures, payload, receivedMs, ...scopeOf(input, key) };
       if (input === 'rule') return decodeByRule(found.rule, routed, access).map((report) => observe(report, input));
       const { decode: read, switching } = descriptorOf(input);
       return read(routed).map((report) => {
@@ -89,6 +84,12 @@ function createDecoder(
       });
     };
 
+    if (message.isOffDelay) {
+      // A device that was removed has lost its field names, and must not come back.
+      return endOffTimers({ ...scopeOf('homeassistant', account), receivedMs })
+        .filter(([, report]) => hasNames(keyOf(report), access))
+        .map(([ofTopic, report]) => observe(report, 'homeassistant', ofTopic));
+    }
     const announced = discover?.(message, route, scopeOf)?.map((report) => observe(report, 'homeassistant'));
     if (announced !== undefined) return route && isAvailability(route) ? [...decode(route), ...announced] : announced;
     if (route !== undefined) return decode(route);

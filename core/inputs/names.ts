@@ -65,6 +65,10 @@ export function assignNames(
   return result.names;
 }
 
+export function hasNames(device: string, { store }: Access): boolean {
+  return store.get(DEVICE_SCOPE + device, NAMES) !== undefined;
+}
+
 /** Chooses each field's stored name. Returns the same `assignments` array if none was added. */
 function nameFields(
   fields: readonly Field[],

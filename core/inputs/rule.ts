@@ -3,16 +3,19 @@ import { LatticeError } from '../errors/index.ts';
 import { parseLines, parseSeriesKey } from '../line-protocol/index.ts';
 import {
   assertPayloadSize,
+  converterOf,
   type FieldIssue,
   foldNamedValues,
   isHeaderKey,
   isObject,
+  isProbeMarker,
   isValueKey,
   PAYLOAD_LIMITS,
   parsePairs,
   parsePayload,
   parseValue,
   readStatedUnits,
+  rescalesMarker,
   senmlSamples,
   timeKeysOf,
 } from '../protocol/index.ts';
@@ -132,6 +135,10 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   for (const { source } of fields) names.add(source || 'value').add(prefixed(prefix, source));
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
+  // A payload that is itself `{value, unit}` has its quantity only once the rule has named it.
+  const unit = readsLiterally(rule) ? undefined : asText(fields.find(({ source }) => source === 'unit')?.value);
+  const bare = unit && stored.find(({ source, name = source }) => source === prefix && converterOf(name, unit));
+  if (bare) bare.unit ??= unit;
   // Use the topic's wildcard levels to tell fields apart, except for line protocol (which names its own series), and except for
   // `+` levels if the rule sets `metric`.
   const hasLevels = rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);
@@ -171,6 +178,8 @@ export function transform(
   const field = { source, value, name, unit: option(rule.units) ?? unit };
   const [scale, offset] = [option(rule.scale), option(rule.offset)];
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
+  // An offset would disguise the marker.
+  if (isProbeMarker(name, parseValue(value), field.unit) && !rescalesMarker(scale)) return [field];
   const scaled = Number(parseValue(value)) * (scale ?? 1) + (offset ?? 0);
   if (Number.isFinite(scaled)) return [{ ...field, value: Number(scaled.toPrecision(15)) }];
   issues.push({ field: source, reason: 'is not a number, so it cannot be scaled' });

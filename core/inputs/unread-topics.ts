@@ -51,6 +51,7 @@ export const unreadTopicSchema = z.object({
   account: z.string(),
   count: z.int().describe('Messages since the broker started.'),
   lastMs: z.number(),
+  keys: z.array(z.string()).optional().describe('Set if discovery reads the topic, but does not announce these keys.'),
   sample: z.string().optional().describe('The start of a recent payload. For operators only.'),
 });
 export type UnreadTopic = z.infer<typeof unreadTopicSchema>;
@@ -65,6 +66,7 @@ interface Entry {
   lastMs: number;
   sampledMs: number;
   sample: string;
+  keys?: string[];
 }
 
 /** Counts, in memory, the messages that no rule or decoder reads. Topics beyond the limits are only counted in `omitted`. */
@@ -96,6 +98,13 @@ export class UnreadTopics {
     entry.sample = bytes.toString('utf8', start, Math.min(end, start + UNREAD_LIMITS.sampleBytesMax));
   }
 
+  /** Counts a message of which only `keys` are unread. */
+  noteKeys(account: string, topic: string, bytes: Buffer, keys: string[]): void {
+    this.note(account, topic, bytes);
+    const entry = this.#byAccount.get(account)?.get(topic);
+    if (entry !== undefined) entry.keys = keys;
+  }
+
   /**
    * Lists the topics, with full samples only for those that match `sampled`. A topic that now has a rule stays until its space is
    * needed, so that changing the rule can use its sample.
@@ -104,10 +113,10 @@ export class UnreadTopics {
     const nowMs = this.#clock.wallMs();
     this.#sweep(nowMs, false);
     const topics = [...this.#byAccount].flatMap(([account, entries]) =>
-      [...entries].map(([topic, { count, lastMs, sample }]) => {
+      [...entries].map(([topic, { count, lastMs, sample, keys }]) => {
         const isWhole = sampled !== undefined && filterMatches(sampled, topic);
         const shown = hasSamples && { sample: isWhole ? sample : sample.slice(0, UNREAD_LIMITS.sampleCharsMax) };
-        return { topic, account, count, lastMs: Math.floor(lastMs), ...shown };
+        return { topic, account, count, lastMs: Math.floor(lastMs), ...(keys && { keys }), ...shown };
       }),
     );
     const omitted = nowMs - this.#omitted.lastMs > UNREAD_LIMITS.ageMsMax ? 0 : this.#omitted.count;

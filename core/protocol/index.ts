@@ -160,8 +160,9 @@ export {
   statedKindOf,
 } from './number-kinds.ts';
 export { DECLARE_KEY, type Declared } from './payload/declared.ts';
-export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
+export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
+export { isHumidity, isMarkerNumber, isProbeMarker, limitHumidity, rescalesMarker } from './payload/markers.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
 export { isUnixMs, sampleTime } from './payload/normalise.ts';

@@ -1,4 +1,11 @@
-import { isCorrecting, isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
+import {
+  isCorrecting,
+  isHumidity,
+  isRescaled,
+  limitHumidity,
+  type MetricSetting,
+  rescalesMarker,
+} from '../../core/protocol/index.ts';
 import { Column, FLAGS, interned, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
 import type { MetricSettings, Period } from './settings.ts';
 
@@ -24,6 +31,7 @@ interface Step {
   metric: string;
   field: number;
   isRescaled: boolean;
+  isHumidity: boolean;
   scale: number;
   offset: number;
   min: number;
@@ -56,6 +64,11 @@ export class Calibration implements Stage {
     this.#settings = settings;
   }
 
+  keepsMarker(key: string, metric: string, atMs: number): boolean {
+    const { min, scale } = this.#settings()?.at(key, atMs)?.settings.get(metric) ?? {};
+    return min !== undefined || rescalesMarker(scale);
+  }
+
   apply(batch: ReadingBatch, index: number, atMs: number): void {
     const shape = batch.shapes[index] as Shape;
     let program = PROGRAM.get(shape);
@@ -70,6 +83,7 @@ export class Calibration implements Stage {
       const step = steps[at] as Step;
       const raw = batch.values[first + step.field] as number;
       step.value = step.isRescaled ? calibrated(raw, step.scale, step.offset) : raw;
+      if (step.isRescaled && step.isHumidity) step.value = limitHumidity(raw, step.value);
       if (step.value >= step.min && step.value <= step.max) continue;
       step.value = Number.NaN;
       outside += `${at} `;
@@ -96,7 +110,17 @@ function programOf(shape: Shape, period: Period): Program {
 function stepOf(metric: string, field: number, setting: MetricSetting): Step {
   // The default range excludes a result that has overflowed, which no store accepts.
   const { scale = 1, offset = 0, min = -Number.MAX_VALUE, max = Number.MAX_VALUE } = setting;
-  return { metric, field, isRescaled: isRescaled(setting), scale, offset, min, max, value: 0 };
+  return {
+    metric,
+    field,
+    isRescaled: isRescaled(setting),
+    isHumidity: isHumidity(metric),
+    scale,
+    offset,
+    min,
+    max,
+    value: 0,
+  };
 }
 
 function cachedVariant(shape: Shape, program: Program, outside: string): Variant {

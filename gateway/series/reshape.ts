@@ -6,6 +6,8 @@ import { Shape } from './rows.ts';
 export interface Stage {
   /** `index` is the batch's last reading. `atMs` is its receive time, corrected for later steps of the broker's clock. */
   apply(batch: ReadingBatch, index: number, atMs: number): void;
+  /** Whether the stage judges a marker, such as -127 °C, in this metric of the device `key`, so that decoding must keep it. */
+  keepsMarker?(key: string, metric: string, atMs: number): boolean;
 }
 
 export interface ShapeChange {

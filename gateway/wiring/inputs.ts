@@ -14,7 +14,7 @@ import type { Clock } from '../../core/time/index.ts';
 
 export interface InputParts {
   decode: InputDecoder;
-  /** Lists the topics on which accounts that use discovery have published, but which no discovery message announced. */
+  /** Lists the topics on which accounts that use discovery have published, but which no discovery message announced, in whole or part. */
   unread(sampled: string | undefined): UnreadList;
 }
 
@@ -25,18 +25,34 @@ export function createInputParts(
   addedRules: () => readonly InputRule[],
 ): InputParts {
   const testFor = forAddedRules(config, unreadTest);
-  const decode = createInputs(config, store, ({ topic, account, payload }) => {
-    if (testFor(addedRules())(topic)) table.note(account, topic, asBuffer(payload));
+  const isUnread = (topic: string): boolean => testFor(addedRules())(topic);
+  let trialKeys: string[] | undefined;
+  const decode = createInputs(config, store, ({ topic, account, payload, isTrial }, keys) => {
+    if (isTrial) trialKeys = keys;
+    if (isTrial || keys?.length === 0 || !isUnread(topic)) return;
+    if (keys === undefined) table.note(account, topic, asBuffer(payload));
+    else partial.noteKeys(account, topic, asBuffer(payload), keys);
   });
   // Decodes the sample again, since a state message may have arrived before its discovery message.
   const isAnnounced = (topic: string, account: string, sample: string): boolean => {
+    trialKeys = undefined;
     try {
       const trial = { topic, account, payload: Buffer.from(sample), receivedMs: clock.wallMs(), isTrial: true };
-      return Boolean(decode(trial)?.length);
+      return Boolean(decode(trial)?.length || trialKeys);
     } catch {
       return true;
     }
   };
-  const table: UnreadTopics = new UnreadTopics(clock, (topic) => testFor(addedRules())(topic), isAnnounced);
-  return { decode, unread: (sampled) => table.list(true, sampled) };
+  const table: UnreadTopics = new UnreadTopics(clock, isUnread, isAnnounced);
+  // A table of its own, so that topics that are partly stored never displace those that are not.
+  const partial: UnreadTopics = new UnreadTopics(
+    clock,
+    isUnread,
+    (...sample) => !isAnnounced(...sample) || trialKeys?.length === 0,
+  );
+  const unread = (sampled: string | undefined): UnreadList => {
+    const { topics, omitted } = table.list(true, sampled);
+    return { topics: [...topics, ...partial.list(true, sampled).topics], omitted };
+  };
+  return { decode, unread };
 }

@@ -82,6 +82,8 @@ export interface ReadingsOptions {
   asked?: number;
   /** The client for the stores that serve queries, if they form a store group. */
   group?: BehindNoticesOptions['group'] | undefined;
+  /** Answers queries for all of the site's readings. */
+  reader?: Pick<TimeSeriesStore, 'query'>;
   letters: DeadLetterStore;
   /** QoS 1 by default; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string, retain: boolean, qos?: 0 | 1) => Promise<void>;
@@ -276,6 +278,7 @@ export class Readings {
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         declarations: options.declarations,
+        lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
         stages: [new Calibration(() => devices.state?.settings), new FormulaStage(() => devices.state)],
         assertRoom: () => this.#maintenance.bounds.assertRoom(),
         // Syncs at once if the store is down (the broker may drop its copy) or the buffer is half full (a later write may be

@@ -91,7 +91,7 @@ describe("a new user's first month on three nodes", () => {
 
   it("corrects a sensor that reads 0.7 °C high, and ignores a DS18B20's -127", async () => {
     await publish(leader, 'cellar', cellar(20.7));
-    await publish(leader, 'freezer', probe(-18, -127, -18.5));
+    await publish(leader, 'freezer', probe(-18, 85, -18.5));
     // Half a kWh each hour for three days. For six hours of the second, the meter reports 0.
     const meter = Array.from({ length: 73 }, (_, hour) => ({
       ts: todayMs - 3 * DAY_MS + hour * HOUR_MS,
@@ -131,14 +131,14 @@ describe("a new user's first month on three nodes", () => {
   });
 
   it('deletes a spike', async () => {
-    const command = 'data delete --device freezer --metric temperature --value -127';
-    expect(await documented(survivor, command, '--dry-run')).toContain('-127');
-    expect(await stored(survivor, 'freezer')).toEqual([-18, -127, -18.5]);
+    const command = 'data delete --device freezer --metric temperature --value 85';
+    expect(await documented(survivor, command, '--dry-run')).toContain('85');
+    expect(await stored(survivor, 'freezer')).toEqual([-18, 85, -18.5]);
     await documented(survivor, command, '--yes');
     expect(await stored(survivor, 'freezer')).toEqual([-18, -18.5]);
     // The deletion waits for the dead node, and will run again.
     const file = join(survivor.dataDir, 'freezer.csv');
-    writeFileSync(file, `time,device,temperature\n${new Date(todayMs - DAY_MS).toISOString()},freezer,-127\n`);
+    writeFileSync(file, `time,device,temperature\n${new Date(todayMs - DAY_MS).toISOString()},freezer,85\n`);
     const refused = await lattice('store', 'import', file, '--data', survivor.dataDir);
     expect(refused.stderr).toContain('an unfinished deletion covers readings of freezer');
     expect(await stored(survivor, 'freezer')).toEqual([-18, -18.5]);
@@ -174,7 +174,7 @@ describe("a new user's first month on three nodes", () => {
   it('has sent every reading to a script', async () => {
     await eventually(async () => expect(streamed.size).toBe(sent));
     expect(streamedOf('cellar')).toEqual([20.7, 21, null, 22, null]);
-    expect(streamedOf('freezer')).toEqual([-18, -127, -18.5, -20]);
+    expect(streamedOf('freezer')).toEqual([-18, 85, -18.5, -20]);
     expect(streamedOf(NEW_SENSOR)).toEqual([-19]);
     expect(streamedOf('heater', 'energy')).toHaveLength(73);
   });
@@ -196,6 +196,6 @@ describe("a new user's first month on three nodes", () => {
       const { code, stderr } = await lattice('store', 'import', file, '--data', survivor.dataDir);
       expect(code, stderr).toBe(0);
     });
-    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([-127, -18, -18.5, -19, -20]));
+    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([85, -18, -18.5, -19, -20]));
   });
 });

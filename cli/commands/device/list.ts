@@ -69,7 +69,9 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
       if (rows.length > 0) sections.push(table(headings, rows));
     }
     const all = (await inputsIfKnown(admin.endpoints))?.unread ?? [];
-    const unread = all.filter(({ account }) => account === device.device);
+    const unread = all.filter(
+      ({ account, keys }) => account === device.device || (keys && device.device.startsWith(`${account}.`)),
+    );
     sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
     return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
   });

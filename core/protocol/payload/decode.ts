@@ -1,5 +1,6 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
+import { removeMarkers } from './markers.ts';
 import { deviceId } from './names.ts';
 import { normaliseSample, statePayload } from './normalise.ts';
 import { decodeBackfill, decodeMetric, decodeState } from './own-topics.ts';
@@ -15,19 +16,37 @@ export interface DecodeOptions {
   inputs?: InputDecoder | undefined;
   /** Accounts whose messages may name any device. Default: all. */
   trustedAccounts?: readonly string[] | undefined;
+  /** Whether the user's settings decide what a marker, such as -127 °C, means in this field. Default: never. */
+  keepsMarker?: (update: DeviceUpdate, field: string, message: InputMessage) => boolean;
+}
+
+/** An empty message here ends the account's expired `off_delay` timers. Like any empty metric, it is ignored by release 0.3.0. */
+export function offDelayTopic(site: string, account: string): string {
+  return `${MESH_ROOT}/${site}/${account}/$off_delay`;
 }
 
 const META_LENGTH_MAX = { name: 128, manufacturer: 128, model: 128, software: 64 };
 
 /** Turns a message into readings and device state; [] if it has none. Throws a LatticeError if the whole message is invalid. */
 export function decodeMessage(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
+  const updates = decodeUpdates(message, options);
+  for (const update of updates)
+    if (update.reading) removeMarkers(update.reading, (field) => options.keepsMarker?.(update, field, message));
+  return updates;
+}
+
+function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
   const { topic, payload, receivedMs } = message;
   const context = { timeZone: options.timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0) };
   try {
     const own = parseMeshTopic(topic);
     if (own?.kind === 'state') return decodeState(own, payload, context);
     if (own !== undefined) return own.kind === 'backfill' ? decodeBackfill(own, payload, context) : [];
-    if (topic.startsWith(`${MESH_ROOT}/`)) return decodeFreeTopic(message, context);
+    if (topic.startsWith(`${MESH_ROOT}/`) && !message.isOffDelay) {
+      const account = payload.length === 0 && options.inputs && topic.split('/')[3];
+      if (!account || topic !== offDelayTopic(options.site, account)) return decodeFreeTopic(message, context);
+      return decodeUpdates({ ...message, account, isOffDelay: true }, options);
+    }
     const observations = options.inputs?.(message, (named) => sourceOf(named, message.account, options));
     if (observations === undefined) throw new LatticeError('TOPIC_INVALID', `No input decodes the topic ${topic}.`);
     return observations.map((observation) => updateOf(observation, message.account, options, context));
@@ -71,6 +90,7 @@ function updateOf(
 ): DeviceUpdate {
   const { device: name, input, address, availability, basis } = observation;
   const { site, device } = sourceOf(observation, account, options);
+  if (observation.isRepeat) return { site, device, input, isRepeat: true };
   const label = device === name ? undefined : labelOf(name);
   const meta = observation.meta && metaOf(observation.meta);
   const toPayload = (): string => statePayload({ time: observation.time, ...observation.values }, observation.units);

@@ -67,6 +67,8 @@ export interface Observation extends Sample {
   /** The decoder's name. */
   input: string;
   basis?: Basis | undefined;
+  /** The message is a copy of an earlier one, and is only counted. */
+  isRepeat?: true;
   /** Where the device takes switch commands; see `Switching` in core/inputs. */
   address?: string | undefined;
   availability?: 'online' | 'offline' | undefined;
@@ -81,6 +83,10 @@ export interface InputMessage {
   account: string;
   /** A dry run: decoders use earlier declarations, but keep no state from this message. */
   isTrial?: boolean;
+  /** Distinguishes messages with the same receive time. */
+  tieBreak?: number;
+  /** Set by `decodeMessage` for a message on the account's `offDelayTopic`. */
+  isOffDelay?: true;
 }
 
 /** Returns [] to ignore a message and undefined for an unknown topic. Throws a LatticeError to reject it. */
@@ -140,6 +146,7 @@ export interface DeviceUpdate {
   /** The name in the message, if a gateway has applied a rename to `device`. */
   ownName?: string | undefined;
   reading?: NormalReading | undefined;
+  isRepeat?: true;
   availability?: 'online' | 'offline' | undefined;
   meta?: Partial<DeviceMeta> | undefined;
   /** Set if this reading was rejected; the message's other readings are unaffected. */

@@ -48,6 +48,16 @@ export class SharedStore implements DeclarationStore {
     });
   }
 
+  /** Calls `listener` for each scope that has this declaration, now and whenever it changes on any gateway. */
+  follow(name: string, listener: (scope: string) => void): void {
+    const { state } = this.#shared;
+    const followed = placeOf('', name).leaf;
+    state.onChange(({ collection, key, leaf }) => {
+      if (collection === COLLECTION && leaf === followed) listener(key);
+    });
+    for (const doc of state.docs(COLLECTION)) if (doc.leaf(followed) !== undefined) listener(doc.key);
+  }
+
   get #shared(): SharedState {
     if (this.#opened !== undefined) return this.#opened;
     throw new LatticeError('STATE_BEHIND', 'The declarations are not loaded yet.');

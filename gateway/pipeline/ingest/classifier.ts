@@ -1,4 +1,4 @@
-import { type StampedReading, TIME_QUALITIES, type TimeQuality } from '../../../core/protocol/index.ts';
+import { isProbeMarker, type StampedReading, TIME_QUALITIES, type TimeQuality } from '../../../core/protocol/index.ts';
 import {
   Column,
   DeviceRow,
@@ -10,6 +10,7 @@ import {
   type Shape,
 } from '../../series/index.ts';
 import { type DedupIndex, fingerprintOf, type ReadingKey } from '../accounting/index.ts';
+import { STAMPS, Stamps, stampOf } from './stamps.ts';
 
 export type Verdict =
   | 'new'
@@ -22,17 +23,12 @@ export type Verdict =
   /** Sent a second time by the device. */
   | 'duplicate';
 
-/** Timestamps remembered per device; an overwrite of an older point is not noticed. */
-const STAMPS_MAX = 256;
-/** A remembered timestamp stores `seq % FRACTIONS` in its fractional part. A double has 11 bits to spare beside a Unix time in ms. */
-const FRACTIONS = 2_048;
+/** All devices' stamps are trimmed after this many were added beyond their minimum, so that at most twice as many are kept. */
+const EXTRA_STAMPS_MAX = 131_072;
 
 interface History {
   shard: number;
-  /** The device's recent timestamps, as a ring buffer. */
-  stamps: number[];
-  count: number;
-  newest: number;
+  stamps: Stamps;
   /** Identifies the latest reading that reused a sequence number, so that a retry of it is recognized as a duplicate. */
   last: string | undefined;
   /** The latest numbered readings of a device that the dedup index does not track, oldest first. */
@@ -55,7 +51,13 @@ class Cursor {
 
   /** Without the effect of metric settings, which may have changed between a reading and its retry. */
   get metrics(): StampedReading['metrics'] {
-    return decodedFields(this.batch, this.index);
+    const fields = decodedFields(this.batch, this.index);
+    for (const name in fields) {
+      if (!isProbeMarker(name, fields[name])) continue;
+      delete fields[name];
+      fields['unavailable'] = `${fields['unavailable'] ?? ''} ${name}`.trim();
+    }
+    return fields;
   }
 }
 
@@ -63,6 +65,7 @@ export class Classifier {
   readonly #dedupIndex: DedupIndex;
   readonly #table: SeriesTable;
   readonly #reading = new Cursor();
+  #extraStamps = 0;
 
   constructor(dedupIndex: DedupIndex, table: SeriesTable) {
     this.#dedupIndex = dedupIndex;
@@ -74,7 +77,7 @@ export class Classifier {
     const row = (batch.shapes[index] as Shape).device;
     if (row.isProbe) return 'new';
     const isKeyedByTime = batch.tieBreak[index] === NONE;
-    const isRepeated = isKeyedByTime && noteStamp(batch, index);
+    const isRepeated = isKeyedByTime && this.#noteStamp(batch, index);
     const name = isTracked(batch, index) ? (batch.strings[batch.boot[index] as number] as string) : undefined;
     const boot = name === undefined ? undefined : this.#dedupIndex.bootAt(row, name);
     if (boot === undefined) return isRepeated ? 'overwrite' : 'new';
@@ -99,6 +102,15 @@ export class Classifier {
     return history.last === before ? 'duplicate' : 'renumbered';
   }
 
+  /** Remembers the reading's timestamp, and returns whether a recent point of the device has the same one. */
+  #noteStamp(batch: ReadingBatch, index: number): boolean {
+    const { stamps } = historyOf(batch, index);
+    if (!stamps.add(stampOf(batch.tsMs[index] as number, batch.seq[index] as number))) return true;
+    if (stamps.size > STAMPS.min && ++this.#extraStamps % EXTRA_STAMPS_MAX === 0)
+      for (const row of this.#table.rows()) HISTORY.get(row)?.stamps.trim();
+    return false;
+  }
+
   /** Recognizes a retry among a device's latest readings, from memory alone. */
   isRecentRetry(batch: ReadingBatch, index: number): boolean {
     if (batch.boot[index] === NONE || batch.seq[index] === NONE) return false;
@@ -107,7 +119,7 @@ export class Classifier {
     const history = historyOf(batch, index);
     history.recent ??= new Set();
     if (history.recent.has(key)) return true;
-    if (history.recent.add(key).size > STAMPS_MAX)
+    if (history.recent.add(key).size > STAMPS.min)
       history.recent.delete(history.recent.values().next().value as string);
     return false;
   }
@@ -119,21 +131,15 @@ export class Classifier {
   }
 }
 
-/** Remembers the reading's timestamp, and returns whether a recent point of the device has the same one. */
-function noteStamp(batch: ReadingBatch, index: number): boolean {
-  const history = historyOf(batch, index);
-  const stamp = (batch.tsMs[index] as number) + (Math.max(0, batch.seq[index] as number) % FRACTIONS) / FRACTIONS;
-  if (stamp > history.newest) history.newest = stamp;
-  else if (history.stamps.includes(stamp)) return true;
-  history.stamps[history.count++ % STAMPS_MAX] = stamp;
-  return false;
+/** Whether the classifier may have forgotten an earlier point with the reading's timestamp. */
+export function isBeyondMemory(batch: ReadingBatch, index: number): boolean {
+  return (batch.tsMs[index] as number) <= historyOf(batch, index).stamps.horizon;
 }
 
 function historyOf(batch: ReadingBatch, index: number): History {
   const row = (batch.shapes[index] as Shape).device;
   return (
-    HISTORY.get(row) ??
-    HISTORY.set(row, { shard: batch.shard[index] as number, stamps: [], count: 0, newest: 0, last: undefined })
+    HISTORY.get(row) ?? HISTORY.set(row, { shard: batch.shard[index] as number, stamps: new Stamps(), last: undefined })
   );
 }
 

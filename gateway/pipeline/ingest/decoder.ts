@@ -30,10 +30,12 @@ import type { DedupIndex, Outcomes } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import { eraOf, isOnEarlierClock, type Taken } from '../retime/index.ts';
 import type { Appendable } from './appender.ts';
-import { Classifier, isTracked, type Verdict } from './classifier.ts';
+import { Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
+import type { OldReading } from './overwrites.ts';
 import { Plans, Scanner } from './plans/index.ts';
 import { sourceFlags } from './source-flags.ts';
+import { stampOf } from './stamps.ts';
 
 type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
@@ -74,6 +76,8 @@ export interface Refusal extends InputMessage {
 
 export interface Decoded extends Appendable, Taken {
   refusals: Refusal[];
+  /** Readings that count as new, but may overwrite a stored point. */
+  old: OldReading[];
 }
 
 export interface DecodedMessage {
@@ -153,6 +157,11 @@ export class Decoder {
   constructor(options: DecoderOptions) {
     this.#options = options;
     this.#decoding = { site: '', timeZone: 'UTC', ...options.decoding };
+    this.#decoding.keepsMarker = (update, field, { receivedMs, era }: InputMessage & Pick<Arrival, 'era'>) => {
+      const key = deviceKey(update.site, this.#nameOf(update, receivedMs) ?? update.device);
+      const atMs = receivedMs + (era?.offsetsMs.at(-1) ?? 0);
+      return options.stages?.some((stage) => stage.keepsMarker?.(key, field, atMs)) === true;
+    };
     this.#classifier = new Classifier(options.dedupIndex, options.table);
     this.#plans = new Plans(this.#decoding);
   }
@@ -351,13 +360,20 @@ export class Decoder {
       try {
         const name = this.#nameOf(update, arrival.receivedMs);
         const named = name === undefined ? update : { ...update, device: name, ownName: update.device };
-        this.#takeUpdate(named, arrival, isBackfill || isOlder);
+        if (update.isRepeat) this.#noteRepeat(named, arrival);
+        else this.#takeUpdate(named, arrival, isBackfill || isOlder);
       } catch (error) {
         this.#refuse(update, updates.length > 1 || isBackfill ? partOf(arrival, update) : arrival, error);
       }
       if (updates.length > 1) arrival = { ...arrival, tieBreak: arrival.tieBreak + READING_STRIDE };
     }
     return updates.length === 1 ? updates[0] : undefined;
+  }
+
+  #noteRepeat(source: Source, { counts }: Counting): void {
+    if (counts !== undefined) counts.duplicates++;
+    this.#options.dedupIndex.countDuplicate();
+    this.#options.onRepeated?.(source, 'duplicate');
   }
 
   /** `isHistory`: the reading describes the device at its timestamp, not at its receipt. */
@@ -419,6 +435,8 @@ export class Decoder {
     const verdict = isRetry ? 'duplicate' : this.#classifier.classify(batch, index, mayBeReplay);
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
+    if (counts !== undefined && verdict === 'new' && !mayBeReplay && !row.isProbe && isOld(batch, index, resumedMs))
+      this.#decoded.old.push({ row, counts, stamp: stampOf(batch.tsMs[index] as number, batch.seq[index] as number) });
     eras[index] = era;
     if (verdict !== 'duplicate') return;
     this.#options.dedupIndex.countDuplicate();
@@ -430,7 +448,7 @@ export class Decoder {
 }
 
 function emptyDecoded(capacity: number): Decoded {
-  return { batch: new ReadingBatch(capacity), eras: new Array(capacity), records: [], refusals: [] };
+  return { batch: new ReadingBatch(capacity), eras: new Array(capacity), records: [], refusals: [], old: [] };
 }
 
 function isSetBack(era: ClockEra | undefined): era is ClockEra {
@@ -459,6 +477,14 @@ function partOf(arrival: Arrival, { site, device, toPayload }: DeviceUpdate): Ar
   return { ...arrival, topic: meshTopic(site, device, 'state'), payload: Buffer.from(toPayload?.() ?? '{}') };
 }
 
+/** Whether only the store knows if a point with the reading's timestamp exists. */
+function isOld(batch: ReadingBatch, index: number, resumedMs = 0): boolean {
+  if (batch.tieBreak[index] !== NONE || isTracked(batch, index)) return false;
+  // A message that was read before a crash or failover would find its own point.
+  if ((batch.receivedMs[index] as number) < resumedMs) return false;
+  return (batch.tsMs[index] as number) < resumedMs || isBeyondMemory(batch, index);
+}
+
 function markPlain(batch: ReadingBatch, index: number): void {
   batch.flags[index] = (batch.flags[index] as number) | FLAGS.plain;
 }
@@ -479,8 +505,8 @@ function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Ve
   // A reading that may be a retry of a committed one is counted as `uncertain` below. A reading that was given sub-millisecond
   // digits (`tieBreak`) is always a new point.
   if (batch.tieBreak[index] !== NONE) return;
-  const isOld = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
-  if (verdict === 'replay' || (verdict === 'new' && isOld)) counts.uncertain++;
+  const isEarlier = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
+  if (verdict === 'replay' || (verdict === 'new' && isEarlier)) counts.uncertain++;
 }
 
 /** The record of a gap or health report; undefined for messages that are not stored. */

@@ -1,13 +1,17 @@
 import { parseShardTopic } from '../../../core/protocol/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
+import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import type { Taken } from '../retime/index.ts';
 import { Appender, type AppenderOptions } from './appender.ts';
 import { type Arrival, type Decoded, Decoder, type DecoderOptions, type Refusal } from './decoder.ts';
 import type { Fetched } from './fetched.ts';
+import { type OldReading, OverwriteLookup } from './overwrites.ts';
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
+  /** The store in which to look up old readings; undefined while it is down. */
+  lookupStore?: () => Pick<TimeSeriesStore, 'query'> | undefined;
   /** No timestamp is rejected as being in the future while this is false. Default: always true. */
   knowsTime?: (() => boolean) | undefined;
   /** Saves an invalid message as a dead letter. The message is acknowledged once the result resolves. Never rejects. */
@@ -22,6 +26,7 @@ export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'ob
 export class Intake extends Appender {
   readonly #options: IntakeOptions;
   readonly #decoder: Decoder;
+  readonly #overwrites: OverwriteLookup;
   #tieBreak = 0;
   /** The latest append in progress. A duplicate waits for it, so that it is not acknowledged before the original is durable. */
   #lastTaken: Promise<void> | undefined;
@@ -30,6 +35,7 @@ export class Intake extends Appender {
     super(options, takenPosition);
     this.#options = options;
     this.#decoder = new Decoder(options);
+    this.#overwrites = new OverwriteLookup(options.clock);
   }
 
   get counters(): { received: number; refused: number } {
@@ -53,6 +59,7 @@ export class Intake extends Appender {
     const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs());
     const saved = declarations?.save(buffer.end);
     decoded.records.push(...extra);
+    if (decoded.old.length > 0) await this.#countOverwrites(decoded.old);
     if (!isEmpty(decoded)) await this.append(decoded, signal);
     await Promise.all([saved, ...decoded.refusals.map(onRefused)]);
     if (decoded.eras.some(Boolean) || decoded.refusals.some(({ era }) => era))
@@ -95,6 +102,14 @@ export class Intake extends Appender {
     }
     await this.#lastTaken;
     return decoded.refusals;
+  }
+
+  async #countOverwrites(old: readonly OldReading[]): Promise<void> {
+    const store = this.#options.lookupStore?.();
+    for (const { row, counts } of store ? await this.#overwrites.find(old, store) : []) {
+      counts.overwritten++;
+      this.#options.onRepeated?.(row, 'overwrite');
+    }
   }
 
   #nowMs(): number {

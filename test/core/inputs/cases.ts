@@ -19,7 +19,7 @@ export interface Case {
     fields?: Record<string, number | string>;
     ageS?: number;
     /** Values that must be stored, under any field name. */
-    values?: number[];
+    values?: (number | string)[];
     /** Values that must all be stored in the same field. */
     sameField?: number[];
     /** Values that must each be stored in a different field. */

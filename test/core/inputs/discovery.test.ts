@@ -8,6 +8,8 @@ import {
   inputsSchema,
 } from '../../../core/inputs/index.ts';
 import { decodeMessage } from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { createInputParts } from '../../../gateway/wiring/inputs.ts';
 import { decoder, summary } from './support.ts';
 
 function account(config: Parameters<typeof decoder>[0] = {}) {
@@ -142,4 +144,34 @@ test('can be turned off, or given another prefix', () => {
   const { send } = account({ aliases });
   send('ha/sensor/d/t/config', { stat_t: 'ha/sensor/d/t/state' });
   expect(summary(send('ha/sensor/d/t/state', 1))).toEqual([['d', { t: 1 }]]);
+});
+
+test.each([
+  [{ stat_cla: 'total' }, 'net'],
+  [{ stat_cla: 'total', lrst_val_tpl: '{{ value_json.since }}' }, 'counter'],
+  [{ stat_cla: 'measurement' }, 'measurement'],
+  [{}, undefined],
+])('takes the kind of metric from %j', (config, kind) => {
+  const { send, announce } = account();
+  announce('sensor/d/energy', { stat_t: 'hub/e', ...config });
+  expect(send('hub/e', 1)[0]?.reading?.roles?.['energy']).toBe(kind);
+});
+
+test('labels a battery flag by its meaning', () => {
+  const { send, announce } = account();
+  announce('binary_sensor/d/ok', { stat_t: 'hub/b', dev_cla: 'battery', name: 'Battery' });
+  expect(send('hub/b', 'ON')[0]?.reading?.labels).toEqual({ 'binary_sensor.ok': 'Battery low' });
+});
+
+test('lists the keys that nothing announces, until something does', () => {
+  const { decode, unread } = createInputParts(inputsSchema.parse({}), volatileStore(), systemClock, () => []);
+  const send = (topic: string, json: object) =>
+    decode({ topic, payload: Buffer.from(JSON.stringify(json)), account: 'hub', receivedMs: 1 });
+  const announce = (path: string) =>
+    send(`homeassistant/sensor/d/${path}/config`, { stat_t: 'hub/data', val_tpl: `{{ value_json.${path} }}` });
+  announce('hc.flow');
+  send('hub/data', { time: 5, hc: { flow: 40, back: 30 }, outside: 3 });
+  expect(unread(undefined).topics).toMatchObject([{ topic: 'hub/data', keys: ['hc.back', 'outside'] }]);
+  for (const path of ['hc.back', 'outside']) announce(path);
+  expect(unread(undefined).topics).toEqual([]);
 });

@@ -108,3 +108,35 @@ test("uses the corrected receive time after a step of the broker's clock", async
   const eras = [{ run: 'r', tag: 1, fromMs: 0, earliestMs: 0, offsetsMs: [LATER_MS], isOpen: true }];
   expect(pipeline(settings, { eras }).decode(['{"temperature":21.7}', 5]).fields[0]).toMatchObject({ temperature: 21 });
 });
+
+test('keeps a calibrated humidity within 0 to 100%, without disguising a faulty one', async () => {
+  const { decode } = await siteWith({ humidity: { offset: 3 }, humidity_2: { offset: -3 } });
+  const { fields } = decode(
+    ...[1, 99, 6_553.5].map((raw): Message => [`{"humidity":${raw},"humidity_2":${raw}}`, LATER_MS]),
+  );
+  expect(fields.map((each) => [each['humidity'], each['humidity_2']])).toEqual([
+    [4, 0],
+    [100, 96],
+    [undefined, undefined],
+  ]);
+});
+
+test.each([
+  [{ offset: 1 }, undefined],
+  [{ scale: 0.1 }, -12.7],
+  [{ min: -200 }, -127],
+])('with %j, a planned -127 is %s', async (temperature, value) => {
+  const { decode, calls } = await siteWith({ temperature });
+  const { fields } = decode(...[4, 5, -127, 6].map((raw): Message => [`{"temperature":${raw}}`, LATER_MS]));
+  expect([fields[2]?.['temperature'], calls.general]).toEqual([value, 2]);
+});
+
+test('a plan does not store the marker in °F', async () => {
+  const { decode, calls } = await siteWith({});
+  const { fields } = decode(
+    ...[50, 50, -196.6, 50].map(
+      (raw): Message => [`{"DS18B20":{"Temperature":${raw}},"TempUnit":"F"}`, LATER_MS, 'tele/d/SENSOR'],
+    ),
+  );
+  expect([fields.map((each) => each['temperature']), calls.general]).toEqual([[10, 10, undefined, 10], 2]);
+});

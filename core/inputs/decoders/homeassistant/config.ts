@@ -20,6 +20,9 @@ export interface Reader {
   quantity?: string | undefined;
   type?: 'number' | 'text' | undefined;
   role?: FieldRole | undefined;
+  /** A role that release 0.3.0 does not know, and so must not find in `role`. */
+  kind?: FieldRole | undefined;
+  offDelayMs?: number | undefined;
   /** Whether the device is online only while all of its availability topics say so. */
   needsAll?: boolean | undefined;
 }
@@ -37,7 +40,8 @@ export interface Entity {
 const ABBREVIATIONS = new Map(Object.entries({
   avty: 'availability', avty_mode: 'availability_mode', avty_t: 'availability_topic', avty_tpl: 'availability_template',
   cmps: 'components', cns: 'connections', dev: 'device', dev_cla: 'device_class', ent_cat: 'entity_category', ids: 'identifiers',
-  mdl: 'model', mf: 'manufacturer', ops: 'options', p: 'platform', pl_avail: 'payload_available', pl_not_avail: 'payload_not_available',
+  mdl: 'model', mf: 'manufacturer', off_dly: 'off_delay', ops: 'options', p: 'platform', pl_avail: 'payload_available',
+  pl_not_avail: 'payload_not_available', lrst_val_tpl: 'last_reset_value_template',
   pl_off: 'payload_off', pl_on: 'payload_on', stat_cla: 'state_class', stat_off: 'state_off', stat_on: 'state_on',
   stat_t: 'state_topic', sw: 'sw_version', t: 'topic', unit_of_meas: 'unit_of_measurement', val_tpl: 'value_template',
 }));
@@ -48,6 +52,11 @@ const METRIC_OF_CLASS = new Map([
   ['carbon_dioxide', 'co2'],
   ['precipitation', 'rain'],
   ['precipitation_intensity', 'rain_rate'],
+]);
+const KIND_OF_CLASS = new Map<unknown, FieldRole>([
+  ['total', 'net'],
+  ['measurement', 'measurement'],
+  ['measurement_angle', 'measurement'],
 ]);
 /** Units that are not converted: K is mostly a temperature difference, and bar and psi a pipe's pressure rather than the air's. */
 const UNCONVERTED = ['K', 'bar', 'psi'];
@@ -111,6 +120,12 @@ function availabilityOf(config: JsonObject, device: string): Entity['availabilit
   });
 }
 
+/** Such a sensor is on when the battery is low, whatever its name. Alerts recognize it by this label. */
+function lowBatteryLabel(name = 'Battery'): string {
+  if (/battery low$/i.test(name)) return name;
+  return /^battery$/i.test(name) ? 'Battery low' : `${name.slice(0, 80)}: battery low`;
+}
+
 function stateOf(config: JsonObject, device: string, object: string, deviceClass: string): Reader {
   const { platform, state_class: stateClass } = config;
   const reader = { device, label: asText(config['name']), steps: stepsOf(config['value_template']) };
@@ -118,7 +133,13 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
   const marked = config['entity_category'] === 'diagnostic' ? 'diagnostic' : undefined;
   if (platform === 'binary_sensor' || platform === 'switch') {
     const states = ['on', 'off'].map((word) => stateText(config[`state_${word}`] ?? config[`payload_${word}`] ?? word));
-    return states[0] === 'online' ? { ...reader, states } : { ...reader, states, field: id, role: marked ?? 'state' };
+    if (platform === 'binary_sensor' && deviceClass === 'battery') reader.label = lowBatteryLabel(reader.label);
+    const delayMs = Math.round(1_000 * Number(asText(config['off_delay'])));
+    const offDelayMs =
+      platform === 'binary_sensor' && Number.isSafeInteger(delayMs) && delayMs >= 0 ? delayMs : undefined;
+    return states[0] === 'online'
+      ? { ...reader, states }
+      : { ...reader, states, offDelayMs, field: id, role: marked ?? 'state' };
   }
   if (deviceClass === 'enum' || config['options'] !== undefined)
     return { ...reader, field: id, type: 'text', role: marked ?? 'state' };
@@ -137,5 +158,11 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
     quantity: isKnown && isMain ? metric : undefined,
     type: (unit ?? stateClass) || platform === 'number' ? 'number' : undefined,
     role: marked ?? (stateClass === 'total_increasing' ? 'counter' : undefined),
+    // A total with a time of last reset restarts, so a fall is no export.
+    kind: marked
+      ? undefined
+      : stateClass === 'total' && config['last_reset_value_template']
+        ? 'counter'
+        : KIND_OF_CLASS.get(stateClass),
   };
 }

@@ -4,6 +4,8 @@ import { type Field, reportOf } from '../../fields.ts';
 import { stateText } from './config.ts';
 import { type Slot, slotsOf } from './declare.ts';
 import { extract } from './extract.ts';
+import { setOffTimer } from './off-delay.ts';
+import { unannouncedKeys } from './unannounced.ts';
 
 /** Decodes a message on the topic `path`. Returns undefined if no discovery message has announced that topic. */
 export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
@@ -13,14 +15,24 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
   if (payload.byteLength === 0) return [];
   const text = payloadText(payload);
   const json = slots.some(({ steps }) => steps?.[0]?.[0] === 'value_json') ? parsePayload(payload) : undefined;
-  return [...Map.groupBy(slots, ({ device }) => device)].flatMap(([device, readers]) => {
+  if (slots.some(({ field }) => field))
+    message.onUnreadKeys?.(
+      unannouncedKeys(
+        json,
+        slots.map(({ steps }) => steps).filter((steps) => steps !== null),
+      ),
+    );
+  const missed: Report[] = [];
+  const reports = [...Map.groupBy(slots, ({ device }) => device)].flatMap(([device, readers]) => {
     const fields: Field[] = [];
     const report: Report = { device };
     for (const slot of readers) {
-      const { steps, field, unit, quantity, role, label } = slot;
+      const { steps, field, unit, quantity, role = slot.kind, label, offDelayMs } = slot;
       const raw = steps === null ? null : extract(steps, text, json);
       if (raw === undefined) continue;
       const value = raw === null ? null : typedValue(raw, slot);
+      // An RF bridge sends the codes of all its sensors on one topic, and another sensor's code says nothing about this one.
+      if (value === undefined && offDelayMs !== undefined) continue;
       if (field === undefined) {
         if (typeof value === 'boolean') report.availability = availabilityOf(message, slot, value);
         continue;
@@ -29,11 +41,14 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
       const name = first === field && isSole ? (quantity as string) : field;
       // Give an id to a field that may get a metric's name. The id pins its stored name, so that a sensor added later cannot take
       // it.
-      const id = first === field || (/^\w+$/.test(field) && metricOf(field)) ? field : undefined;
+      const id =
+        first === field || offDelayMs !== undefined || (/^\w+$/.test(field) && metricOf(field)) ? field : undefined;
       // Keep a sensor's `on` or `off` as text; only binary sensors and switches are booleans.
       const isText =
         slot.type === 'text' || (typeof value === 'string' && typeof parseValue(value) === 'boolean') || undefined;
       fields.push({ source: field, name, id, label, value: value ?? null, unit, role, isText });
+      if (offDelayMs !== undefined && typeof value === 'boolean')
+        missed.push(...setOffTimer(message, { device, field }, value ? offDelayMs : undefined));
       if (steps !== null && value !== undefined) continue;
       const reason =
         steps === null
@@ -46,6 +61,7 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
     declared.set(`seen/${device}`, true);
     return reportOf({ ...report, meta: declared.get(`meta/${device}`) }, fields);
   });
+  return [...reports, ...missed];
 }
 
 /** Converts a raw value to the entity's declared type; undefined if it does not fit. */

@@ -3,6 +3,7 @@ import { isObject, metricOf, parsePayload, parseTimestamp } from '../../../proto
 import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
 import { Measurements } from './measurements.ts';
+import { isRepeated } from './repeats.ts';
 
 /* Decodes the uplinks of LoRaWAN network servers, where a codec has already turned the device's bytes into fields. */
 
@@ -16,28 +17,33 @@ interface Uplink {
   /** One entry for each LoRaWAN gateway that received the uplink. */
   receptions: unknown;
   frameCount: unknown;
+  /** Changes when the device joins again, and restarts its frame count. */
+  session: unknown;
 }
 
 /** https://www.thethingsindustries.com/docs/integrations/data-formats/ */
-export function decodeTtn({ key: device, payload, receivedMs }: RoutedMessage): Report[] {
+export function decodeTtn(message: RoutedMessage): Report[] {
+  const { key: device, payload } = message;
   const { uplink_message: uplink, received_at: receivedAt } = parseObject(payload);
   if (!isObject(uplink)) throw new LatticeError('READING_SCHEMA', 'The payload has no uplink_message.');
   const { brand_id: manufacturer, model_id: model } = asObject(uplink['version_ids']);
   return uplinkReport(
     { device, time: uplink['received_at'] ?? receivedAt, ...metaOf({ manufacturer, model }) },
-    receivedMs,
+    message,
     {
       decoded: uplink['decoded_payload'],
       normalized: uplink['normalized_payload'],
       raw: uplink['frm_payload'],
       receptions: uplink['rx_metadata'],
       frameCount: uplink['f_cnt'],
+      session: uplink['session_key_id'],
     },
   );
 }
 
 /** https://www.chirpstack.io/docs/chirpstack/integrations/events.html. Names need not be unique, so the DevEUI is the id. */
-export function decodeChirpstack({ key, path, payload, receivedMs }: RoutedMessage): Report[] {
+export function decodeChirpstack(message: RoutedMessage): Report[] {
+  const { key, path, payload } = message;
   const json = parseObject(payload);
   const { deviceName: name, deviceProfileName: model } = asObject(json['deviceInfo'] ?? json);
   const report = { device: key.toLowerCase(), time: json['time'] ?? json['publishedAt'], ...metaOf({ name, model }) };
@@ -48,23 +54,27 @@ export function decodeChirpstack({ key, path, payload, receivedMs }: RoutedMessa
   }
   const embedded = json['objectJSON'] || undefined;
   const decoded = json['object'] ?? (typeof embedded === 'string' ? parsePayload(Buffer.from(embedded)) : embedded);
-  return uplinkReport(report, receivedMs, {
+  return uplinkReport(report, message, {
     decoded,
     raw: json['data'],
     receptions: json['rxInfo'],
     frameCount: json['fCnt'],
+    session: json['devAddr'],
   });
 }
 
 function uplinkReport(
   report: Report,
-  receivedMs: number,
-  { decoded, normalized, raw, receptions, frameCount }: Uplink,
+  message: RoutedMessage,
+  { decoded, normalized, raw, receptions, frameCount, session }: Uplink,
 ): Report[] {
-  const uplinkMs = parseTimestamp(report.time, 'UTC') ?? receivedMs;
+  const uplinkMs = parseTimestamp(report.time, 'UTC') ?? message.receivedMs;
   const measurements = new Measurements(uplinkMs);
   measurements.addDecoded(withDatalog(decoded ?? {}, report.meta?.model));
+  measurements.applyStatedUnits();
   measurements.addNormalized(normalized);
+  const content = [asText(session), asText(raw), ...measurements.byTime.values()];
+  if (isRepeated(message, uplinkMs, asText(frameCount), content)) return [{ device: report.device, isRepeat: true }];
   const { byTime, history, untimed } = measurements;
   const isUndecoded = [...byTime.values()].flat().length === 0 && asText(raw) !== undefined;
   const [best = {}] = (Array.isArray(receptions) ? receptions.map(asObject) : [])

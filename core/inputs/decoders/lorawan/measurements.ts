@@ -1,6 +1,6 @@
 import { isObject, metricOf, PAYLOAD_LIMITS, parseTimestamp, parseValue, timeKeysOf } from '../../../protocol/index.ts';
 import { asObject, asText, type JsonObject } from '../../decoder.ts';
-import { type Field, leavesOf, quantities } from '../../fields.ts';
+import { type Field, leavesOf, quantities, withStatedUnits } from '../../fields.ts';
 
 /** Keyed by lower-case name without the channel: each server's Cayenne LPP names, and those of common codecs. */
 const QUANTITIES = quantities({
@@ -115,6 +115,11 @@ export class Measurements {
     if (ageMs <= 0) return this.#uplinkMs;
     if (ageMs > LIVE_MS || HISTORY.test(list)) this.history.add(timeMs);
     return timeMs;
+  }
+
+  /** Call between `addDecoded` and `addNormalized`. */
+  applyStatedUnits(): void {
+    for (const [timeMs, fields] of this.byTime) this.byTime.set(timeMs, [...withStatedUnits(fields, mapField)]);
   }
 
   /** Merges in The Things Stack's normalized payload. Call after `addDecoded`. */

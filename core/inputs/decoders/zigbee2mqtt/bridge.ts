@@ -4,8 +4,12 @@ import type { Declarations } from '../../declarations.ts';
 import { asObject, asText, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
 import { propertiesOf } from './exposes.ts';
 
-/** The most devices tracked per hub. Any beyond this are not marked offline when the hub goes offline. */
-const MEMBERS_MAX = 500;
+/** The members must fit one declaration. Devices beyond this size are not marked offline when the hub goes offline. */
+const MEMBERS_BYTES_MAX = 60_000;
+
+function isFull(members: Map<string, boolean>): true | undefined {
+  return Buffer.byteLength(JSON.stringify([...members])) >= MEMBERS_BYTES_MAX || undefined;
+}
 
 /**
  * Maps each device that has published through the hub to whether it was reported offline. The hub's device list is not used,
@@ -23,7 +27,7 @@ export function noteMember(declared: Declarations, device: string, isOffline?: b
   const members = membersOf(declared).set(device, isOffline ?? false);
   try {
     declared.set('members', [...members]);
-    declared.set('isFull', members.size >= MEMBERS_MAX || undefined);
+    declared.set('isFull', isFull(members));
     own.set('isMember', true);
   } catch {
     // Ignore a full decoder state store, so that the reading is still stored.
@@ -66,7 +70,7 @@ export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
       for (const name of ['isMember', 'properties', 'description', 'states']) declared.of(device).set(name, undefined);
   }
   declared.set('members', [...kept]);
-  declared.set('isFull', kept.size >= MEMBERS_MAX || undefined);
+  declared.set('isFull', isFull(kept));
   return reports;
 }
 

@@ -3,6 +3,7 @@ import {
   type Basis,
   type DecodeOptions,
   type FeedMessages,
+  isMarkerNumber,
   isSeq,
   isUnixMs,
   type NormalReading,
@@ -257,6 +258,7 @@ function readFields({ fields }: Template, { values }: Scanner, batch: ReadingBat
       continue;
     }
     let value = values[slot] as number;
+    if (isMarkerNumber(value)) return false;
     if (convert !== undefined) value = convert(value) ?? Number.NaN;
     if (!(value >= min && value <= max)) return false;
     batch.values[first + field] = value;

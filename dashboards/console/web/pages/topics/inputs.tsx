@@ -40,7 +40,15 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
             rowKey={(row) => `${row.account} ${row.topic}`}
             pageSize={10}
             columns={[
-              { label: 'Topic', cell: ({ topic }) => <code>{topic}</code> },
+              {
+                label: 'Topic',
+                cell: ({ topic, keys }) => (
+                  <>
+                    <code>{topic}</code>
+                    {keys && ` (stored except for ${keys.join(', ')})`}
+                  </>
+                ),
+              },
               { label: 'Account', cell: (row) => row.account },
               isOperator && { label: 'Sample', class: 'wide', cell: ({ sample }) => <code>{sample}</code> },
               { label: 'Messages', class: 'num', cell: (row) => count(row.count) },
@@ -48,9 +56,10 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
               isOperator && {
                 label: 'Actions',
                 class: 'row-actions',
-                cell: ({ topic }) => [
+                cell: ({ topic, keys }) => [
                   button('Store', topic, () => setDialog({ topic })),
-                  button('Ignore', topic, () => ignore(topic)),
+                  // Ignoring the topic would also drop the keys that are stored.
+                  keys === undefined && button('Ignore', topic, () => ignore(topic)),
                 ],
               },
             ]}

@@ -1,0 +1,67 @@
+import type { Report, RoutedMessage } from '../../decoder.ts';
+import type { Field } from '../../fields.ts';
+
+/*
+ * A binary sensor with `off_delay` reports only "on", and is off that long after its last report. Its timer is replicated decoder
+ * state, so it survives a restart or a failover. When one expires, the gateway publishes an empty message on the account's shard
+ * (`offDelayTopic`), which decodes to the "off". That reading is thus journaled, counted, and ordered with the sensor's own.
+ */
+
+export interface OffTimer {
+  topic: string;
+  device: string;
+  field: string;
+  onMs: number;
+  offMs: number;
+  /** The receive time of the message that ended it, which gives the same reading if it is read again. */
+  endedMs?: number;
+}
+
+type Timed = Pick<RoutedMessage, 'declared' | 'receivedMs'>;
+
+/** The name of an account's timers among its declarations. */
+export const OFF_TIMERS = 'offTimers';
+/** An "off" that is later than this, as after an outage, is also stored at the time when it was due. */
+const LATE_MS = 5_000;
+
+/** A timer that started in the future has also expired: the clock was set back, and the sensor must not stay on for that long. */
+export function isExpired({ onMs, offMs, endedMs }: OffTimer, nowMs: number): boolean {
+  return endedMs === undefined && (nowMs >= offMs || nowMs < onMs - LATE_MS);
+}
+
+/** Restarts a sensor's timer, or cancels it if `delayMs` is undefined. Returns the "off" of a timer that expired unnoticed. */
+export function setOffTimer(
+  { topic, declared, receivedMs }: RoutedMessage,
+  { device, field }: Pick<OffTimer, 'device' | 'field'>,
+  delayMs: number | undefined,
+): Report[] {
+  const timers = declared.latest<OffTimer[]>(OFF_TIMERS) ?? [];
+  const last = timers.find((each) => each.device === device && each.field === field && each.endedMs === undefined);
+  // Another broker may deliver an older "off" after the "on".
+  if (delayMs === undefined && (last === undefined || receivedMs < last.onMs)) return [];
+  const kept = timers.filter((each) => each !== last);
+  if (delayMs !== undefined) kept.push({ topic, device, field, onMs: receivedMs, offMs: receivedMs + delayMs });
+  declared.put(OFF_TIMERS, kept);
+  return last !== undefined && last.offMs < receivedMs ? [offReport(last, last.offMs)] : [];
+}
+
+/** Ends the expired timers, and returns their readings with each sensor's topic. */
+export function endOffTimers({ declared, receivedMs }: Timed): [topic: string, Report][] {
+  const before = declared.latest<OffTimer[]>(OFF_TIMERS) ?? [];
+  const timers = before.map((each) => (isExpired(each, receivedMs) ? { ...each, endedMs: receivedMs } : each));
+  const ended = timers.filter(({ endedMs }) => endedMs === receivedMs);
+  if (ended.length > 0)
+    declared.put(
+      OFF_TIMERS,
+      timers.filter(({ endedMs = receivedMs }) => endedMs === receivedMs),
+    );
+  return ended.flatMap((timer) => {
+    const times = receivedMs - timer.offMs > LATE_MS ? [timer.offMs, undefined] : [undefined];
+    return times.map((time): [string, Report] => [timer.topic, offReport(timer, time)]);
+  });
+}
+
+function offReport({ device, field }: OffTimer, time: number | undefined): Report {
+  const fields: Field[] = [{ source: field, id: field, value: false }];
+  return { device, time, timing: time === undefined ? 'unheard' : 'history', fields };
+}

@@ -1,0 +1,34 @@
+import { fnv1a } from '../../../protocol/index.ts';
+import type { RoutedMessage } from '../../decoder.ts';
+
+/*
+ * A frame arrives again when the device retransmits it, or the network server retries a delivery. A device's latest frames are
+ * replicated with the message that first brought each, so that reading that message again after a crash does not drop it.
+ */
+
+type Frame = [hash: number, uplinkMs: number, messageId: number];
+
+const FRAMES_MAX = 16;
+/** How long after a frame its retransmission may come. A device that restarts sends its first frame numbers again, as new readings. */
+const WINDOW_MS = { first: 10_000, later: 600_000 };
+
+/** Remembers the frame, and returns whether another message has brought it before. */
+export function isRepeated(
+  { declared, id }: RoutedMessage,
+  uplinkMs: number,
+  count: string | undefined,
+  content: unknown,
+): boolean {
+  if (id === undefined) return false;
+  const hash = fnv1a(JSON.stringify([count, content]));
+  const windowMs = Number(count) > 1 ? WINDOW_MS.later : WINDOW_MS.first;
+  const frames = declared.latest<Frame[]>('frames') ?? [];
+  const first = frames.find(([other, atMs]) => other === hash && Math.abs(atMs - uplinkMs) <= windowMs);
+  if (first !== undefined) return first[2] !== id;
+  try {
+    declared.put('frames', [...frames, [hash, uplinkMs, id]].slice(-FRAMES_MAX));
+  } catch {
+    // Ignore a full decoder state store, so that the reading is still stored.
+  }
+  return false;
+}

@@ -1,0 +1,68 @@
+import { METRICS, metricOf } from '../metrics.ts';
+import { addIssue } from './fields.ts';
+import type { NormalReading } from './types.ts';
+import { convertUnit } from './units.ts';
+
+/* Drivers report -127 °C, which is -196.6 °F, for a DS18B20 that does not answer. Many firmwares pass it on as a measurement. */
+
+/** In °C, and in °F also rounded to a whole degree. */
+const SENT = [-127, -196.6, -197];
+const CONVERTED = SENT.map((value) => ((value - 32) * 5) / 9);
+/** Allows for a 32-bit float. */
+const TOLERANCE = 1e-4;
+/** No marker is above this value, so that most values skip the other checks. */
+const MARKER_MAX = -88;
+/** A smaller scale means that the device sends fractions of a degree, so that -127 is a freezer's -12.7 °C. */
+const SCALE_MIN = 0.5;
+const TEMPERATURE = /temp|tmp|ds18|dallas|probe|(?:^|[._])t[cf]?\d*(?:$|[._])/i;
+const OTHER_QUANTITY = /(?:rssi|dbm|signal|power|current|offset|raw)[\d_]*$/i;
+
+/** Whether a number, as it was sent, may be a marker. */
+export function isMarkerNumber(value: number): boolean {
+  return value <= MARKER_MAX && isAmong(value, SENT);
+}
+
+function isAmong(value: number, markers: readonly number[]): boolean {
+  return markers.some((marker) => Math.abs(value - marker) < TOLERANCE);
+}
+
+/** Whether the value means that a probe is unplugged. `unit` is the one that it was sent in. */
+export function isProbeMarker(name: string, value: unknown, unit?: string, isConverted = false): boolean {
+  if (typeof value !== 'number' || value > MARKER_MAX) return false;
+  const metric = metricOf(name);
+  const zeroCel = unit === undefined ? undefined : convertUnit('temperature', 0, unit);
+  const isNamed = metric ? metric.unit === 'Cel' : TEMPERATURE.test(name) && !OTHER_QUANTITY.test(name);
+  if (unit === undefined ? !isNamed : zeroCel === undefined) return false;
+  // In stated °C, -196.6 is liquid nitrogen.
+  return isAmong(value, zeroCel === 0 ? SENT.slice(0, 1) : isConverted ? CONVERTED : SENT);
+}
+
+/** Whether a calibration's scale makes a marker's number an ordinary value. */
+export function rescalesMarker(scale = 1): boolean {
+  return Math.abs(scale) < SCALE_MIN;
+}
+
+/** Makes each field that holds a marker unavailable, with an issue, unless `isKept`. */
+export function removeMarkers(reading: NormalReading, isKept: (field: string) => boolean | undefined): void {
+  const { metrics, units, convertedFrom } = reading;
+  for (const field in metrics) {
+    const from = convertedFrom?.[field];
+    if (!isProbeMarker(field, metrics[field], from ?? units?.[field], from !== undefined) || isKept(field)) continue;
+    delete metrics[field];
+    delete reading.texts?.[field];
+    reading.unavailable = [...(reading.unavailable ?? []), field];
+    reading.isCanonical = false;
+    addIssue(reading, field, "is unavailable: it sent an unplugged probe's error value (-127 °C), so check the wiring");
+  }
+}
+
+export function isHumidity(name: string): boolean {
+  return metricOf(name.toLowerCase()) === METRICS.humidity || /humidity$/i.test(name);
+}
+
+/** Keeps a calibrated humidity within 0 to 100%. NaN if it is so far outside that the sensor or the calibration is faulty. */
+export function limitHumidity(raw: number, calibrated: number): number {
+  const limited = Math.min(100, Math.max(0, calibrated));
+  const excessMax = raw >= 0 && raw <= 100 ? 50 : 10;
+  return Math.abs(calibrated - limited) <= excessMax ? limited : Number.NaN;
+}

@@ -1,0 +1,47 @@
+/** A stamp stores `seq % FRACTIONS` in its fractional part. A double has 11 bits to spare beside a Unix time in ms. */
+const FRACTIONS = 2_048;
+/** The number of stamps that a device always keeps, and the most that it may have. */
+export const STAMPS = { min: 256, max: 32_768 };
+
+/** Identifies a point among those of its device. */
+export function stampOf(tsMs: number, seq: number): number {
+  return tsMs + (Math.max(0, seq) % FRACTIONS) / FRACTIONS;
+}
+
+/** The stamps of a device's newest points. */
+export class Stamps {
+  /** Stamps up to this one may have been forgotten. */
+  horizon = 0;
+  #sorted: number[] = [];
+
+  get size(): number {
+    return this.#sorted.length;
+  }
+
+  /** False if the stamp is known. */
+  add(stamp: number): boolean {
+    if (this.size >= STAMPS.max) this.trim();
+    const sorted = this.#sorted;
+    let at = 0;
+    let end = sorted.length;
+    if (end === 0 || stamp > (sorted[end - 1] as number)) return sorted.push(stamp) > 0;
+    while (at < end) {
+      const middle = (at + end) >>> 1;
+      if ((sorted[middle] as number) < stamp) at = middle + 1;
+      else end = middle;
+    }
+    // With a stopped clock, the fractions repeat although the points differ.
+    if (sorted[at] === stamp)
+      return [at - STAMPS.min, at + STAMPS.min].some((other) => Math.floor(sorted[other] ?? 0) === Math.floor(stamp));
+    sorted.splice(at, 0, stamp);
+    return true;
+  }
+
+  /** Forgets the older half of the stamps beyond the minimum. */
+  trim(): void {
+    const count = Math.ceil((this.size - STAMPS.min) / 2);
+    if (count <= 0) return;
+    this.horizon = Math.max(this.horizon, this.#sorted[count - 1] as number);
+    this.#sorted = this.#sorted.slice(count);
+  }
+}

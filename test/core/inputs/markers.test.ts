@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import { decoder, summary } from './support.ts';
+
+const STATE = 'mesh/v1/home/d/state';
+const rules = [
+  { topic: 'shifted', format: 'json', device: 'd', offset: { temperature: 0.5 } },
+  { topic: 'tenths', format: 'json', device: 'd', scale: { temperature: 0.1 } },
+] as const;
+
+test.each<[string, unknown]>([
+  [STATE, { temperature: -127 }],
+  [STATE, { tempC: '-127.00' }],
+  [STATE, { tempF: Math.fround(-196.6) }],
+  [STATE, { t1: -127 }],
+  [STATE, { fridge: { value: -196.6, unit: '°F' } }],
+  [STATE, [{ n: 'tank', u: 'Cel', v: -127 }]],
+  ['mesh/v1/home/d/temperature', '-127'],
+  ...[-196.6, -197, -127].map((Temperature): [string, unknown] => [
+    'tele/d/SENSOR',
+    { DS18B20: { Temperature }, TempUnit: 'F' },
+  ]),
+  ['d/sensor/tank_temperature/state', '-127.0'],
+  ['shellies/d/ext_temperature/0', '-127'],
+  ['zigbee2mqtt/d', { temperature_l2: -127 }],
+  ['shifted', { temperature: -127 }],
+])('an unplugged probe is unavailable: %s %j', (topic, payload) => {
+  const { metrics, texts, unavailable, issues, isCanonical } = decoder({ rules: [...rules] })(topic, payload)[0]!
+    .reading!;
+  expect({ ...metrics, ...texts }).toEqual({});
+  expect(issues).toEqual([{ field: unavailable?.[0], reason: expect.stringContaining('unplugged') }]);
+  expect(isCanonical).toBe(false);
+});
+
+test('other quantities, cold freezers and tenths of a degree are values', () => {
+  const decode = decoder({ rules: [...rules] });
+  const values = { rssi: -127, power: -127, probe_rssi: -127, temperature: -126.9, temperature_2: -88.3333 };
+  expect(summary(decode(STATE, values))).toEqual([['d', values]]);
+  expect(summary(decode(STATE, { temperature: '-196.6 °C' }))).toEqual([['d', { temperature: -196.6 }]]);
+  expect(summary(decode('tenths', { temperature: -127 }))).toEqual([['d', { temperature: -12.7 }]]);
+});
