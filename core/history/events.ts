@@ -1,7 +1,9 @@
 /* The response of the export operation: one JSON event per line. The console's page imports this file too. */
 
 export const RAW_COLUMNS = ['device', 'metric', 'value', 'unit'];
-export const AGGREGATE_COLUMNS = ['device', 'metric', 'min', 'mean', 'max', 'count', 'consumption', 'unit', 'note'];
+/** The cells of a row in a response. A client of 0.3.0 cannot read more, so further columns travel in the event's `more`. */
+const ROW_COLUMNS = ['device', 'metric', 'min', 'mean', 'max', 'count', 'consumption', 'unit', 'note'];
+export const AGGREGATE_COLUMNS = [...ROW_COLUMNS, 'import', 'export'];
 
 /** The time in epoch ms, then RAW_COLUMNS or AGGREGATE_COLUMNS. */
 export type ExportRow = [timeMs: number, device: string, metric: string, ...cells: (number | string | null)[]];
@@ -21,6 +23,22 @@ export type ExportEvent =
   | { type: 'end'; warnings: string[] }
   | { type: 'error'; code: string; detail: string };
 
+/** An event as a line of the response. */
+export function eventLine(event: ExportEvent): string {
+  const length = 1 + ROW_COLUMNS.length;
+  if (event.type !== 'rows' || (event.rows[0]?.length ?? 0) <= length) return `${JSON.stringify(event)}\n`;
+  const [rows, more] = [event.rows.map((row) => row.slice(0, length)), event.rows.map((row) => row.slice(length))];
+  return `${JSON.stringify({ ...event, rows, more })}\n`;
+}
+
+function parseEvent(line: string): ExportEvent {
+  const { more, ...event } = JSON.parse(line) as ExportEvent & { more?: (number | null)[][] };
+  if (event.type !== 'rows' || event.rows[0]?.length !== 1 + ROW_COLUMNS.length) return event;
+  for (const [at, row] of event.rows.entries())
+    row.push(...AGGREGATE_COLUMNS.slice(ROW_COLUMNS.length).map((_, column) => more?.[at]?.[column] ?? null));
+  return event;
+}
+
 /** Parses a response. The last event is always `end` or `error`, also if the connection breaks. */
 export async function* readEvents(response: Response): AsyncGenerator<ExportEvent> {
   const reader = response.body?.getReader();
@@ -32,7 +50,7 @@ export async function* readEvents(response: Response): AsyncGenerator<ExportEven
     lines[0] = rest + lines[0];
     rest = lines.pop() ?? '';
     for (const line of lines) {
-      const event = JSON.parse(line) as ExportEvent;
+      const event = parseEvent(line);
       yield event;
       if (event.type === 'end' || event.type === 'error') return;
     }

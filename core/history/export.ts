@@ -1,16 +1,19 @@
 import { LatticeError } from '../errors/index.ts';
-import { deviceId, guessedKindOf, isRawField, isRising, metricOf, type NumberKind } from '../protocol/index.ts';
-import { type Aggregate, type Calibration, counterAggregates, gaugeAggregates } from './aggregate.ts';
+import { counterKindOf, deviceId, guessedKindOf, isRawField, metricOf, type NumberKind } from '../protocol/index.ts';
+import { gaugeAggregates } from './aggregate.ts';
+import { type Calibration, consumptionOf } from './consumption/index.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { type Periods, periodsOf } from './periods.ts';
 import { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 import type { Source } from './source.ts';
-import { counterStartMs, hasExpired, summariesOf } from './summaries.ts';
+import { type FieldRange, hasExpired, summariesOf } from './summaries.ts';
 
 export interface ExportRequest extends Selection {
   every?: string | undefined;
   /** Whether the metrics are counters. Default: by their roles. */
   counter?: boolean | undefined;
+  /** Overrides the metrics' own kinds, and `counter`. */
+  kind?: NumberKind | undefined;
   onlyCounters?: boolean | undefined;
   approximate?: boolean | undefined;
 }
@@ -34,12 +37,16 @@ interface Column {
   field: string;
   metric: string;
   unit: string;
-  isCounter: boolean;
+  kind: NumberKind;
+  /** Whether the kind comes only from the name. */
+  isGuess: boolean;
 }
 
 /** Fields about the reading itself, which are exported only by name. */
 const BOOKKEEPING = new Set(['seq', 'boot', 'tq']);
 const AGGREGATES_PER_EVENT = 500;
+/** At most this many metrics get a warning about their kind; the rows of all have a note. */
+const WARNINGS_MAX = 20;
 const EXPIRED =
   'Older readings in this range have expired and are left out. An hourly export (--every 1h) still covers them.';
 
@@ -65,14 +72,14 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
     if (columns.length === 0) continue;
     for (const { field } of columns) found.add(field).add(field.replace(/_text$/, ''));
     if (periods !== undefined) {
-      for (const column of columns)
-        for await (const rows of aggregated(
-          site,
-          { ...column, device, approximate: request.approximate },
-          periods,
-          range,
-        ))
-          yield { type: 'rows', done, rows };
+      for (const column of columns) {
+        const rows: ExportRow[] = [];
+        const series = { ...column, ...range, device, approximate: request.approximate };
+        for await (const row of aggregated(site, series, periods, warnings)) {
+          if (rows.push(row) >= AGGREGATES_PER_EVENT) yield { type: 'rows', done, rows: rows.splice(0) };
+        }
+        yield { type: 'rows', done, rows };
+      }
       continue;
     }
     const scan = { ...range, device, fields: columns.map(({ field }) => field) };
@@ -88,7 +95,8 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
       yield { type: 'rows', done, rows };
     }
   }
-  const kind = request.onlyCounters && !request.counter ? 'counter' : periods ? 'numeric metric' : 'metric';
+  const kind =
+    request.onlyCounters && !request.counter && !request.kind ? 'counter' : periods ? 'numeric metric' : 'metric';
   const patterns = request.metric ?? (kind === 'counter' ? ['*'] : []);
   yield { type: 'end', warnings: [...warnings, ...unmatched(kind, patterns, [...found], [...known].sort())] };
 }
@@ -109,7 +117,7 @@ function unmatched(kind: string, patterns: readonly string[] = [], found: string
   const missing = patterns.filter((pattern) => !found.some((name) => matchesPattern(pattern, name)));
   if (missing.length === 0) return [];
   const names = `${known.slice(0, 20).join(', ') || 'none'}${known.length > 20 ? ', …' : ''}`;
-  const advice = kind === 'counter' ? ' To treat a metric as a counter, name it and add --counter.' : '';
+  const advice = kind === 'counter' ? ' To treat a metric as a counter, name it and add --counter, or --kind.' : '';
   const text = `No stored ${kind} matches ${missing.map((each) => JSON.stringify(each)).join(' or ')}. Stored: ${names}.`;
   if (found.length === 0) throw new LatticeError('USAGE', text + advice);
   return [text + advice];
@@ -124,38 +132,78 @@ function columnsOf(request: ExportRequest, site: ExportSite, device: string, fie
     if (!isNamed && (isByNameOnly || !isSelected(request.metric, name))) return [];
     const facts = site.describe(device, name);
     const unit = isNumeric ? (facts.unit ?? metricOf(name)?.symbol ?? '') : '';
-    const isCounter = request.counter ?? isRising(facts.kind ?? guessedKindOf(name));
-    if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && !isCounter)) return [];
+    const own = facts.kind ?? guessedKindOf(name);
+    const isOverridden = request.counter === (own === 'measurement');
+    const asked = request.kind ?? (isOverridden ? (request.counter ? counterKindOf(name) : 'measurement') : undefined);
+    const kind = asked ?? own;
+    if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
     // A metric that has both numbers and text keeps them apart, under the name of the text's field.
-    return [{ field, metric: fields.has(name) ? field : name, unit, isCounter }];
+    return [
+      { field, metric: fields.has(name) ? field : name, unit, kind, isGuess: (asked ?? facts.kind) === undefined },
+    ];
   });
 }
 
 async function* aggregated(
   { source, timeZone, calibrations }: ExportSite,
-  column: Column & { device: string } & Pick<ExportRequest, 'approximate'>,
+  series: Column & FieldRange & Pick<ExportRequest, 'approximate'>,
   periods: Periods,
-  range: TimeRange,
-): AsyncGenerator<ExportRow[]> {
-  const { device, field, metric, unit } = column;
-  const series = { ...range, device, field };
-  let aggregates: AsyncIterable<Aggregate>;
-  if (column.isCounter) {
-    const days = /today|daily/i.test(field) ? periodsOf('1d', timeZone) : undefined;
-    const around = { ...series, fromMs: await counterStartMs(source, series), toMs: ALL_TIME.toMs };
-    const dayStartMs = days && ((timeMs: number): number => days.at(timeMs).fromMs);
-    const options = { dayStartMs, calibrations: calibrations?.(device, field) };
-    const pages = summariesOf(source, around, column.approximate ? periods.stepMs : undefined);
-    aggregates = counterAggregates(pages, periods, range, options);
-  } else aggregates = gaugeAggregates(summariesOf(source, series, periods.stepMs), periods, range);
-  const rows: ExportRow[] = [];
-  for await (const { fromMs, gauge, consumption, notes } of aggregates) {
-    // Rounding hides the floating-point error of sums and differences.
-    const values = gauge
-      ? [gauge.min, Number((gauge.sum / gauge.count).toPrecision(12)), gauge.max, gauge.count, null]
-      : [null, null, null, null, Number(consumption?.toFixed(8))];
-    rows.push([fromMs, device, metric, ...values, unit, [...notes].join(' ')]);
-    if (rows.length >= AGGREGATES_PER_EVENT) yield rows.splice(0);
+  warnings: string[],
+): AsyncGenerator<ExportRow> {
+  const { device, field, metric, unit, kind } = series;
+  // Rounding hides the floating-point error of sums and differences.
+  const rounded = (amount: number): number => Number(amount.toFixed(8)) + 0;
+  if (kind === 'measurement') {
+    for await (const { fromMs, gauge, notes } of gaugeAggregates(
+      summariesOf(source, series, periods.stepMs),
+      periods,
+      series,
+    )) {
+      const mean = Number((gauge.sum / gauge.count).toPrecision(12));
+      yield [
+        fromMs,
+        device,
+        metric,
+        gauge.min,
+        mean,
+        gauge.max,
+        gauge.count,
+        null,
+        unit,
+        [...notes].join(' '),
+        null,
+        null,
+      ];
+    }
+    return;
   }
-  yield rows;
+  const query = { ...series, kind, periods, timeZone, calibrations: calibrations?.(device, field) };
+  let isContradicted = false;
+  for await (const { fromMs, amount, exported, notes } of consumptionOf(source, query)) {
+    isContradicted ||= amount === null || notes.has('doubtful');
+    const flows = amount === null || exported === undefined ? [null, null] : [amount + exported, exported].map(rounded);
+    yield [
+      fromMs,
+      device,
+      metric,
+      null,
+      null,
+      null,
+      null,
+      amount && rounded(amount),
+      unit,
+      [...notes].join(' '),
+      ...flows,
+    ];
+  }
+  if (isContradicted && warnings.length < WARNINGS_MAX) warnings.push(kindWarning(series));
+}
+
+function kindWarning({ device, metric, isGuess }: Column & FieldRange): string {
+  // A name that a shell would interpret is not offered for pasting.
+  const names = /^\w[\w./-]* \w[\w./-]*$/.test(`${device} ${metric}`) ? `${device} ${metric}` : 'DEVICE METRIC';
+  return (
+    `${JSON.stringify(metric)} of ${JSON.stringify(device)} falls too often for a rising total, so its consumption is ${isGuess ? 'not shown' : 'doubtful'}. ` +
+    `Run \`lattice metric set ${names} --kind KIND\` with amount (per interval), net (may fall), daily, total or measurement.`
+  );
 }

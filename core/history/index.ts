@@ -12,7 +12,7 @@ export {
   selectsField,
   selectsValue,
 } from './erasure.ts';
-export { type ExportEvent, type ExportRow, type ExportStart, readEvents } from './events.ts';
+export { type ExportEvent, type ExportRow, type ExportStart, eventLine, readEvents } from './events.ts';
 export { type ExportRequest, type ExportSite, exportEvents } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { metricsQlSource } from './metricsql-source.ts';

@@ -12,8 +12,6 @@ type Tier = FieldRange & { level?: RollupLevel | undefined };
 
 const PARTS = ['min', 'max', 'sum', 'count', 'last'] as const;
 const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
-/** How much of a counter's history before a range is read, to learn its ordinary steps. */
-const CONTEXT_MS = 7 * 24 * HOUR_MS;
 
 const levelsOf = (source: Source): RollupLevel[] => (source.hasRollups ? ROLLUP_LEVELS : []);
 const scanOf = (tier: Tier): Scan => ({
@@ -27,16 +25,6 @@ export async function* summariesOf(source: Source, range: FieldRange, stepMs?: n
     const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
     yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
   }
-}
-
-/** Where to start reading a counter: well before the range, and before any outage in which it reported 0. */
-export async function counterStartMs(source: Source, { device, field, fromMs }: FieldRange): Promise<number> {
-  for (const level of [undefined, ...levelsOf(source)]) {
-    const fields = [level ? rollupField(field, 'max') : field];
-    const lastMs = await source.lastPositiveMs({ device, fields, level, ...ALL_TIME, toMs: fromMs });
-    if (lastMs !== undefined) return lastMs - CONTEXT_MS;
-  }
-  return ALL_TIME.fromMs;
 }
 
 /** Whether readings in the range are left only as rollups. */

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
+import { NUMBER_KINDS } from '../protocol/index.ts';
 
 const text = z.string().max(256);
 const patterns = z.array(text).max(1_000).optional();
@@ -21,6 +22,7 @@ export const EXPORT = {
         to: text.optional().describe('Not included.'),
         every: text.optional().describe('Period to aggregate by, such as `1d`.'),
         counter: z.boolean().optional().describe('Whether the metrics are counters. Default: by their roles.'),
+        kind: z.enum(NUMBER_KINDS).optional().describe("Overrides the metrics' own kinds."),
         onlyCounters: z.boolean().optional(),
         approximate: z
           .boolean()

@@ -5,6 +5,7 @@ import {
   type ExportEvent,
   type ExportRequest,
   type ExportSite,
+  eventLine,
   exportEvents,
   influxQlSource,
   metricsQlSource,
@@ -55,7 +56,7 @@ export function exportRoutes(app: FastifyInstance, api: ExportApi): void {
 async function* linesOf(request: ExportRequest, api: ExportApi): AsyncGenerator<string> {
   bulkWork.running++;
   try {
-    for await (const event of eventsOf(request, api)) yield `${JSON.stringify(event)}\n`;
+    for await (const event of eventsOf(request, api)) yield eventLine(event);
   } catch (error) {
     yield `${JSON.stringify({ type: 'error', ...describeError(error) })}\n`;
   } finally {

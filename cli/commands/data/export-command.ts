@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
+import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
 
 export const FORMATS = ['csv', 'ndjson', 'parquet', 'table'] as const;
@@ -8,6 +9,7 @@ function exportOptions(command: Command, every: string, format: string): Command
   return meshOptions(selectionOptions(command))
     .option('--every <period>', `period in the site's time zone: 15m, 1h, 1d, 1w, 1mo, 1y (default: ${every})`)
     .option('--counter', 'treat the metrics as counters (default: as `lattice metric list` shows)')
+    .addOption(kindOption('read the metrics as this kind; `lattice metric set --kind` keeps it').conflicts('counter'))
     .addOption(new Option('--format <name>', `(default: by the file's extension; ${format})`).choices(FORMATS))
     .option('--locale <tag>', 'write CSV for a spreadsheet in this locale: de gives semicolons and a decimal comma')
     .option('-o, --output <file>', 'write this file instead of standard output');
@@ -37,8 +39,10 @@ Examples:
     .addHelpText(
       'after',
       `
-Resets, rollovers, outages and new meters are taken into account, and named in the last column. Without --from, --to
-and --every, it shows the last 30 days.
+Resets, rollovers, wrong readings and new meters are taken into account, and named in the last column. Without --from,
+--to and --every, it shows the last 30 days.
+
+${KINDS_HELP}
 
 ${TIMES_HELP}
 

@@ -49,11 +49,12 @@ export function showConsumption(options: ExportOptions): Promise<number> {
 
 /** Throws USAGE, UNREACHABLE, DISK_FAILED, or the store's error. */
 export async function exportData(options: ExportOptions): Promise<number> {
-  const { device, metric, from, to, every, counter, onlyCounters } = options;
+  const { device, metric, from, to, every, counter, kind, onlyCounters } = options;
   const output = options.output === '-' ? undefined : options.output;
   const format = formatOf({ ...options, output });
   const dialect = options.locale === undefined ? undefined : dialectOf(options.locale, format);
   if (counter !== undefined && every === undefined) throw new LatticeError('USAGE', '--counter needs --every.');
+  if (kind !== undefined && every === undefined) throw new LatticeError('USAGE', '--kind needs --every.');
   // By default, V8 would grow its heap severalfold for this stream of short-lived rows.
   for (const flag of ['--semi-space-growth-factor=1', '--heap-growing-percent=30']) setFlagsFromString(flag);
   const endpoints = loadEndpoints(resolve(options.data));
@@ -62,7 +63,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
   const signal = shutdownSignal();
   const sink = await openSink(output);
   try {
-    const body = { device, metric, from, to, every, counter, onlyCounters };
+    const body = { device, metric, from, to, every, counter, kind, onlyCounters };
     const response = await openAtGateways(endpoints, EXPORT.readings, { body, signal });
     const { rows, warnings } = await writeExport(history.readEvents(response), format, sink, dialect);
     if (rows === 0) warnings.push('No readings in this time range.');

@@ -2,7 +2,11 @@ import { escapeField } from '../../../core/command/terminal.ts';
 import { type Encoder, type ExportRow, type ExportStart, localTime } from '../../../core/history/index.ts';
 
 const number = (value: unknown): string =>
-  typeof value === 'number' ? String(Number(Math.abs(value) < 1 ? value.toPrecision(3) : value.toFixed(3))) : '';
+  Number.isNaN(value)
+    ? '?'
+    : typeof value === 'number'
+      ? String(Number(Math.abs(value) < 1 ? value.toPrecision(3) : value.toFixed(3)))
+      : '';
 
 /** A human-readable table for each device and metric. Its columns have a fixed width, so that it needs no buffer. */
 export function tableEncoder({ timeZone, everyMs = 0 }: ExportStart): Encoder {
@@ -10,22 +14,29 @@ export function tableEncoder({ timeZone, everyMs = 0 }: ExportStart): Encoder {
   const line = (time: string, cells: string[], note: unknown = ''): string =>
     `${`${time.padEnd(timeLength)}${cells.map((cell) => ` ${cell.padStart(12)}`).join('')}  ${note}`.trimEnd()}\n`;
   let title = '';
-  let total: number | undefined;
-  const end = (): string => (total === undefined ? '' : line('Total', [number(total)]));
+  /** A sum over an unknown figure is NaN. */
+  let totals: number[] = [];
+  const end = (): string => (totals.length === 0 ? '' : line('Total', totals.map(number)));
   const row = ([timeMs, device, metric, ...cells]: ExportRow): string => {
     const time = localTime(timeMs, timeZone).slice(0, timeLength);
     if (everyMs === 0) return `${escapeField([time, device, metric, ...cells].join('  '))}\n`;
-    const [min, mean, max, count, consumption, unit, note] = cells;
-    const isCounter = typeof consumption === 'number';
+    const [min, mean, max, count, consumption, unit, note, imported, exported] = cells;
+    const isCounter = count === null;
+    const isNet = typeof imported === 'number';
+    const amounts = (isNet ? [imported, exported, consumption] : [consumption ?? Number.NaN]).map(Number);
     const name = escapeField(`${device} ${metric}${unit ? ` (${unit})` : ''}`);
     let head = '';
     if (name !== title) {
-      const headings = isCounter ? ['CONSUMPTION'] : ['MIN', 'MEAN', 'MAX', 'READINGS'];
+      const headings = isNet
+        ? ['IMPORT', 'EXPORT', 'NET']
+        : isCounter
+          ? ['CONSUMPTION']
+          : ['MIN', 'MEAN', 'MAX', 'READINGS'];
       head = `${end()}${title && '\n'}${name}, ${timeZone}\n${line('FROM', headings)}`;
-      [title, total] = [name, undefined];
+      [title, totals] = [name, []];
     }
-    if (isCounter) total = (total ?? 0) + consumption;
-    return head + line(time, (isCounter ? [consumption] : [min, mean, max, count]).map(number), note);
+    if (isCounter) totals = amounts.map((amount, at) => amount + (totals[at] ?? 0));
+    return head + line(time, (isCounter ? amounts : [min, mean, max, count]).map(number), note);
   };
   return { head: '', rows: (rows) => rows.map(row).join(''), end };
 }

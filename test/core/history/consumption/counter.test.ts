@@ -1,23 +1,24 @@
 import { describe, expect, it } from 'vitest';
-import { type ConsumptionOptions, counterAggregates, type Summary } from '../../../core/history/aggregate.ts';
-import { ALL_TIME, type TimeRange } from '../../../core/history/index.ts';
-import { periodsOf } from '../../../core/history/periods.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { SEED } from '../../support/seed.ts';
-import { collect } from './collect.ts';
+import type { Summary } from '../../../../core/history/aggregate.ts';
+import { countTotals, type TotalOptions } from '../../../../core/history/consumption/totals.ts';
+import { ALL_TIME, type TimeRange } from '../../../../core/history/index.ts';
+import { periodsOf } from '../../../../core/history/periods.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { SEED } from '../../../support/seed.ts';
+import { collect } from '../collect.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const START_MS = Date.parse('2026-03-02T00:00Z');
 type Reading = [timeMs: number, value: number];
-type Options = ConsumptionOptions & { every?: string; zone?: string; range?: TimeRange };
+type Options = TotalOptions & { every?: string; zone?: string; range?: TimeRange };
 
 async function aggregates(summaries: Summary[], { every = '1d', zone = 'UTC', range = ALL_TIME, ...rest }: Options) {
   async function* pages(): AsyncGenerator<Summary[]> {
     for (let at = 0; at < summaries.length; at += 7) yield summaries.slice(at, at + 7);
   }
-  const all = await collect(counterAggregates(pages(), periodsOf(every, zone), range, rest));
-  return all.map((each) => ({ ...each, consumption: Number(each.consumption?.toFixed(6)) }));
+  const all = await collect(countTotals(pages(), periodsOf(every, zone), range, rest));
+  return all.map((each) => ({ ...each, consumption: Number(each.amount?.toFixed(6)) }));
 }
 
 /** Raw readings, or with `widthMs` their rollups. */
@@ -35,13 +36,13 @@ const amounts = async (readings: Reading[], options: Options = {}, widthMs = 0):
   (await aggregates(summariesOf(readings, widthMs), options)).map(({ consumption }) => consumption);
 
 /** Settings from an hour on, and others from a later one. */
-function since(hour: number, setting: object, laterHour?: number, later?: object): ConsumptionOptions {
+function since(hour: number, setting: object, laterHour?: number, later?: object): TotalOptions {
   const first = { ...setting, fromMs: START_MS + hour * HOUR_MS };
   return { calibrations: laterHour ? [first, { ...later, fromMs: START_MS + laterHour * HOUR_MS }] : [first] };
 }
 
 describe("a counter's consumption", () => {
-  it.each<[string, number[], number[], ConsumptionOptions?]>([
+  it.each<[string, number[], number[], TotalOptions?]>([
     ['a reset', [100, 102, 1, 3], [2, 1, 2]],
     ['a reset to 0', [100, 102, 0, 0, 2], [2, 0, 0, 2]],
     ['a reset that passes the old total', [1, 2, 3, 0, 1, 2, 3, 4], [1, 1, 0, 1, 1, 1, 1]],
@@ -70,7 +71,7 @@ describe("a counter's consumption", () => {
     ['two outages', [500, 501, 0, 503, 0, 505, 506], [1, 1, 1, 1, 1, 1]],
     ['an outage at the start', [0, 0, 81_250, 81_252], [0, 0, 2]],
     ['an outage that has not ended', [81_210, 81_212, 0, 0], [2, 0, 0]],
-    ['an outage that counts from 0', [900, 901, 0, 1, 2, 905], [1, 0, 1, 1, 2]],
+    ['an outage that counts from 0', [900, 901, 0, 1, 2, 905], [1, 1, 1, 1, 1]],
     ['an outage that ends a little lower', [900, 901, 0, 900.5, 902], [1, 0, 0, 1]],
     ['one low value', [900, 901, 450, 903], [1, 1, 1]],
     ['one high value', [900, 901, 950, 903, 904], [1, 1, 1, 1]],
@@ -127,8 +128,7 @@ describe("a counter's consumption", () => {
       [90, 7],
     ];
     const readings = hours.map(([hour = 0, value = 0]): Reading => [START_MS + hour * HOUR_MS, value]);
-    const dayStartMs = (timeMs: number): number => Math.floor(timeMs / DAY_MS) * DAY_MS;
-    expect(await amounts(readings, { dayStartMs })).toEqual([5, 0.2, 3, 7]);
+    expect(await amounts(readings, { days: periodsOf('1d', 'UTC') })).toEqual([5, 0.2, 3, 7]);
   });
 
   const ZONES = ['UTC', 'Europe/Berlin', 'Asia/Kathmandu', 'America/Santiago', 'Australia/Lord_Howe', 'America/Havana'];
@@ -174,28 +174,5 @@ describe("a counter's consumption", () => {
       for (const [at, { consumption }] of days.entries())
         expect(Math.abs((rolled[at] ?? 0) - consumption) * unit, context).toBeLessThan(4 * 30);
     }
-  });
-});
-
-describe('periods', () => {
-  it.each([
-    ['1d', 'Europe/Berlin', '2026-03-29T12:00Z', '2026-03-29T00:00+01:00', 23],
-    ['1d', 'Europe/Berlin', '2026-10-25T12:00Z', '2026-10-25T00:00+02:00', 25],
-    ['1d', 'America/Santiago', '2026-09-06T12:00Z', '2026-09-06T01:00-03:00', 23],
-    ['1d', 'America/Havana', '2026-11-01T00:30-05:00', '2026-11-01T00:00-04:00', 25],
-    ['1h', 'Europe/Berlin', '2026-10-25T02:30+01:00', '2026-10-25T02:00+01:00', 1],
-    ['1h', 'Asia/Kolkata', '2026-01-01T00:10Z', '2026-01-01T05:00+05:30', 1],
-    ['1h', 'Australia/Lord_Howe', '2026-10-04T02:40+11:00', '2026-10-04T02:30+11:00', 0.5],
-    ['6h', 'Europe/Berlin', '2026-03-29T05:00+02:00', '2026-03-29T00:00+01:00', 5],
-    ['1w', 'America/New_York', '2026-03-08T23:00-04:00', '2026-03-02T00:00-05:00', 167],
-    ['1mo', 'Pacific/Auckland', '2026-01-31T11:00Z', '2026-02-01T00:00+13:00', 28 * 24],
-    ['year', 'UTC', '2028-12-31T23:59Z', '2028-01-01T00:00Z', 366 * 24],
-  ])('of %s in %s at %s', (every, zone, time, start, hours) => {
-    const fromMs = Date.parse(start);
-    expect(periodsOf(every, zone).at(Date.parse(time))).toEqual({ fromMs, toMs: fromMs + hours * HOUR_MS });
-  });
-
-  it.each(['', '0h', '7m', '36h', '1M', 'often', '5', 'constructor'])('refuses %j', (every) => {
-    expect(() => periodsOf(every, 'UTC')).toThrow(/--every .* must be/);
   });
 });

@@ -1,0 +1,233 @@
+/*
+ * Turns a meter's readings into consumption. A reading passes through two windows. If it is suspect, it waits until the readings
+ * after it are known, and may be dropped as part of a glitch. Once accepted, it can still be dropped if a later reading contradicts
+ * it. When it leaves that window, the step to it is counted. See docs/design/counters.md.
+ */
+import type { Periods } from '../periods.ts';
+import type { TimeRange } from '../selection.ts';
+import { type Glitch, glitchAtFall, glitchAtLeap, jitterMax, type Surroundings } from './glitches.ts';
+import { doubtOf, mergeDoubts, type Verdict, verdictAround } from './kind-check.ts';
+import { isLikePrevious, readStep } from './steps.ts';
+import {
+  type Doubt,
+  isInWindow,
+  type Note,
+  type Pace,
+  type Point,
+  paceOf,
+  ROUNDING,
+  type Sample,
+  stepAhead,
+  usualChange,
+  WINDOW,
+} from './window.ts';
+
+/** An amount that was consumed evenly between two times. Each starts where the previous one ended. */
+export interface Usage extends TimeRange, Pick<Sample, 'factor' | 'note'> {
+  /** Negative for a net meter's export. */
+  amount: number;
+  verdict?: Verdict;
+}
+
+export interface CounterOptions {
+  /** For a total that restarts every day: the site's days. */
+  days?: Pick<Periods, 'at'> | undefined;
+  isNet?: boolean | undefined;
+  /** The factor by which the readings exceed the meter's register. */
+  scale?: number | undefined;
+}
+
+/** A daily total that was silent this long across midnight has restarted, even if it is higher than before. */
+const OVERNIGHT_MS = 6 * 3_600_000;
+/** The kind is checked once in each such period. */
+const CHECK_MS = 6 * 3_600_000;
+
+export class Counter {
+  readonly #emit: (usage: Usage) => void;
+  readonly #options: CounterOptions;
+  readonly #isNet: boolean;
+  /** Readings that are not judged yet, from `#next` on. */
+  readonly #ahead: Sample[] = [];
+  #next = 0;
+  /** Accepted readings. Those up to `#settled` are counted, and stay only as surroundings. */
+  readonly #kept: Point[] = [];
+  #settled = 0;
+  /** The last of a row of equal readings, which is queued when the row ends. */
+  #repeat: Sample | undefined;
+  #descent = 0;
+  /** The days that were last looked up, since time zone rules are slow. */
+  #days: TimeRange[] = [];
+  /** Whether a daily total has passed midnight without restarting, as when the device's clock is behind. */
+  #isRestartDue = false;
+  #check: { period: number; verdict: Verdict } | undefined;
+
+  constructor(emit: (usage: Usage) => void, options: CounterOptions = {}) {
+    this.#emit = emit;
+    this.#options = options;
+    this.#isNet = options.isNet === true;
+  }
+
+  /** Readings must come in the order of their timestamps. */
+  add(sample: Sample): void {
+    const last = this.#ahead.at(-1);
+    const isRepeat = last?.value === sample.value && !this.#isNewDay(last, sample);
+    if (!isRepeat && this.#repeat !== undefined) this.#ahead.push(this.#repeat);
+    this.#repeat = isRepeat ? sample : undefined;
+    if (isRepeat) return;
+    this.#ahead.push(sample);
+    this.#advance(false);
+  }
+
+  end(): void {
+    if (this.#repeat !== undefined) this.#ahead.push(this.#repeat);
+    this.#advance(true);
+    while (this.#settled < this.#kept.length - 1) this.#count();
+  }
+
+  #advance(isEnd: boolean): void {
+    const [ahead, kept] = [this.#ahead, this.#kept];
+    while (this.#next < ahead.length) {
+      const sample = ahead[this.#next] as Sample;
+      const last = kept.at(-1);
+      const canJudge = isEnd || !isInWindow(ahead, this.#next, ahead.length - 1);
+      if (!canJudge && this.#options.days !== undefined) break;
+      if (last !== undefined && this.#isNewDay(last, sample)) this.#startDay(last, sample);
+      else if (
+        last === undefined ||
+        (this.#isNet ? isLikePrevious(kept, kept.length - 1, sample) : sample.value >= last.value)
+      )
+        this.#accept();
+      else if (!canJudge) break;
+      else if (this.#isNet) this.#accept(glitchAtLeap(this.#around(), paceOf(kept, kept.length - 1, -1, true)));
+      else this.#judgeFall(last, sample);
+      while (this.#settled + 1 < kept.length && !isInWindow(kept, kept.length - 1, this.#settled + 1)) this.#count();
+    }
+    if (this.#next > WINDOW.readingsMax / 4) this.#next -= ahead.splice(0, this.#next - 1).length;
+    if (this.#settled > 1.25 * WINDOW.readingsMax)
+      this.#settled -= kept.splice(0, this.#settled - WINDOW.readingsMax - 1).length;
+  }
+
+  /** Accepts the next reading, or the one after a glitch. A rising total keeps its level, so that no rise is counted twice. */
+  #accept(glitch?: Glitch, doubt?: Doubt): Point {
+    const wrong = glitch && this.#kept.splice(glitch.from + 1);
+    const last = this.#kept.at(-1);
+    const isLow = wrong?.length === 0 && (this.#ahead[this.#next] as Sample).value < (last as Point).value;
+    this.#next = (glitch?.to ?? this.#next) + 1;
+    const { timeMs, value, factor, note } = this.#ahead[this.#next - 1] as Sample;
+    if (value > (this.#ahead[this.#next - 2]?.value ?? value)) this.#descent = 0;
+    const point: Point = {
+      timeMs,
+      value: this.#isNet ? value : Math.max(value, last?.value ?? value),
+      factor,
+      note: glitch === undefined ? note : isLow ? 'outage' : 'glitch',
+      run: last?.run ?? 0,
+      doubt: doubt && (wrong ?? []).reduce(mergeDoubts, doubt),
+    };
+    this.#kept.push(point);
+    return point;
+  }
+
+  #judgeFall(top: Point, low: Sample): void {
+    const depth = top.value - low.value;
+    if (depth <= ROUNDING * Math.abs(top.value)) {
+      this.#accept();
+      return;
+    }
+    const pace = this.#pace();
+    const isRestart = this.#isRestartDue && low.value < top.value / 2;
+    const size = (this.#ahead[this.#next - 1] as Sample).value - low.value;
+    const isSlight = depth <= jitterMax(top.value, pace.step / 8);
+    const glitch = isSlight ? undefined : glitchAtFall(this.#around(), pace);
+    const following = this.#ahead.slice(this.#next, this.#next + 3).find(({ value }) => value !== low.value)?.value;
+    const fall = { kept: this.#kept, low, following, size, glitch, step: (glitch ?? pace).step };
+    const point = this.#accept(
+      glitch,
+      size > 0 && !isRestart ? doubtOf({ ...fall, descent: ++this.#descent }) : undefined,
+    );
+    if (glitch !== undefined) return;
+    if (depth <= jitterMax(top.value, pace.step)) point.note = 'jitter';
+    else Object.assign(point, { value: low.value, run: point.run + 1 }, isRestart && { isRestart, note: 'reset' });
+    if (isRestart) this.#isRestartDue = false;
+  }
+
+  /** Restarts a daily total at midnight, unless the device is still counting yesterday. */
+  #startDay(last: Point, first: Sample): void {
+    const { fromMs, toMs } = this.#dayAt(first.timeMs);
+    const [rise, usual] = [first.value - last.value, usualChange(this.#pace(), last, first)];
+    const hasSlept = first.timeMs - last.timeMs > OVERNIGHT_MS;
+    const today = this.#ahead.slice(this.#next, this.#next + 3).filter(({ timeMs }) => timeMs < toMs);
+    const following = today.find(({ value }) => value !== first.value);
+    this.#isRestartDue = !hasSlept && last.value > 0 && rise >= 0 && rise <= Math.max(3 * usual, last.value / 2);
+    if (this.#isRestartDue) {
+      const point = this.#accept();
+      // So small a total may also have restarted and passed yesterday's.
+      if (rise > 0 && first.value <= usual) point.note = 'estimated';
+      return;
+    }
+    // Whole days without a reading are unknown, and so is the rest of a day whose readings end in mid-rise.
+    const lastDayEndMs = this.#dayAt(last.timeMs).toMs;
+    const [before, run] = [this.#kept.at(-2) ?? last, last.run + 1];
+    const missed = ((last.value - before.value) * (lastDayEndMs - last.timeMs)) / (last.timeMs - before.timeMs);
+    const isCut =
+      last.note !== undefined || (missed > last.value / 50 && lastDayEndMs - last.timeMs > last.timeMs - before.timeMs);
+    this.#kept.push({ timeMs: lastDayEndMs, value: 0, run, isRestart: true, note: isCut ? 'gap' : undefined });
+    if (lastDayEndMs < fromMs) this.#kept.push({ timeMs: fromMs, value: 0, run, note: 'gap' });
+    // A device that wakes up may repeat yesterday's total before it restarts. One that reports once a day may have had an equal day.
+    const isRepeated = rise === 0 && (today.length > 1 || first.timeMs - last.timeMs < 0.9 * (toMs - fromMs));
+    const isTakenBack =
+      Math.abs(rise) <= last.value / 4 && following !== undefined && following.value < first.value / 2;
+    if (first.value <= 0) return;
+    if (isRepeated || isTakenBack) {
+      this.#next += following === undefined ? today.length : today.indexOf(following);
+      this.#kept.push({ timeMs: first.timeMs, value: 0, run, note: 'glitch' });
+    } else if (rise === 0) this.#accept().note = 'estimated';
+  }
+
+  #count(): void {
+    const at = ++this.#settled;
+    const from = this.#kept[at - 1] as Point;
+    const to = this.#kept[at] as Point;
+    const [amount, found] = readStep(this.#kept, at, this.#isNet, Math.abs(this.#options.scale ?? 1));
+    to.note = found ?? to.note ?? (to.value === from.value ? this.#noteOfStandstill(at) : undefined);
+    const period = Math.floor(to.timeMs / CHECK_MS);
+    if (!this.#isNet && this.#check?.period !== period)
+      this.#check = { period, verdict: verdictAround(this.#kept, at) };
+    this.#emit({
+      fromMs: from.timeMs,
+      toMs: to.timeMs,
+      amount,
+      factor: to.factor,
+      note: to.note,
+      verdict: this.#check?.verdict,
+    });
+  }
+
+  /** A value that stands still beside a break may be an error code, as in an outage that has not ended. */
+  #noteOfStandstill(at: number): Note | undefined {
+    const { note } = this.#kept[at - 1] as Point;
+    if (at === this.#kept.length - 1) return note === 'reset' || note === 'jump' ? note : undefined;
+    const isBeforeJump = (at === 1 || note === 'reset') && readStep(this.#kept, at + 1, this.#isNet, 1)[1] === 'jump';
+    return note === 'jump' || isBeforeJump ? 'jump' : undefined;
+  }
+
+  #around(): Surroundings {
+    const untilMs = this.#options.days && this.#dayAt((this.#ahead[this.#next] as Sample).timeMs).toMs;
+    return { kept: this.#kept, settled: this.#settled, ahead: this.#ahead, next: this.#next, untilMs };
+  }
+
+  #pace(): Pace {
+    const pace = paceOf(this.#kept, this.#kept.length - 1, -1, false);
+    return pace.step > 0 ? pace : { ...pace, step: stepAhead(this.#ahead, this.#next, false) };
+  }
+
+  #isNewDay(from: Sample, to: Sample): boolean {
+    return this.#options.days !== undefined && this.#dayAt(to.timeMs).fromMs > from.timeMs;
+  }
+
+  #dayAt(timeMs: number): TimeRange {
+    const known = this.#days.find(({ fromMs, toMs }) => fromMs <= timeMs && timeMs < toMs);
+    if (known !== undefined) return known;
+    this.#days = [(this.#options.days as Periods).at(timeMs), ...this.#days.slice(0, 3)];
+    return this.#days[0] as TimeRange;
+  }
+}

@@ -1,0 +1,193 @@
+/*
+ * Finds runs of wrong readings. A total cannot fall, so each fall is a contradiction: readings before it are too high, readings
+ * after it are too low, or the meter has changed. The shortest stretch around the fall whose removal leaves a consistent total is a
+ * glitch, provided that the meter leaps into it and out of it. A real reset is told apart because it climbs back in ordinary steps.
+ */
+import { isJump, isNearZero } from './steps.ts';
+import {
+  isInWindow,
+  type Pace,
+  type Point,
+  paceOf,
+  ROUNDING,
+  type Sample,
+  stepAhead,
+  usualChange,
+  WINDOW,
+} from './window.ts';
+
+/** The readings on both sides of a suspect step, which leads from the last of `kept` to `ahead[next]`. */
+export interface Surroundings {
+  kept: readonly Point[];
+  /** The points up to this index are final. */
+  settled: number;
+  ahead: readonly Sample[];
+  next: number;
+  /** For a daily total, the end of the day. */
+  untilMs?: number | undefined;
+}
+
+/** Everything between `kept[from]` and `ahead[to]` is wrong. */
+export interface Glitch {
+  from: number;
+  to: number;
+  /** The meter's usual step around it. */
+  step: number;
+}
+
+/** A step of this many usual ones is a leap, whatever else happens. */
+const LEAP = 5;
+const HUGE = 100;
+/** A search ends after this many further breaks, which limits the time that noise takes. */
+const BREAKS_MAX = 500;
+/** The same for the stretches that it examines. */
+const CANDIDATES_MAX = 16;
+
+/** The largest fall that is taken for noise in the last digits. */
+export const jitterMax = (total: number, step: number): number => Math.min(2 * step, Math.abs(total) / 10);
+
+const isMirrored = (one: number, other: number): boolean =>
+  Math.abs(one + other) <= Math.min(Math.abs(one), Math.abs(other)) / 2;
+
+/** The shortest glitch that explains a fall of a rising total. */
+export function glitchAtFall(around: Surroundings, pace: Pace): Glitch | undefined {
+  const { kept, ahead, next, untilMs = Number.POSITIVE_INFINITY } = around;
+  const last = kept.length - 1;
+  const top = (kept[last] as Point).value;
+  const low = (ahead[next] as Sample).value;
+  const fall = top - low;
+  let best: Glitch | undefined;
+  let [lengthMin, breaks, candidates, lowest] = [Number.POSITIVE_INFINITY, 0, 0, low];
+  const consider = (from: number | undefined, to: number): void => {
+    if (from === undefined || last - from + to - next > lengthMin) return;
+    // A cheap test that most true readings fail: the stretch must start with a large step.
+    const { value } = kept[from] as Point;
+    const entry = (kept[from + 1]?.value ?? Number.POSITIVE_INFINITY) - value;
+    if (
+      entry <
+      Math.min(
+        2 * pace.step,
+        (top - (ahead[to] as Sample).value) / 2,
+        Math.abs(value),
+        2 * LEAP * (value - (kept[from - 2]?.value ?? 0)),
+      )
+    )
+      return;
+    candidates++;
+    const glitch = checked(around, from, to);
+    if (glitch !== undefined) [best, lengthMin] = [glitch, last - from + to - next];
+  };
+  consider(lastAtMost(around, low), next);
+  // The meter may come back a little lower.
+  if (best === undefined)
+    consider(lastAtMost(around, low + Math.min(2 * pace.step, Math.abs(low) / 100, fall / 10)), next);
+  if (best === undefined) consider(lastMirror(around, fall), next);
+  for (let to = next + 1; to - next <= lengthMin && isInWindow(ahead, next, to); to++) {
+    const { value, timeMs } = ahead[to] as Sample;
+    const before = (ahead[to - 1] as Sample).value;
+    if (timeMs >= untilMs || breaks > BREAKS_MAX) break;
+    if (value < before) breaks++;
+    // The pace may be that of wrong readings, so a rise to a multiple is always looked at.
+    else if (value - before <= Math.min(2 * pace.step, fall / 2, Math.abs(before))) continue;
+    const isBack = top - value <= Math.min(2 * pace.step, Math.abs(top) / 100, fall / 4);
+    const isLowest = value < lowest;
+    lowest = Math.min(lowest, value);
+    // Only the likeliest ends of a long stretch of noise are examined.
+    const isLikely = isLowest || (isBack && (before < top || isMirrored(-fall, value - before)));
+    if (candidates >= (isLikely ? 4 : 1) * CANDIDATES_MAX) continue;
+    const from = isBack ? last : lastAtMost(around, value);
+    if (from !== undefined && (isLikely || value < before || before < (kept[from] as Point).value)) consider(from, to);
+  }
+  return best;
+}
+
+/** The last point of the present run that is not above a value, by binary search. */
+function lastAtMost({ kept, settled }: Surroundings, value: number): number | undefined {
+  const { run } = kept.at(-1) as Point;
+  let [low, high] = [settled, kept.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    const point = kept[middle] as Point;
+    if (point.run < run || point.value <= value + ROUNDING * Math.abs(value)) low = middle + 1;
+    else high = middle;
+  }
+  return low > settled && kept[low - 1]?.run === run ? low - 1 : undefined;
+}
+
+/** The point before the last rise that the fall takes back: readings with a constant error may lie below later true ones. */
+function lastMirror(around: Surroundings, fall: number): number | undefined {
+  const { kept, settled } = around;
+  const { run, value } = kept.at(-1) as Point;
+  for (let at = lastAtMost(around, value - fall) ?? -1; at >= settled && kept[at]?.run === run; at--)
+    if (isMirrored((kept[at + 1] as Point).value - (kept[at] as Point).value, -fall)) return at;
+  return undefined;
+}
+
+/** The stretch as a glitch, if both its edges are falls or leaps, and the meter carries on from where it was. */
+function checked({ kept, ahead, next, untilMs }: Surroundings, from: number, to: number): Glitch | undefined {
+  const [before, top, low, after] = [kept[from], kept.at(-1), ahead[next], ahead[to]] as [Point, Point, Sample, Sample];
+  const [firstWrong, lastWrong] = [kept[from + 1] ?? low, to > next ? (ahead[to - 1] as Sample) : top];
+  const pace = paceOf(kept, from, -1, false);
+  pace.step = Math.max(pace.step, stepAhead(ahead, to, false));
+  const isLong = kept.length - 1 - from + to - next > 3 || top.note === 'glitch';
+  const rise = after.value - before.value;
+  const mayBeReset = isNearZero(top.value, low.value, usualChange(pace, top, low));
+  /** `height` is how far the wrong readings are from the true ones on that side. */
+  const isEdge = (one: Sample, other: Sample, height: number, leapMin: number): boolean => {
+    const [leap, usual] = [other.value - one.value, usualChange(pace, one, other)];
+    if (leap < 0 || (usual > 0 && leap > leapMin * usual)) return true;
+    if (one.value > before.value || other.value < after.value) return leap > 3 * usual;
+    if (isLong && leap <= 2 * usual) return false;
+    // A daily total has no reason to restart within its day.
+    const isUnusual = leap > 2 * usual || (untilMs !== undefined && other === after);
+    return mayBeReset ? isUnusual && leap >= 0.9 * height : leap >= height / 2;
+  };
+  const isFromZero = after.value === 0;
+  // A counter of sessions or showers may rise from 0 in one step, and be reset.
+  if (isFromZero && untilMs === undefined && !isJump(0, firstWrong.value, pace.step)) return undefined;
+  const entryMin = isFromZero ? Number.POSITIVE_INFINITY : mayBeReset && to === next ? HUGE : LEAP;
+  if (!isEdge(before, firstWrong, top.value - after.value, entryMin)) return undefined;
+  if (!isEdge(lastWrong, after, before.value - low.value, LEAP)) return undefined;
+  const usual = usualChange(pace, before, after);
+  if (isJump(before.value, rise, usual)) return undefined;
+  // Low readings that keep counting may be true, so they yield only to a total that continues the old one.
+  if (to - next > 2 && rise > Math.max(3 * usual, (before.value - low.value) / 10)) return undefined;
+  // A stretch that ends in a further fall may hold true readings between two breaks, unless it starts with a huge leap.
+  const isHuge = firstWrong.value - before.value > HUGE * pace.step && low.value - before.value > HUGE * pace.step;
+  if (
+    to > next &&
+    lastWrong.value > after.value &&
+    !isHuge &&
+    (before.value <= low.value || after.value <= 2 * pace.step)
+  )
+    return undefined;
+  return { from, to, step: pace.step };
+}
+
+/** A net meter may fall, so its glitch starts with a leap either way, and ends with the first leap back. */
+export function glitchAtLeap({ kept, ahead, next }: Surroundings, pace: Pace): Glitch | undefined {
+  const before = kept.at(-1) as Point;
+  const entry = (ahead[next] as Sample).value - before.value;
+  if (Math.abs(entry) <= LEAP * pace.step) return undefined;
+  const wide = paceOf(kept, kept.length - 1, -1, true, WINDOW.readingsMax);
+  if (Math.abs(entry) <= LEAP * wide.step) return undefined;
+  for (let [to, breaks] = [next + 1, 0]; breaks <= 2 * BREAKS_MAX && isInWindow(ahead, next, to); to++) {
+    const after = ahead[to] as Sample;
+    const lastWrong = ahead[to - 1] as Sample;
+    const exit = after.value - lastWrong.value;
+    const leap = Math.min(Math.abs(entry), Math.abs(exit));
+    if (leap <= LEAP * wide.step) continue;
+    breaks++;
+    const distance = Math.abs(after.value - before.value);
+    const isBack = distance < Math.min(Math.abs(entry), Math.abs(lastWrong.value - before.value)) / 2;
+    if (!isBack && !isMirrored(entry, exit)) continue;
+    // Loads and clouds come in bursts, so a leap that is a small part of the total must exceed most of the later steps too.
+    const isLarge = leap > Math.abs(before.value) / 10;
+    const step = Math.max(wide.step, isLarge ? stepAhead(ahead, to, true) : stepAhead(ahead, to, true, 0.9, 256));
+    const usual = (one: Sample, other: Sample): number => usualChange({ ...wide, step }, one, other);
+    const isLeap = leap > LEAP * Math.min(usual(before, ahead[next] as Sample), usual(lastWrong, after));
+    const isNear = distance <= (isBack ? HUGE : 3) * usualChange(wide, before, after) || (isBack && wide.step === 0);
+    if (isLeap && isNear && (isLarge || step > 0)) return { from: kept.length - 1, to, step };
+  }
+  return undefined;
+}

@@ -1,0 +1,87 @@
+/* What a step between two accepted readings stands for: consumption, a rollover, a reset or another meter. */
+import { type Note, type Pace, type Point, paceOf, type Sample, usualChange, WINDOW } from './window.ts';
+
+const REGISTERS = [2 ** 16, 2 ** 24, 2 ** 32, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
+const DECIMALS_MAX = 6;
+/** A step of this many usual ones is counted, but noted. */
+const STEEP = 10;
+
+/** The consumption between `points[at - 1]` and `points[at]`. The readings exceed the meter's register by the factor `scale`. */
+export function readStep(
+  points: readonly Point[],
+  at: number,
+  isNet: boolean,
+  scale: number,
+): [amount: number, note?: Note] {
+  const from = points[at - 1] as Point;
+  const to = points[at] as Point;
+  const change = to.value - from.value;
+  const size = Math.abs(change);
+  if (to.isRestart) return [Math.max(0, to.value)];
+  const isFall = change < 0 && !isNet;
+  if (change === 0 || (!isFall && isLikePrevious(points, at - 1, to))) return [change];
+  const usualAround = (stepsMax?: number): [usual: number, largest: number, past: number] => {
+    const paces = [paceOf(points, at - 1, -1, isNet, stepsMax), paceOf(points, at, 1, isNet, stepsMax)];
+    const usual = Math.max(...paces.map((pace) => usualChange(pace, from, to)));
+    return [usual, Math.max(usual, ...paces.map(({ stepMax }) => stepMax)), usualChange(paces[0] as Pace, from, to)];
+  };
+  const [near, , nearPast] = usualAround();
+  if (isFall || (isNet && size > 3 * near)) {
+    const wrapped = change < 0 ? rolloverOf(points.slice(at - 1, at + WINDOW.readingsMin), near, scale) : undefined;
+    if (wrapped !== undefined) return [wrapped, 'rollover'];
+    if (isNet ? Math.abs(to.value) <= near : to.value >= 0 && isNearZero(from.value, to.value, near))
+      return [to.value, 'reset'];
+    if (isFall) return [0, 'jump'];
+  }
+  // Readings in the wrong unit have large steps of their own, so only the earlier ones show their leap.
+  const isMultiple = (past: number): boolean =>
+    past > 0 && size > STEEP * STEEP * past && size > STEEP * Math.abs(from.value);
+  if (size <= STEEP * near && !isMultiple(nearPast)) return [change];
+  const [usual, largest, past] = usualAround(WINDOW.readingsMax);
+  // A meter may report 0 until it is first read.
+  const isFirstTotal = at <= 2 && points[0]?.value === 0 && from.value === 0 && largest > 0 && size > 100 * largest;
+  if (isFirstTotal || isJump(Math.abs(from.value), size, largest) || (usual > 0 && size > 1e6 * usual))
+    return [0, 'jump'];
+  return (usual > 0 && size > STEEP * usual) || isMultiple(past) ? [change, 'steep'] : [change];
+}
+
+/** The fast path: whether the step from `points[at]` to a reading is at most three times the last ordinary one, in size and rate. */
+export function isLikePrevious(points: readonly Point[], at: number, next: Sample): boolean {
+  const last = points[at] as Point;
+  const end = at > 0 && points[at - 1]?.value === last.value ? at - 1 : at;
+  if (end < 1) return false;
+  const from = points[end - 1] as Point;
+  const to = points[end] as Point;
+  const share = Math.min(1, (next.timeMs - last.timeMs) / (to.timeMs - from.timeMs));
+  return (
+    to.note === undefined &&
+    to.run === from.run &&
+    Math.abs(next.value - last.value) <= 3 * share * Math.abs(to.value - from.value)
+  );
+}
+
+/** Whether a total has fallen so far that it may have restarted from 0. */
+export function isNearZero(from: number, to: number, usual: number): boolean {
+  return to <= (10 * usual || from / 100) && to <= Math.max(from / 2, usual);
+}
+
+/** Whether a rise is another meter's total. The limits are wide, since a load may be a thousand times its standby power. */
+export function isJump(total: number, rise: number, usual: number): boolean {
+  if (usual === 0) return total === 0 && rise > 10_000;
+  return rise > 100 && rise > usual * (rise > total / 10 ? 100 : 1_000);
+}
+
+/** The consumption, if the fall between the first two samples is an ordinary step past the end of a register with their decimals. */
+function rolloverOf(samples: Sample[], usual: number, scale: number): number | undefined {
+  const values = samples.map(({ value }) => value);
+  const [from = 0, to = 0] = values;
+  const decimalsOf = (value: number): number => (value / scale).toFixed(DECIMALS_MAX).replace(/^.*\.|0+$/g, '').length;
+  for (let decimals = Math.max(...values.map(decimalsOf)); decimals >= 0; decimals--) {
+    const sizes = REGISTERS.map((size) => (size * scale) / 10 ** decimals);
+    const fits = (size: number): boolean =>
+      size > from && size - from + to > 0 && size - from + to <= Math.min(size / 4, 3 * usual || size / 1_000);
+    const size = sizes.find(fits);
+    if (size !== undefined) return size - from + to;
+  }
+  return undefined;
+}

@@ -1,0 +1,137 @@
+import type { MetricSetting } from '../../protocol/index.ts';
+import type { Summary } from '../aggregate.ts';
+import type { Periods } from '../periods.ts';
+import type { TimeRange } from '../selection.ts';
+import { Counter, type CounterOptions, type Usage } from './counter.ts';
+import type { Sample } from './window.ts';
+
+const DAY_MS = 86_400_000;
+
+export interface Consumption extends TimeRange {
+  /** Null if the readings contradict the guessed kind. For a net meter, import minus export. */
+  amount: number | null;
+  /** Only for a net meter. */
+  exported?: number | undefined;
+  notes: Set<string>;
+}
+
+/** A metric's scale, offset and formula from a time on. */
+export type Calibration = MetricSetting & { fromMs: number };
+
+export interface TotalOptions extends Omit<CounterOptions, 'scale'> {
+  /** Oldest first. */
+  calibrations?: readonly Calibration[] | undefined;
+  /** Whether only its name makes the metric a total. */
+  isGuess?: boolean | undefined;
+}
+
+/** `raw` is a single reading's value before calibration, if that is stored. */
+export type TotalPages = AsyncIterable<(Summary & { raw?: number | undefined })[]>;
+
+/** Consumption in each period of the range that lies between two readings. `pages` should extend beyond the range on both sides. */
+export async function* countTotals(
+  pages: TotalPages,
+  periods: Periods,
+  range: TimeRange,
+  options: TotalOptions = {},
+): AsyncGenerator<Consumption> {
+  let open: Consumption | undefined;
+  let untilMs = Number.NEGATIVE_INFINITY;
+  const finished = (period: Consumption): Consumption =>
+    period.amount === null ? { ...period, notes: new Set(['unknown-kind']) } : period;
+  for await (const usages of usagesOf(pages, options)) {
+    for (const { fromMs, toMs, amount, factor = 1, note, verdict } of usages) {
+      untilMs = toMs;
+      if (toMs < range.fromMs || (toMs === fromMs && amount === 0 && note === undefined)) continue;
+      const endMs = Math.min(Math.max(toMs, fromMs + 1), range.toMs);
+      for (let atMs = Math.max(fromMs, range.fromMs); atMs < endMs; atMs = open.toMs) {
+        if (open === undefined || atMs >= open.toMs) {
+          if (open !== undefined) yield finished(open);
+          const period = periods.at(atMs);
+          open = { ...period, amount: 0, notes: new Set(atMs > period.fromMs ? ['partial'] : []) };
+        }
+        const share = toMs === fromMs ? 1 : (Math.min(toMs, open.toMs) - atMs) / (toMs - fromMs);
+        if (verdict !== undefined && options.isGuess) open.amount = null;
+        if (open.amount !== null) open.amount += amount * share * factor;
+        if (options.isNet) open.exported = (open.exported ?? 0) + Math.max(0, -amount * share * factor);
+        if (verdict === 'falling') open.notes.add('doubtful');
+        if (factor !== 1 && amount !== 0) open.notes.add('old-scale');
+        if (note !== undefined) open.notes.add(note);
+        // A net meter may have turned within a gap, so its import and export are uncertain even inside one period.
+        const gapMsMax = (open.toMs - open.fromMs) / (periods.widthMs >= DAY_MS && share < 1 ? 12 : 4);
+        if ((share < 1 || options.isNet) && amount !== 0 && toMs - fromMs > gapMsMax) open.notes.add('estimated');
+      }
+    }
+    if (untilMs > range.toMs) break;
+  }
+  if (open !== undefined && untilMs < open.toMs) open.notes.add('partial');
+  if (open !== undefined) yield finished(open);
+}
+
+const calibrationAt = (all: readonly Calibration[], timeMs: number): Calibration | undefined =>
+  all.findLast(({ fromMs }) => fromMs <= timeMs);
+
+/** A reading is calibrated when it arrives, which for a backfill is long after its timestamp. Its raw value shows how. */
+function calibrationOf(all: readonly Calibration[], raw: number, value: number): Calibration | undefined {
+  return all.findLast(
+    ({ scale = 1, offset = 0 }) =>
+      Math.abs(raw * scale + offset - value) <= 1e-10 * (Math.abs(value) + Math.abs(offset)),
+  );
+}
+
+/** Counts the meter's own register at the present scale, so that a change of calibration is not taken for consumption. */
+async function* usagesOf(
+  pages: TotalPages,
+  { calibrations: all = [], days, isNet }: TotalOptions,
+): AsyncGenerator<Usage[]> {
+  const usages: Usage[] = [];
+  const present = all.at(-1)?.scale ?? 1;
+  const start = (): Counter => new Counter((usage) => usages.push(usage), { days, isNet, scale: present });
+  let [counter, lastMs] = [start(), Number.NEGATIVE_INFINITY];
+  let previous: number | undefined;
+  for await (const page of pages) {
+    for (const summary of page) {
+      const { raw, last, widthMs } = summary;
+      const calibration = calibrationAt(all, summary.timeMs);
+      // A rollup that spans a change mixes both calibrations.
+      if (widthMs > 0 && calibration !== calibrationAt(all, summary.timeMs + widthMs - 1)) continue;
+      const { scale = 1, offset = 0 } =
+        (raw === undefined ? undefined : calibrationOf(all, raw, last)) ?? calibration ?? {};
+      if ((calibrationAt(all, lastMs)?.formula ?? calibration?.formula) !== calibration?.formula) {
+        counter.end();
+        counter = start();
+        usages.push({ fromMs: lastMs, toMs: summary.timeMs, amount: 0, note: 'jump' });
+      }
+      // Like a stored value, a past period keeps the scale of its time.
+      const factor = Math.abs(scale / present);
+      for (const { timeMs, value, note } of samplesOf(
+        summary,
+        isNet ? (previous ?? summary.min + summary.max - last) : undefined,
+      )) {
+        counter.add({ timeMs, value: (value - offset) * (present / scale), factor, note });
+        lastMs = timeMs;
+      }
+      previous = last;
+    }
+    yield usages.splice(0);
+  }
+  counter.end();
+  yield usages;
+}
+
+/**
+ * The readings that a rollup implies, taken to be evenly spaced. If the last is near the minimum, a rising total fell within it.
+ * A net meter takes the shorter way from `netBefore`, its previous value, and may have turned more often than that shows.
+ */
+function samplesOf({ timeMs, widthMs, min, max, last, count }: Summary, netBefore: number | undefined): Sample[] {
+  if (count <= 1) return [{ timeMs, value: last }];
+  const extremes = (netBefore === undefined ? max - last > last - min : last < netBefore) ? [max, min] : [min, max];
+  const values = extremes[1] === last ? extremes : [...extremes, last];
+  const hasTurned = netBefore !== undefined && (min < Math.min(netBefore, last) || max > Math.max(netBefore, last));
+  const stepMs = (widthMs - widthMs / count) / (values.length - 1);
+  return values.map((value, at) => ({
+    timeMs: timeMs + at * stepMs,
+    value,
+    note: hasTurned && at > 0 ? 'estimated' : undefined,
+  }));
+}

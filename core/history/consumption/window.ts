@@ -1,0 +1,100 @@
+/* The readings around one reading of a meter, and the size of their steps. All limits are relative to it, so none needs a unit. */
+
+export type Note = 'outage' | 'glitch' | 'jitter' | 'reset' | 'rollover' | 'jump' | 'steep' | 'gap' | 'estimated';
+
+export interface Sample {
+  timeMs: number;
+  value: number;
+  /** Converts the step to this reading into the scale that it was stored with. Default: 1. */
+  factor?: number | undefined;
+  /** What was skipped or guessed between the previous reading and this one. */
+  note?: Note | undefined;
+}
+
+/** A reading that has been accepted so far. */
+export interface Point extends Sample {
+  /** Counts the permanent falls before it, so the values of one run never fall. */
+  run: number;
+  /** A daily total has restarted since the previous point, as expected. */
+  isRestart?: boolean | undefined;
+  doubt?: Doubt | undefined;
+}
+
+/** A fall that suggests that the metric is not a rising total. `descent` counts the consecutive falls up to it. */
+export interface Doubt {
+  weight: number;
+  size: number;
+  descent: number;
+}
+
+/** A window reaches this far to each side, within these numbers of readings. Any number of equal readings in a row counts as two. */
+export const WINDOW = { spanMs: 7 * 86_400_000, readingsMin: 8, readingsMax: 50_000 };
+/** Changes up to this fraction of the total are rounding errors, as of a 32-bit float. */
+export const ROUNDING = 3e-7;
+const NEAR_STEPS = 256;
+
+export function isInWindow(samples: readonly Sample[], center: number, at: number): boolean {
+  const distance = Math.abs(at - center);
+  if (at < 0 || at >= samples.length || distance > WINDOW.readingsMax) return false;
+  const spanMs = Math.abs((samples[at] as Sample).timeMs - (samples[center] as Sample).timeMs);
+  return distance <= WINDOW.readingsMin || spanMs <= WINDOW.spanMs;
+}
+
+/** How fast a meter usually moves. All are 0 if it has not moved. */
+export interface Pace {
+  /** The largest step, apart from up to two outliers. */
+  step: number;
+  stepMax: number;
+  perMs: number;
+}
+
+/** A generous estimate of the change between two readings. */
+export function usualChange({ step, perMs }: Pace, from: Sample, to: Sample): number {
+  return Math.max(step, perMs * (to.timeMs - from.timeMs));
+}
+
+/** The pace of the accepted steps before (-1) or after (1) a point. Only a net meter's falls count. */
+export function paceOf(
+  points: readonly Point[],
+  start: number,
+  side: -1 | 1,
+  isNet: boolean,
+  stepsMax = NEAR_STEPS,
+): Pace {
+  let [first, second, third, count, sum, spanMs] = [0, 0, 0, 0, 0, 0];
+  for (let at = start + side; count < stepsMax && isInWindow(points, start, at); at += side) {
+    const from = points[Math.min(at, at - side)] as Point;
+    const to = points[Math.max(at, at - side)] as Point;
+    if (to.note !== undefined && to.note !== 'estimated') continue;
+    spanMs += to.timeMs - from.timeMs;
+    const step = isNet ? Math.abs(to.value - from.value) : to.value - from.value;
+    if (step <= 0) continue;
+    third = Math.max(third, Math.min(second, step));
+    second = Math.max(second, Math.min(first, step));
+    first = Math.max(first, step);
+    sum += step;
+    count++;
+  }
+  const step = count > 16 ? third : count > 2 ? second : first;
+  const outliers = first - step + Math.max(0, second - step);
+  return { step, stepMax: first, perMs: (sum - outliers) / Math.max(spanMs, 1) };
+}
+
+/** A quantile of the steps after a reading that is not judged yet, without those that may be the edges of a glitch. */
+export function stepAhead(
+  samples: readonly Sample[],
+  start: number,
+  isNet: boolean,
+  quantile = 0.5,
+  count = 16,
+): number {
+  const values = samples.slice(start, start + count).map(({ value }) => value);
+  const changes = values
+    .slice(1)
+    .map((value, at) => (values[at] === 0 ? 0 : value - (values[at] as number)))
+    .filter(Boolean);
+  const steps = isNet
+    ? changes.map(Math.abs)
+    : changes.filter((change, at) => change > -2 * Math.min(0, changes[at - 1] ?? 0, changes[at + 1] ?? 0));
+  return steps.sort((one, other) => one - other)[Math.floor((steps.length - 1) * quantile)] ?? 0;
+}
