@@ -256,6 +256,7 @@ class Gateway {
     await this.#openShards();
     this.#site.leaderTasks?.start();
     this.#alerts = createAlerts({
+      automationProblems: () => this.#automations?.service.problems(),
       config: this.#config,
       deps: this.#deps,
       site: this.#site,

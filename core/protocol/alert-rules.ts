@@ -18,6 +18,8 @@ export const ALERT_CONDITIONS = [
   { when: 'disk filling', meaning: "a node's disk is over 90% full ('disk > 80%' for another limit)" },
   { when: 'readings dropped', meaning: 'a broker or gateway drops readings' },
   { when: 'store unreachable', meaning: 'a gateway cannot write to its store' },
+  { when: 'battery low', meaning: "a battery's percentage, flag, level or voltage is low" },
+  { when: 'automation fault', meaning: 'an automation is locked out, has a stale input or is not obeyed' },
 ] as const;
 
 export const alertNameSchema = z
@@ -66,7 +68,9 @@ export const alertRuleRequestSchema = z.strictObject({
   name: alertNameSchema,
   /** See ALERT_CONDITIONS. */
   when: z.string().max(300),
-  /** How long the condition must hold. Default: 5 min for `silent`, 30 s for `node down` and `store unreachable`, otherwise 0. */
+  /** The condition that ends an alert, in place of a hysteresis. */
+  until: z.string().max(300).optional(),
+  /** How long the condition must hold. Default: 5 min for `silent`, 30 s for `node down` and `store unreachable`, 10 s for `automation fault`, otherwise 0. */
   forMs: z
     .int()
     .min(0)
@@ -90,8 +94,9 @@ export const alertRuleChangeSchema = alertRuleRequestSchema
   .omit({ name: true, device: true, replace: true })
   .partial({ when: true })
   .extend({
-    /** Null restores the default, as it does for `hysteresis`. */
+    /** Null restores the default, as it does for `until` and `hysteresis`. */
     forMs: alertRuleRequestSchema.shape.forMs.nullable(),
+    until: alertRuleRequestSchema.shape.until.nullable(),
     hysteresis: z.number().min(0).nullable().optional(),
     /** By label. */
     removeDestinations: z.array(z.string()).max(8).default([]),
@@ -123,6 +128,7 @@ export type AlertSilence = z.infer<typeof alertSilenceSchema>;
 export const alertRuleSchema = z.object({
   name: z.string(),
   when: z.string(),
+  until: z.string().optional(),
   forMs: z.number(),
   /** The rule's one pattern, or else the three lists below as one text. They are absent in responses from 0.2.0. */
   device: z.string(),
@@ -139,6 +145,8 @@ export const alertRuleSchema = z.object({
   createdAtMs: z.number(),
   /** Why the rule cannot fire at present, such as a metric that no device reports. */
   warnings: z.array(z.string()),
+  /** The gateway has no quorum, so its copy of the rule may be outdated. */
+  isUnconfirmed: z.boolean().optional(),
 });
 export type AlertRule = z.infer<typeof alertRuleSchema>;
 

@@ -2,10 +2,9 @@ import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { duration } from '../../core/command/output.ts';
 import type { AlertNotification } from '../../core/protocol/index.ts';
 import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../core/time/index.ts';
-import { decryptDestinations } from './channels/index.ts';
 import { isSilenced, type Report, type Rule, writtenWhen } from './core/index.ts';
 import { eventId, type NewEvent } from './evaluator.ts';
-import type { Target } from './records.ts';
+import { toEachDestination } from './site-notices.ts';
 
 /** How long after its start a gateway waits for the other gateways, and for its clock to be confirmed. */
 const WAIT_MS = { peers: 60_000, clock: 300_000 };
@@ -93,32 +92,14 @@ export function downtimeEvents(
     atMs: toMs,
     summary,
   });
-  const events: NewEvent[] = [];
-  const told = new Set<string>();
-  const isNodeDown = ({ condition }: Rule): number => Number(condition.kind === 'node down');
-  for (const rule of [...rules].sort((a, b) => isNodeDown(b) - isNodeDown(a))) {
-    const limitMs = isNodeDown(rule) || rule.condition.kind === 'silent' ? rule.forMs : UNWATCHED_MS;
-    if (downMs < limitMs || isSilenced(rule, 'site', toMs)) continue;
-    const targets: Target[] = isNodeDown(rule) ? ['mqtt'] : [];
-    for (const [at, destination] of destinationsOf(rule, keys).entries()) {
-      if (told.size < told.add(JSON.stringify(destination)).size) targets.push(`to/${at}`);
-    }
-    // Marks it as a reminder, which the history omits.
-    if (targets.length > 0)
-      events.push({ notification: notificationOf(rule), isSilenced: false, isReminder: true, targets });
-  }
+  const outlasted = [...rules].filter((rule) => {
+    const limitMs = ['node down', 'silent'].includes(rule.condition.kind) ? rule.forMs : UNWATCHED_MS;
+    return downMs >= limitMs && !isSilenced(rule, 'site', toMs);
+  });
+  const events = toEachDestination(outlasted, keys, notificationOf);
   if (events.length === 0 && downMs < HISTORY_MS_MIN) return [];
   const notification = notificationOf({ id: 'downtime', name: 'site', when: 'site down' });
   return [{ notification, isSilenced: false, isReminder: false, targets: [] }, ...events];
-}
-
-function destinationsOf({ secret, destinations }: Rule, keys: SiteKeyRing): unknown[] {
-  try {
-    return decryptDestinations(secret, keys);
-  } catch {
-    // The delivery will report the unknown key.
-    return destinations;
-  }
 }
 
 /** Such as `2026-03-29 14:30:05`. */

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { type AlertsStatus, shardOf } from '../../core/protocol/index.ts';
+import { type AlertsStatus, type GatewayStatus, shardOf } from '../../core/protocol/index.ts';
 import { type Random, randomDigits } from '../../core/random/index.ts';
 import { type Clock, type ClockStep, delay, type TimeTrust } from '../../core/time/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
@@ -13,6 +13,7 @@ import { STEP_SPREAD_MS } from '../devices/registry/index.ts';
 import { BrokerOutage } from './broker-outage.ts';
 import { Committer } from './committer.ts';
 import {
+  automationFaults,
   CLOCK_STEP_MS,
   isAboutDevices,
   isOld,
@@ -31,6 +32,7 @@ import { InboxWriter } from './inbox-writer.ts';
 import { Mirror } from './mirror.ts';
 import type { Head } from './records.ts';
 import { Reports } from './reports.ts';
+import { UnconfirmedNotice } from './site-notices.ts';
 import { Targets, type TargetsOptions } from './targets.ts';
 import { activeAlerts, deliveriesOf } from './views.ts';
 import { Watcher } from './watcher.ts';
@@ -63,6 +65,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
   report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
+  automationProblems: () => GatewayStatus['problems'];
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   trust?: TimeTrust | undefined;
@@ -90,6 +93,7 @@ export class Engine {
   readonly #evaluator: Evaluator;
   readonly #dispatcher: Dispatcher;
   readonly #outage: BrokerOutage;
+  readonly #unconfirmed: UnconfirmedNotice;
   readonly #stopped = new AbortController();
   #stops: (() => void)[] = [];
   #running: Promise<void>[] = [];
@@ -133,8 +137,9 @@ export class Engine {
     const onMoved = (device: string): void => this.watcher.moved(device);
     const directory = new Directory({ ...options, group: agreement.coordinator, onMoved, signal: this.signal });
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
+    const hasPeers = (): boolean => this.gateways.length > 1;
     this.directory = directory;
-    this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector, directory, hasOldPeer });
+    this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector, directory, hasOldPeer, hasPeers });
     this.excursions = new Excursions({
       site,
       timeZone: options.timeZone,
@@ -155,6 +160,7 @@ export class Engine {
       nowMs: () => clock.wallMs(),
       isMine: (rule, device) => this.#isMine(rule, device),
     });
+    this.#unconfirmed = new UnconfirmedNotice({ ...options, mirror });
     this.#outage = new BrokerOutage(options.keys);
     this.#dispatcher = new Dispatcher({ mirror, committer, targets, clock, trust: options.trust, random, log });
   }
@@ -387,7 +393,10 @@ export class Engine {
     this.#isCaughtUp = own.currentShards.length > 0;
     const currentShards = this.mirror.revision > 0 ? own.currentShards : [];
     const role = this.isAlone ? 'alone' : this.#isLeader ? 'leader' : 'follower';
+    const automations = automationFaults(this.#options.automationProblems());
+    for (const event of this.#unconfirmed.step(automations.unconfirmed, this.isAlone)) this.announce(event);
     return {
+      automations,
       ...own,
       currentShards,
       role,

@@ -255,8 +255,8 @@ export class Excursions {
 /** Keeps the value that is furthest past a fixed limit. */
 function notePeak(excursion: Excursion, { causes }: Verdict, entry: DeviceEntry | undefined): void {
   for (const { check, samples } of causes) {
-    const { metric = '', value } = samples[0] ?? {};
-    if (typeof value !== 'number' || typeof check.limit !== 'number') continue;
+    const { metric = '', value, reported } = samples[0] ?? {};
+    if (reported !== undefined || typeof value !== 'number' || typeof check.limit !== 'number') continue;
     const excess = Math.abs(value - check.limit);
     if (excess <= (excursion.peak?.excess ?? -1)) continue;
     const text = `${metricLabel(metric, entry)} reached ${amount(value, unitOf(check.inputs[0], metric, entry))}`;

@@ -56,11 +56,14 @@ export class RuleBook {
   add(request: RuleRequest, by: string): Promise<RuleRecord> {
     const { mirror } = this.#options;
     const { name } = request;
-    const { hasDefaultHysteresis: _, ...settings } = settingsOf(request);
+    const { hasDefaultHysteresis: _, until, ...settings } = settingsOf(request);
     const destinations = describeDestinations(request.destinations);
     return this.#change(
       name,
-      { act: ALERTS.add.audit, details: { ...settings, when: writtenWhen(settings.when), destinations, by } },
+      {
+        act: ALERTS.add.audit,
+        details: { ...settings, ...(until && { until }), when: writtenWhen(settings.when), destinations, by },
+      },
       (known) => {
         if (known !== undefined && !request.replace)
           throw new LatticeError('ALERT_RULE_EXISTS', `The rule ${name} exists.`);
@@ -98,7 +101,9 @@ export class RuleBook {
       const {
         when = old.when,
         forMs = old.forMs === defaults.forMs ? null : old.forMs,
-        hysteresis = isDefault ? null : old.hysteresis,
+        // Each of these two replaces the other.
+        until = typeof change.hysteresis === 'number' ? null : old.until,
+        hysteresis = isDefault || until ? null : old.hysteresis,
         devices = old.selector.devices,
         exclude = old.selector.exclude,
         locations = old.selector.locations,
@@ -106,6 +111,7 @@ export class RuleBook {
       const request = {
         name,
         when,
+        until: until ?? undefined,
         forMs: forMs ?? undefined,
         hysteresis: hysteresis ?? undefined,
         devices,
@@ -130,7 +136,8 @@ export class RuleBook {
           : [silence],
       );
       const device = selectorText(movedSelector(selector, from, to, isMerge));
-      return { ...record, when: storedWhen(movedWhen(when, from, to)), device, silences };
+      const until = record.until && { until: movedWhen(record.until, from, to) };
+      return { ...record, ...until, when: storedWhen(movedWhen(when, from, to)), device, silences };
     };
     const { keyValues } = await this.#options.group.range({ prefix: ruleKey('') });
     for (const { value } of keyValues) {
@@ -172,7 +179,7 @@ export class RuleBook {
 
   #record(request: Omit<RuleRequest, 'replace'>, known: RuleRecord | undefined, by: string): RuleRecord {
     const { keys, clock, newId } = this.#options;
-    const settings = settingsOf(request);
+    const settings = settingsOf(request, known);
     const isSame = known?.when === settings.when && known.device === settings.device;
     const { id, createdAtMs } = isSame ? known : { id: newId(), createdAtMs: Math.floor(clock.wallMs()) };
     return {

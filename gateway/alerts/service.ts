@@ -21,6 +21,7 @@ import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } fr
 import { type WarningSources, warningsOf } from './warnings.ts';
 
 const ALONE = 'This gateway notifies on its own, and shows only the alerts that it knows.';
+const UNCONFIRMED = ' The rule is unconfirmed: it may have been changed or removed on another node.';
 
 export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
@@ -64,14 +65,17 @@ export class AlertService {
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
-    return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when) }, by));
+    const until = request.until && this.#clarified(request.until);
+    return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
   }
 
   async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
-    const isSame = change.when === undefined || change.when === this.engine.mirror.rules.get(name)?.when;
-    return this.#started(
-      await this.#book.edit(name, isSame ? change : { ...change, when: this.#clarified(change.when as string) }, by),
-    );
+    const clarified = { ...change };
+    for (const key of ['when', 'until'] as const) {
+      const text = change[key];
+      if (text && text !== this.engine.mirror.rules.get(name)?.[key]) clarified[key] = this.#clarified(text);
+    }
+    return this.#started(await this.#book.edit(name, clarified, by));
   }
 
   /** Call when a device of this site is renamed or merged into another. */
@@ -181,11 +185,12 @@ export class AlertService {
 
   #viewOf(record: RuleRecord, sources: WarningSources): AlertRule {
     const rule = ruleOf(record);
+    const isUnconfirmed = this.engine.isAlone && this.engine.gateways.length > 1;
     const warnings = [
-      ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}`] : []),
+      ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}${isUnconfirmed ? UNCONFIRMED : ''}`] : []),
       ...warningsOf(rule, sources),
     ];
-    return ruleView(rule, warnings, this.#options.clock.wallMs());
+    return { ...ruleView(rule, warnings, this.#options.clock.wallMs()), ...(isUnconfirmed && { isUnconfirmed }) };
   }
 
   #sources(): WarningSources {

@@ -28,6 +28,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
   return {
     name,
     when,
+    until: rule.until,
     forMs,
     device,
     ...selector,

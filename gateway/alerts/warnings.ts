@@ -3,12 +3,20 @@ import { selectionText } from '../../core/protocol/alert-selection.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import {
+  gaugeOf,
+  hysteresisOf,
+  hysteresisWarnings,
   type Input,
   isAboutDevices,
+  isBatteryLow,
+  isInVolts,
   isOld,
+  isUnknownTo030,
   nodeLevels,
   quantityOf,
+  type Report,
   type Rule,
+  readsField,
   type SiteView,
   samplesIn,
   selects,
@@ -27,11 +35,18 @@ export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports'> {
 /** Why a rule cannot fire as its author expects. */
 export function warningsOf(rule: Rule, sources: WarningSources): string[] {
   const { condition } = rule;
-  const old = sources.reports.filter(isOld).map(({ gateway }) => gateway);
   const isNewStyle = rule.device.includes(',') || (condition.kind === 'threshold' && !condition.isSimple);
-  const upgrade =
-    isNewStyle && old.length > 0 ? [`Upgrade ${listed(old)}: an older gateway does not evaluate this rule.`] : [];
-  if (isAboutDevices(condition)) return [...upgrade, ...deviceWarnings(rule, sources)];
+  const older = (isOlder: (report: Report) => boolean, what: string): string[] => {
+    const names = sources.reports.filter(isOlder).map(({ gateway }) => gateway);
+    return names.length === 0 ? [] : [`Upgrade ${listed(names)}: an older gateway does not evaluate ${what}.`];
+  };
+  const upgrade = [
+    ...older((report) => (isUnknownTo030(condition) ? !report.automations : isNewStyle && isOld(report)), 'this rule'),
+    ...older((report) => rule.until !== undefined && !report.automations, 'its until'),
+  ];
+  const hysteresis = condition.kind === 'threshold' ? hysteresisWarnings(condition, hysteresisOf(rule)) : [];
+  if (isAboutDevices(condition)) return [...upgrade, ...hysteresis, ...deviceWarnings(rule, sources)];
+  if (condition.kind === 'automation fault') return upgrade;
   const nodes = [...nodeLevels(rule, sources, 0).keys()];
   if (nodes.some((node) => selects(rule.selector, node))) return upgrade;
   return [`No broker or gateway matches ${selectionText({ ...rule, ...rule.selector })}. Names: ${listed(nodes)}.`];
@@ -82,7 +97,8 @@ export function deviceWarnings(
     const similar = reportedBy(sources).filter((name) => name.toLowerCase().includes(start));
     const hint = listed(similar.length > 0 ? similar : reportedBy(sources));
     const subject = input.device === undefined ? 'No matching device reports' : `${input.device} does not report`;
-    return `${subject} ${input.isQuantity ? 'any ' : ''}${input.metric}.${hint && ` They report: ${hint}.`}`;
+    const what = isBatteryLow(input) ? 'a battery' : `${input.isQuantity ? 'any ' : ''}${input.metric}`;
+    return `${subject} ${what}.${hint && ` They report: ${hint}.`}`;
   });
   if (condition.kind === 'anomaly') {
     const { metric } = condition;
@@ -107,7 +123,26 @@ export function deviceWarnings(
     condition.test.join === 'and'
   )
     warnings.push(`No device reports all of ${names}. Write METRIC@DEVICE for another device's metric.`);
-  return [...warnings, ...lacking, ...missedFields(rule, condition, entries)];
+  return [...warnings, ...lacking, ...missedFields(rule, condition, entries), ...batteryWarnings(condition, entries)];
+}
+
+/** Names the batteries that `any battery` cannot read, or that `battery low` judges by a guess. */
+function batteryWarnings({ inputs }: Threshold, entries: readonly DeviceEntry[]): string[] {
+  const input = inputs.find(({ metric, isQuantity, device }) => isQuantity && !device && metric.startsWith('battery'));
+  if (input === undefined) return [];
+  const isDoubtful = (entry: DeviceEntry): boolean =>
+    Object.entries(entry.metrics).some(([field, value]) => {
+      const kind = isInVolts(field, value, entry) ? 'voltage' : gaugeOf(field, entry)?.kind;
+      if (kind === undefined || value === null) return false;
+      return samplesIn(entry, input).length === 0 || (kind === 'voltage' && isBatteryLow(input));
+    });
+  const names = listed(entries.filter(isDoubtful).map(({ device }) => device));
+  if (names === '') return [];
+  return isBatteryLow(input)
+    ? [
+        `The type of battery in ${names} is a guess: low is 1.2 V, 2.5 V or 11.8 V. For another type, such as lithium-ion, add a rule on its voltage.`,
+      ]
+    : [`The rule does not watch ${names}, whose battery is a flag, a level or a voltage. Use \`battery low\`.`];
 }
 
 /** Warns of the fields that measure the same quantity as one of the rule's metrics, but that the rule does not read. */
@@ -145,7 +180,9 @@ function fieldsOf(entry: DeviceEntry, quantity: string): string[] {
   );
 }
 
-function has(entry: DeviceEntry | undefined, { metric, isQuantity }: Input): boolean {
+function has(entry: DeviceEntry | undefined, input: Input): boolean {
+  const { metric, isQuantity } = input;
+  if (isBatteryLow(input)) return Object.keys(entry?.metrics ?? {}).some((field) => readsField(input, field, entry));
   return (
     entry !== undefined && (isQuantity ? fieldsOf(entry, metric).length > 0 : Object.hasOwn(entry.metrics, metric))
   );

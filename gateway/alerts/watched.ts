@@ -1,6 +1,19 @@
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import { Column, type ReadingBatch, Shape } from '../series/index.ts';
-import { Cadence, type DeviceRules, keyOf, own, quantityOf, type RuleIndex, type Sample } from './core/index.ts';
+import {
+  Cadence,
+  type DeviceRules,
+  type Gauge,
+  gaugeOf,
+  type Input,
+  isBatteryLow,
+  keyOf,
+  own,
+  quantityOf,
+  type RuleIndex,
+  readsField,
+  type Sample,
+} from './core/index.ts';
 
 /** A user may change a field's unit, and a declared role reaches the live state late, so quantities are looked up again. */
 const RECHECK_MS = 10_000;
@@ -26,12 +39,15 @@ export class Field extends Cadence {
   readonly key: string;
   readonly missingKey: string;
   quantity: ReturnType<typeof quantityOf>;
+  gauge: Gauge | undefined;
   groups: DeviceRules['thresholds'] = [];
   /** No value strictly between these can cause a breach. */
   low = -Infinity;
   high = Infinity;
   /** Text is often an event, such as a button's `action`, and is then null or absent most of the time. */
   isExpected = false;
+  /** Only `battery low` reads it. A battery is reported too rarely to be missed. */
+  isOnlyGauge = false;
   /** It last came in a message of its own. */
   isSentAlone = false;
   /** Its value in the live state, if it was found there before any reading here had it. */
@@ -46,19 +62,33 @@ export class Field extends Cadence {
   }
 
   /** The latest value, if there is one. It is stale while the field is missing. */
-  samples(isQuantity: boolean): Sample[] {
+  samples(input: Input): Sample[] {
     const { value: lastValue, quantity } = this;
-    const value = !isQuantity ? lastValue : typeof lastValue === 'number' ? quantity?.convert(lastValue) : undefined;
+    if (isBatteryLow(input)) {
+      const value = this.gauge?.charge(lastValue ?? '');
+      return value === undefined ? [] : [{ metric: this.name, value, reported: lastValue ?? '' }];
+    }
+    const value = !input.isQuantity
+      ? lastValue
+      : typeof lastValue === 'number'
+        ? quantity?.convert(lastValue)
+        : undefined;
     return value === undefined ? [] : [{ metric: this.name, value, isStale: this.isUnavailable || this.isOverdue }];
   }
 
+  isReadBy(input: Input): boolean {
+    return isBatteryLow(input)
+      ? this.gauge !== undefined
+      : input.metric === (input.isQuantity ? this.quantity?.name : this.name);
+  }
+
   isNormal({ input, low, high }: DeviceRules['thresholds'][number]): boolean {
-    const value = this.samples(input.isQuantity === true)[0]?.value;
+    const value = this.samples(input)[0]?.value;
     return typeof value === 'number' && value > low && value < high;
   }
 
   get isMissing(): boolean {
-    return this.isExpected && (this.isUnavailable || this.isOverdue);
+    return this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.isOverdue);
   }
 }
 
@@ -77,6 +107,11 @@ export class Watched {
   /** The shard and receive time of the first reading; -1 and 0 before it. */
   shard = -1;
   firstMs = 0;
+  /** It is known to use Lattice's own topics, which all belong to one gateway. */
+  isWhole = false;
+  /** The receive time of its newest reading, at any gateway. */
+  heardMs = 0;
+  #elsewhereMs = 0;
   readonly #entryOf: (device: string) => DeviceEntry | undefined;
   #shape: Shape | undefined;
   #recheckMs = Infinity;
@@ -87,27 +122,35 @@ export class Watched {
     this.#entryOf = entryOf;
   }
 
-  setRules(index: RuleIndex, rules: DeviceRules): void {
+  setRules(index: RuleIndex, rules: DeviceRules, hasPeers: boolean): void {
     [this.index, this.rules] = [index, rules];
     this.assign([]);
     // Expects the metrics from before a restart, a failover or a new rule.
-    const metrics = rules.thresholds.length === 0 ? {} : (this.#entryOf(this.device)?.metrics ?? {});
+    const { metrics = {}, input } = (rules.thresholds.length === 0 ? undefined : this.#entryOf(this.device)) ?? {};
     const names = Object.keys(metrics).filter((name) => typeof metrics[name] === 'number' && isClimate(name));
     if (names.length > 0) this.assign(names);
     for (const field of this.fields) {
       if (field.value !== undefined || !names.includes(field.name)) continue;
       field.stored ??= own(metrics, field.name) as number;
       field.isExpected = true;
+      field.mayBeElsewhere = hasPeers && input !== undefined;
     }
+  }
+
+  /** Notes a reading that another gateway received. */
+  trackElsewhere(seenMs: number): void {
+    for (const field of this.fields) if (field.value !== undefined) field.skip(seenMs - this.heardMs, false);
+    this.heardMs = this.#elsewhereMs = seenMs;
   }
 
   /** Applies a reading. Returns true if it cannot cause a breach, so that most readings skip the evaluation. */
   track(batch: ReadingBatch, index: number, takenMs: number): boolean {
     const shape = batch.shapes[index] as Shape;
     const isBundled = shape === this.#shape && shape.metricCount > 1;
-    const afterMs = Math.max(0, takenMs - this.newestMs);
+    const afterMs = Math.max(0, takenMs - Math.max(this.newestMs, this.#elsewhereMs));
     this.#shape = shape;
     this.newestMs = takenMs;
+    this.#elsewhereMs = 0;
     if (this.rules.thresholds.length === 0) return true;
     if (takenMs > this.#recheckMs) this.recheck();
     const known = PLANS.get(shape);
@@ -125,15 +168,16 @@ export class Watched {
       field.arrive(value, takenMs, isBundled);
       field.isSentAlone = shape.metricCount === 1;
       field.isExpected = shape.kinds[slot] !== 'string';
-      isQuiet &&= typeof value === 'number' && value > field.low && value < field.high;
+      const level = field.isOnlyGauge ? (field.gauge?.charge(value) ?? Number.MAX_VALUE) : value;
+      isQuiet &&= typeof level === 'number' && level > field.low && level < field.high;
     }
     return isQuiet;
   }
 
   /** Assigns the rules again if the fields' units or roles have changed. */
   recheck(): void {
-    const { units, roles } = this.#entryOf(this.device) ?? {};
-    const notes = JSON.stringify([units, roles]);
+    const { units, roles, labels, input } = this.#entryOf(this.device) ?? {};
+    const notes = JSON.stringify([units, roles, labels, input]);
     this.#recheckMs = this.newestMs + RECHECK_MS;
     if (notes !== this.#notes) this.assign([]);
     this.#notes = notes;
@@ -149,11 +193,13 @@ export class Watched {
     this.#recheckMs = hasQuantities ? this.newestMs + RECHECK_MS : Infinity;
     const fields = [...new Set([...known.keys(), ...names])].flatMap((name) => {
       const quantity = hasQuantities ? quantityOf(name, notes) : undefined;
-      const groups = thresholds.filter(({ input }) => input.metric === (input.isQuantity ? quantity?.name : name));
+      const groups = thresholds.filter(({ input }) => readsField(input, name, notes));
       if (groups.length === 0 && !known.has(name)) return [];
       const field = known.get(name) ?? new Field(this.device, name);
+      field.gauge = groups.some(({ input }) => isBatteryLow(input)) ? gaugeOf(name, notes) : undefined;
+      field.isOnlyGauge = field.gauge !== undefined && groups.every(({ input }) => isBatteryLow(input));
       // The limits of a quantity are in its unit, so they say nothing about a field that needs conversion.
-      const isConverted = quantity !== undefined && quantity.convert(1) !== 1;
+      const isConverted = field.gauge ? !field.isOnlyGauge : quantity !== undefined && quantity.convert(1) !== 1;
       [field.quantity, field.groups] = [quantity, groups];
       field.low = groups.reduce((low, group) => Math.max(low, group.low), -Infinity);
       field.high = groups.reduce((high, group) => Math.min(high, group.high), isConverted ? -Infinity : Infinity);

@@ -39,6 +39,7 @@ const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
 const STORED_MS_MAX = 3_600_000;
 /** A new rule is checked against a device's latest values only if the device was last seen within this time. */
 const LATEST_AGE_MS_MAX = 300_000;
+const SWEEP_MS = 20_000;
 
 type Metrics = Record<string, MetricValue>;
 
@@ -60,6 +61,7 @@ export interface WatcherOptions {
   directory: Pick<Directory, 'entryOf' | 'locationOf'>;
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
   hasOldPeer: () => boolean;
+  hasPeers: () => boolean;
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
 
@@ -80,6 +82,7 @@ export class Watcher {
   #rulesVersion = 0;
   /** The time at the last tick, cached to avoid a clock call for each reading. */
   #nowMs = 0;
+  #sweptMs = 0;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
@@ -117,6 +120,7 @@ export class Watcher {
     if (takenMs < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs) return;
     if (watched.shard < 0) watched.firstMs = this.#nowMs;
     watched.shard = batch.shard[index] as number;
+    watched.heardMs = atMs;
     const isNormal = watched.track(batch, index, takenMs);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
     const lagMs = atMs - takenMs;
@@ -215,6 +219,21 @@ export class Watcher {
       this.#evaluate(watched, metrics, { atMs, isLate: true });
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
+    if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS && this.#options.hasPeers()) this.#sweep();
+  }
+
+  /** Finds the metrics that have stopped arriving here while their device's other topics reach another gateway. */
+  #sweep(): void {
+    this.#sweptMs = this.#nowMs;
+    for (const watched of this.#devices.values()) {
+      const { device, heardMs, fields } = watched;
+      if (watched.isWhole || heardMs === 0 || fields.length === 0 || this.#nowMs - heardMs < SWEEP_MS) continue;
+      const { lastSeenMs: seenMs = 0, input } = this.#entryOf(device) ?? {};
+      watched.isWhole = input === undefined;
+      if (watched.isWhole || seenMs < heardMs + LATE.holdMs || this.lagging.has(device)) continue;
+      watched.trackElsewhere(seenMs);
+      this.#evaluate(watched, {}, { atMs: seenMs });
+    }
   }
 
   /** Drops the held readings of shards that moved to other gateways, which may have newer readings. */
@@ -282,7 +301,7 @@ export class Watcher {
 
   #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
     const [input] = (rule.condition as Threshold).inputs as [Input];
-    if (field.quantity?.name === input.metric) this.#check(rule, watched, field.key, () => field.samples(true), moment);
+    if (field.isReadBy(input)) this.#check(rule, watched, field.key, () => field.samples(input), moment);
     else if (watched.rules.thresholds.some(({ rules }) => rules.includes(rule)))
       this.#report(rule, watched, { device: field.key, level: 'gone', detail: 'is no longer watched', ...moment });
   }
@@ -304,16 +323,13 @@ export class Watcher {
   /** Completes what this gateway has seen with the live state, which survives a restart or a failover. */
   #latest(watched: Watched, input: Input): Sample[] {
     if (input.device !== undefined) return samplesIn(this.#entryOf(input.device), input);
-    const { metric, isQuantity = false } = input;
     const fields = watched.fields.filter(
-      (field) =>
-        (field.value !== undefined || field.isUnavailable) &&
-        metric === (isQuantity ? field.quantity?.name : field.name),
+      (field) => (field.value !== undefined || field.isUnavailable) && field.isReadBy(input),
     );
-    const seen = fields.flatMap((field) => field.samples(isQuantity));
+    const seen = fields.flatMap((field) => field.samples(input));
     const isUsable = ({ metric, isStale }: Sample): boolean =>
       !isStale || !isOptional(this.#entryOf(watched.device), metric);
-    if (fields.length > 0 && (!isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX))
+    if (fields.length > 0 && (!input.isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX))
       return seen.filter(isUsable);
     const stored = samplesIn(this.#entryOf(watched.device), input).filter(
       (sample) => !fields.some(({ name }) => name === sample.metric),
@@ -335,12 +351,17 @@ export class Watcher {
       condition.isSimple ? undefined : 'clear',
     );
     if (level === undefined || !this.#isNews(rule, key, level)) return;
-    const value = causes[0]?.samples[0]?.value;
+    // The cause of a recovery may be another metric, which `until` reads.
+    const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
+    const value = sample?.reported ?? sample?.value;
     const entryOf = (device = watched.device): DeviceEntry | undefined => this.#entryOf(device);
     // The leader can word one comparison from its value, which keeps the replicated state small.
     const isPlain =
       condition.isSimple ||
-      (key !== watched.device && condition.checks.length === 1 && causes[0]?.check.limit !== undefined);
+      (key !== watched.device &&
+        sample?.reported === undefined &&
+        condition.checks.length === 1 &&
+        causes[0]?.check.limit !== undefined);
     const texts =
       isPlain || level !== 'breach' ? [] : causes.map(({ check, samples }) => causeText(check, samples, entryOf));
     const detail = isPlain
@@ -392,6 +413,7 @@ export class Watcher {
     watched.setRules(
       index,
       isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device, directory.locationOf(device)),
+      this.#options.hasPeers(),
     );
     this.#devices.set(device, watched);
     return watched;

@@ -22,7 +22,7 @@ const FULL_PERCENT = 99.9;
 /** Finds the id of a store group's member in its output's name. */
 const EMBEDDED = /^embedded ([^/]+)\//;
 
-export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' | 'stores'> {
+export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' | 'stores' | 'automationProblems'> {
   config: GatewayConfig;
   deps: GatewayDeps;
   site: SiteParts;
@@ -55,6 +55,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
     alongside: (engine) => downtime.run(engine),
+    automationProblems: options.automationProblems,
     agreement,
     author,
     publish,

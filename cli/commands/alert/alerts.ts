@@ -20,6 +20,7 @@ interface RuleOptions extends Options {
 interface SettingOptions extends Options, DestinationOptions {
   name: string;
   when?: string;
+  until?: string;
   for?: number;
   device?: string[];
   exclude?: string[];
@@ -34,6 +35,7 @@ export async function addRule(options: SettingOptions & { when: string; replace:
   const request: AlertRuleRequest = {
     name,
     when,
+    until: options.until,
     forMs,
     // A 0.2.0 gateway knows only `device`.
     ...(device.length === 1 ? { device: options.device?.[0] } : { devices: device }),
@@ -58,7 +60,8 @@ export async function editRule(options: SettingOptions & { removeDestination?: s
     removeDestination: removeDestinations,
   } = options;
   const hysteresis = options.hysteresis === 'default' ? null : options.hysteresis;
-  const change = { when, forMs, devices, exclude, locations, hysteresis, removeDestinations };
+  const until = options.until === '' ? null : options.until;
+  const change = { when, until, forMs, devices, exclude, locations, hysteresis, removeDestinations };
   const destinations = destinationsOf(options);
   if (destinations.length === 0 && Object.values(change).every((value) => value === undefined))
     throw new LatticeError('USAGE', 'Give a setting to change, such as --when or --for.');

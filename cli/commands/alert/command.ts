@@ -25,9 +25,10 @@ const patterns = (value: string, before: string[] = []): string[] =>
 
 function ruleOptions(command: Command): Command {
   return command
+    .option('--until <condition>', "recover only when this holds, as in 'temperature < 27'; in place of --hysteresis")
     .option(
       '--for <duration>',
-      'how long it must hold (default: 5m for silent, 30s for node down and store unreachable, else 0)',
+      'how long it must hold (default: 5m for silent, 30s for node down and store unreachable, 10s for automation fault, else 0)',
       durationOf,
     )
     .option('--device <pattern>', 'device, broker or gateway name, or * pattern; repeatable (default: all)', patterns)
@@ -41,7 +42,7 @@ function ruleOptions(command: Command): Command {
 }
 
 const EDIT_HELP = `
-Each option replaces that setting, and '' clears a list. --webhook and --email add a destination; the others are kept.
+Each option replaces that setting, and '' clears a list or --until. --webhook and --email add a destination; the others are kept.
 
 Examples:
   $ lattice alert edit frost --when 'any temperature < 3' --for 10m
@@ -53,18 +54,21 @@ Conditions:
   'any temperature < 2' any field of a quantity (humidity, co2, battery, …) crosses a threshold: >, >=, <, <=, ==, !=
   'soil.moisture < 20'  the same for one metric
   'A and (B or not C)'  combined comparisons, which may use formulas: 'temperature > temperature@outside + 5'
+  'battery low'         a battery's percentage, flag, level or voltage is low
   silent                a device sends no readings
   anomaly [METRIC]      the anomaly detector flags a metric
   'node down'           a broker or gateway is down, or the quorum is lost
   'disk filling'        a gateway's disk is over 90% full; or 'disk > 80%'
   'readings dropped'    a broker or gateway has lost readings
   'store unreachable'   a gateway cannot write to a store
+  'automation fault'    an automation is locked out, has a stale input or is not obeyed; --device matches its name
 
 Firing and recovery each notify once. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
 
 Examples:
   $ lattice alert add freezer --when 'any temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
   $ lattice alert add mould --when 'any humidity > 85 and any temperature > 15' --location Greenhouse --exclude 'test-*'
+  $ lattice alert add hot --when 'any temperature > 30' --until 'any temperature < 27' --location Greenhouse
   $ lattice alert add quiet --when silent --for 30m --webhook https://hooks.slack.com/services/T0/B0/XXXX
   $ lattice alert add nodes --when 'node down' --email ops@example.com --smtp smtps://ops:PASSWORD@mail.example.com`;
 

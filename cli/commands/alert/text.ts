@@ -29,6 +29,7 @@ export function ruleText(verb: string, rule: AlertRule): string {
   const { name, when, forMs, device, hysteresis, destinations, warnings } = rule;
   const terms = [
     `${when}${forMs > 0 ? ` for ${span(forMs)}` : ''}`,
+    ...(rule.until ? [`until ${rule.until}`] : []),
     ...(device === '*' ? [] : [`on ${selectionText(rule)}`]),
     ...(hysteresis > 0 ? [`with a hysteresis of ${hysteresis}`] : []),
   ];
@@ -52,10 +53,10 @@ export function listText({ rules, active, deliveries }: AlertsView): string {
       .join(', ') || 'ok';
   const ruleRows = rules.map((rule) => [
     rule.name,
-    rule.when,
+    rule.until ? `${rule.when} until ${rule.until}` : rule.when,
     span(rule.forMs),
     selectionText(rule),
-    stateOf(rule),
+    `${stateOf(rule)}${rule.isUnconfirmed ? ' (unconfirmed)' : ''}`,
     destinationsText(rule),
   ]);
   const activeRows = active

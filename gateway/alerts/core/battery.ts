@@ -1,7 +1,7 @@
 import { convertUnit, type MetricValue } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { comparable } from './comparison.ts';
-import { BATTERY_STEPS, own, quantityOf, wordsOf } from './quantity.ts';
+import { BATTERY_STEPS, isInVolts, LORAWAN, own, quantityOf, wordsOf } from './quantity.ts';
 
 /* Puts a battery's percentage, flag, level, word or voltage on one scale, so that `battery low` is an ordinary comparison. */
 
@@ -13,13 +13,13 @@ export interface Gauge {
   charge: (value: MetricValue) => number | undefined;
 }
 
-type Notes = Partial<Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings'>>;
+type Notes = Partial<Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings' | 'labels' | 'input'>>;
 
 const named = (pattern: string): RegExp =>
   new RegExp(`(?:^|_)(?:${pattern.replaceAll('BAT', 'bat(?:t|tery)?')})(?:_?\\d+)?$`);
 /** Ambient Weather's leak and lightning sensors send 1 for a low battery, and its other sensors 0. */
-const LOW_FLAG = named('BAT_?(?:low|alarm|warning|critical|empty)|(?:low|replace)_?BAT|batleak|batt_lightning');
-const OK_FLAG = named('BAT_?(?:ok|good)|batt(?:out|in|rain|r|sm|_25|_25in|_co2|_cellgateway|\\d)');
+const LOW_FLAG = named('BAT_?(?:low|alert|alarm|warning|critical|empty)|(?:low|replace)_?BAT|batleak|batt_lightning');
+const OK_FLAG = named('BAT_?(?:ok|good)|batt(?:out|in|rain|r|sm|_25|_25in|_co2|_lw|_cellgateway|\\d)');
 const VOLTAGE = named('BAT_?(?:m?v|volts?|voltage(?:_m?v)?)|v_?BAT');
 const PLAIN = named('BAT(?:_?(?:level|percent|percentage|pct))?');
 const STATE = named('BAT_?(?:state|status)');
@@ -47,12 +47,18 @@ function gauge(kind: Gauge['kind'], ofNumber: (value: number, isBoolean: boolean
 }
 
 function classify(field: string, notes: Notes): Gauge | undefined {
+  const lowFlag = gauge('flag', (value) => (value === 0 ? 100 : 0));
+  // Discovery gives this label to a binary sensor of the class `battery`, and a user may give it to any field.
+  if (/battery low$/i.test(own(notes.labels, field) ?? '')) return lowFlag;
+  // The LoRaWAN decoders store `BatV` as `voltage`.
+  if (field === 'voltage' && LORAWAN.test(notes.input ?? ''))
+    return gauge('voltage', (value) => (value > 1.9 && value < 4.5 ? ofVolts(value) : undefined));
   if (!/bat/i.test(field) || field.includes('capacitor')) return undefined;
   const [words, unit] = [wordsOf(field).replace(/m_v$/, 'mv'), own(notes.units, field)];
   const scale = convertUnit('voltage', 1, unit ?? '');
   if (VOLTAGE.test(words) || (scale !== undefined && PLAIN.test(words)))
     return gauge('voltage', (value) => ofVolts(value * (scale ?? (value > 500 ? 0.001 : 1))));
-  if (LOW_FLAG.test(words)) return gauge('flag', (value) => (value === 0 ? 100 : 0));
+  if (LOW_FLAG.test(words)) return lowFlag;
   // rtl_433's `battery_ok` may be a fraction.
   if (OK_FLAG.test(words) && unit !== '%') return gauge('flag', (value) => (value <= 1 ? value * 100 : undefined));
   if (BATTERY_STEPS.test(field)) return gauge('level', (value) => (value <= 1 ? 0 : 100));
@@ -60,10 +66,16 @@ function classify(field: string, notes: Notes): Gauge | undefined {
   if (!PLAIN.test(words) && !STATE.test(words) && quantityOf(field, notes)?.name !== 'battery') return undefined;
   return gauge('percent', (value, isBoolean) => {
     // Home Assistant's binary sensor is on while the battery is low. `on_battery` is about the mains.
-    if (isBoolean) return /(?:^|_)(?:on|has|charge|charging)_/.test(words) ? undefined : 100 - value * 100;
+    if (isBoolean)
+      return !(PLAIN.test(words) || STATE.test(words)) || /(?:^|_)(?:on|has|charge|charging)_/.test(words)
+        ? undefined
+        : 100 - value * 100;
     if (value > 500) return ofVolts(value / 1_000);
     if (!isPercent && STATE.test(words)) return undefined;
-    return isPercent || value > 15 ? value : ofVolts(value);
+    const isVolts = isPercent
+      ? isInVolts(field, value, notes)
+      : value < 15 && (value === 3 || !Number.isInteger(value));
+    return isVolts ? ofVolts(value) : value;
   });
 }
 
@@ -74,7 +86,7 @@ export function gaugeOf(field: string, notes: Notes = {}): Gauge | undefined {
   const sensorOf = (name: string): string => name.replace(/[^.\d]*(\d*)$/, '$1');
   const isBetter = ([name, value]: [string, MetricValue | null]): boolean => {
     const other = sensorOf(name) === sensorOf(field) ? classify(name, notes) : undefined;
-    return other?.kind !== 'voltage' && other?.charge(value ?? '') !== undefined;
+    return other?.kind !== 'voltage' && typeof value !== 'string' && other?.charge(value ?? '') !== undefined;
   };
   return Object.entries(notes.metrics ?? {}).some(isBetter) ? undefined : found;
 }

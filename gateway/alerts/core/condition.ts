@@ -1,13 +1,13 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERT_CONDITIONS } from '../../../core/protocol/index.ts';
 import { type Comparison, comparable, isEquality, OPERATORS } from './comparison.ts';
-import { parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
+import { isBatteryLow, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
 
 export type Condition =
   | Threshold
   | ({ kind: 'disk' } & Comparison)
   | { kind: 'anomaly'; metric: string | undefined }
-  | { kind: 'silent' | 'node down' | 'readings dropped' | 'store unreachable' };
+  | { kind: (typeof PHRASES)[number] };
 
 interface Token {
   text: string;
@@ -18,12 +18,12 @@ interface Token {
 
 const TOKEN = /"([^"]*)"|'([^']*)'|[<>=!]+|[^\s<>=!"']+|\S/g;
 const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
-const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable'] as const;
+const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable', 'automation fault'] as const;
 const DISK_PERCENT = 90;
 
 const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
 const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
-const WRAPPED = /^"([^"]*)" == "needs a newer Lattice"$/;
+const WRAPPED = /^"([^"]*)" == "needs (?:a newer Lattice|Lattice 0\.4)"$/;
 
 /** Parses a rule's condition, written or stored. Throws ALERT_RULE_INVALID, with a caret under the fault. */
 export function parseCondition(given: string): Condition {
@@ -44,12 +44,20 @@ export function parseCondition(given: string): Condition {
 
 /**
  * A condition as the KV store has it. A 0.2.0 gateway must be able to parse each one, so a formula is disguised as a comparison of
- * a metric that no device has. A tab, which a written condition cannot contain, stands for a quote.
+ * a metric that no device has. A tab, which a written condition cannot contain, stands for a quote. 0.3.0 unwraps
+ * and parses what "needs a newer Lattice", so the conditions that it lacks have another marker.
  */
 export function storedWhen(when: string): string {
   const condition = parseCondition(when);
-  if (condition.kind !== 'threshold' || condition.isSimple) return when;
-  return `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs a newer Lattice"`;
+  const isNew = isUnknownTo030(condition);
+  if (!isNew && (condition.kind !== 'threshold' || condition.isSimple)) return when;
+  return `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs ${isNew ? 'Lattice 0.4' : 'a newer Lattice'}"`;
+}
+
+export function isUnknownTo030(condition: Condition): boolean {
+  return condition.kind === 'threshold'
+    ? condition.references.some(isBatteryLow)
+    : condition.kind === 'automation fault';
 }
 
 /**

@@ -1,6 +1,7 @@
+export { type Gauge, gaugeOf } from './battery.ts';
 export { Cadence } from './cadence.ts';
 export { type Level, levelOf } from './comparison.ts';
-export { type Condition, clarifiedWhen, parseCondition, storedWhen, writtenWhen } from './condition.ts';
+export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export {
   ALERTS_PER_RULE_MAX,
@@ -12,7 +13,7 @@ export {
   type Transition,
 } from './machine.ts';
 export { type Machines, machineOf } from './machines.ts';
-export { isHeldState, isOptional, own, quantityOf } from './quantity.ts';
+export { isHeldState, isInVolts, isOptional, own, quantityOf } from './quantity.ts';
 export {
   CLOCK_STEP_MS,
   hysteresisOf,
@@ -27,10 +28,18 @@ export {
 } from './rule.ts';
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
 export { matches, movedSelector, parseSelector, type Selector, selectorText, selects } from './selector.ts';
-export { isOld, nodeLevels, type Report, reportSchema, type SiteView, siteLevels } from './site-levels.ts';
+export {
+  automationFaults,
+  isOld,
+  nodeLevels,
+  type Report,
+  reportSchema,
+  type SiteView,
+  siteLevels,
+} from './site-levels.ts';
 export { keyOf, subjectOf } from './subject.ts';
 export { type Names, notificationOf } from './summary.ts';
-export { defaultHysteresis, type Input, parseThreshold, type Threshold } from './threshold.ts';
+export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, type Threshold } from './threshold.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export { alertVerdictOf, type Latest, readsField, type Sample, samplesIn, type Verdict, verdictOf } from './verdict.ts';
 export { amount, causeText, metricLabel, unitOf } from './wording.ts';

@@ -6,6 +6,10 @@ type Reading = Pick<Observation, 'value' | 'detail'> & { level: Observation['lev
 export type Machines = Readonly<Record<string, string>>;
 
 const CAUSE_SEPARATOR = '. ';
+/** The key of a lost quorum while the site's own alert is about something else. */
+const QUORUM = 'site/quorum';
+
+const namesQuorum = (text = ''): boolean => text.includes('lost their quorum');
 
 export function machineOf(machines: Machines | undefined, part: string): string | undefined {
   return machines !== undefined && Object.hasOwn(machines, part) ? machines[part] : undefined;
@@ -13,12 +17,18 @@ export function machineOf(machines: Machines | undefined, part: string): string 
 
 /**
  * Reduces the `node down` levels of a machine's parts to one alert, which stays with the part that failed first until all are
- * back. If the failure also cost the quorum, that alert says so in place of the site's.
+ * back. If the failure also cost the quorum, that alert says so in place of the site's, unless it is silenced.
  */
-export function byMachine(levels: Map<string, Reading>, machines: Machines, alerts: Alerts): Map<string, Reading> {
+export function byMachine(
+  levels: Map<string, Reading>,
+  machines: Machines,
+  alerts: Alerts,
+  isMuted: (part: string) => boolean,
+): Map<string, Reading> {
   const isOpen = (part: string): boolean => (alerts.get(part)?.phase ?? 'over') !== 'over';
   const cause = levels.get('site')?.detail;
   const reduced = new Map(levels);
+  const open: { notified: string | undefined; isMuted: boolean }[] = [];
   for (const [machine, members] of Map.groupBy(levels.keys(), (part) => machineOf(machines, part))) {
     const down = members.filter((part) => levels.get(part)?.level === 'breach');
     const chosen = members.find(isOpen) ?? down[0];
@@ -27,7 +37,14 @@ export function byMachine(levels: Map<string, Reading>, machines: Machines, aler
     const detail = `${machine} is down (${chosen} is unreachable)${cause === undefined ? '' : CAUSE_SEPARATOR + cause}`;
     reduced.set(chosen, { level: 'breach', detail });
     const notified = isOpen(chosen) ? alerts.get(chosen)?.detail : detail;
-    if (notified?.includes(CAUSE_SEPARATOR) && !isOpen('site')) reduced.delete('site');
+    open.push({ notified, isMuted: isMuted(chosen) });
   }
+  const isCovered = namesQuorum(cause)
+    ? open.some(({ notified }) => namesQuorum(notified)) && !open.some((each) => each.isMuted)
+    : open.some((each) => each.notified?.includes(CAUSE_SEPARATOR) && !each.isMuted);
+  if (isCovered && !isOpen('site')) reduced.delete('site');
+  if (!namesQuorum(cause)) reduced.set(QUORUM, { level: 'clear' });
+  else if (!isCovered && isOpen('site') && !namesQuorum(alerts.get('site')?.detail))
+    reduced.set(QUORUM, { level: 'breach', detail: cause });
   return reduced;
 }

@@ -10,7 +10,7 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
 
-type FieldNotes = Pick<DeviceEntry, 'units' | 'roles' | 'settings'>;
+type FieldNotes = Pick<DeviceEntry, 'units' | 'roles' | 'settings' | 'input'>;
 
 interface Quantity {
   name: MetricName;
@@ -48,6 +48,16 @@ const NOT_MEASURED = word(
     'absolute|heat_?index|feels|feelslike|wind_?chill|wet_?bulb|apparent(?!_power)|mcu|soc|pcb|(?:cpu|chip|board|color|set|target)temp[a-z]*|' +
     '(?:id|status|count|time|timestamp|ts|interval|resolution|address|pin|channel|seq|ok|quality)$',
 );
+/** Without a unit, these are a sensor's flags and settings. */
+const FLAG = word(
+  '(?:flag|state|mode|units?|enabled?|on|off|detected|valid|fault|failure|alert|warning|aqi|adc)(?:_?\\d+)?$|outage|behaviou?r',
+);
+const BATTERY = word('batt(?:ery)?\\d*');
+const NOT_PERCENT =
+  /(?:low|on|replace)_battery|battery\d*_(?:.*_)?(?:low|ok|good|critical|empty|full|present|defect|(?:dis)?charging|m?v|volts?|voltage|current|power|energy|temp(?:erature)?|cycles|type|runtime)\d*(?:_|$)/;
+const VOLTAGE = /_(?:m_?v|volts?|voltage)(?:_?\d+)?$/;
+/** The LoRaWAN decoders, which pass on whatever a device's codec calls `battery`. */
+export const LORAWAN = /^(?:ttn|chirpstack)$/;
 const TWO_STATES =
   /(?:^|_)(?:contact|door|window|reed|float|switch|relay|input|open|closed|leak|flood|motion|occupancy|presence|state|mode|full|empty|low)(?:_?\d+)?$/;
 /** Ecowitt's battery levels, from 0 to 5. */
@@ -65,7 +75,17 @@ export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | un
   const key = `${isComputed}${role}"${unit}"${field}`;
   if (cache.size >= CACHE_MAX) cache.clear();
   if (!cache.has(key)) cache.set(key, classify(field, unit, role, isComputed));
-  return cache.get(key);
+  const found = cache.get(key);
+  if (found?.name !== 'battery') return found;
+  return { ...found, convert: (value) => (isInVolts(field, value, notes) ? undefined : found.convert(value)) };
+}
+
+/** Whether a battery's value, such as 3.6 without a unit, is a cell's voltage rather than a percentage. */
+export function isInVolts(field: string, value: unknown, { units, input }: FieldNotes = {}): boolean {
+  if (typeof value !== 'number' || value <= 1 || value >= 4.5 || Number.isInteger(value)) return false;
+  return (
+    /battery(?:_?level)?[_\d]*$/i.test(field) && !own(units, field) && (input === undefined || LORAWAN.test(input))
+  );
 }
 
 function classify(
@@ -82,7 +102,8 @@ function classify(
     .split('.')
     .toReversed()
     .flatMap((part) => namedIn(wordsOf(part)))
-    .concat(namedIn(words));
+    .concat(namedIn(words))
+    .filter((each) => fitsName(each, field, stated));
   const name =
     named.find((each) => each === 'dew_point') ??
     // A formula in °C may be a difference, so only its name counts.
@@ -97,6 +118,18 @@ function classify(
   const unit = stated ?? (name === 'temperature' && FAHRENHEIT.test(words) ? '°F' : METRICS[name].unit);
   const convert = converterOf(name, unit);
   return convert && { name, convert };
+}
+
+/** False if a quantity in a field's name only says whose flag, level or voltage the field is, as in `batt_co2`. */
+function fitsName(quantity: MetricName, field: string, stated: string | undefined): boolean {
+  const words = wordsOf(field);
+  // In `temperature.state`, as Home Assistant nests it, the state is the value.
+  if (stated === undefined && FLAG.test(words) && !field.endsWith('.state')) return false;
+  if (quantity === 'battery') return stated === '%' || (!NOT_PERCENT.test(words) && !BATTERY_STEPS.test(field));
+  if (stated !== undefined || quantity.endsWith('voltage')) return true;
+  const isOfBattery =
+    /^(?:temperature|current|power|energy)/.test(quantity) && /batt.*(?:temp|current|power|energy)/.test(words);
+  return !VOLTAGE.test(words) && (isOfBattery || !BATTERY.test(wordsOf(field.replace(/^.*\./, ''))));
 }
 
 /** Whether a metric's absence is expected: it is marked optional, or it was deleted, as with its formula. */

@@ -41,7 +41,12 @@ export class RuleIndex {
         continue;
       }
       if (condition.inputs.some(({ device }) => device !== undefined)) this.remote.push(rule);
-      for (const { inputs, operator, limit } of condition.checks) {
+      // Any change of an input that only `until` reads may release a breach.
+      const ending = condition.inputs.filter((input) => !condition.references.includes(input));
+      for (const { inputs, operator, limit } of [
+        ...condition.checks,
+        { inputs: ending, operator: '', limit: undefined },
+      ]) {
         for (const input of inputs.filter(({ device }) => device === undefined)) {
           const key = `${input.isQuantity ? 'any' : ''}"${input.metric}`;
           const found = getOrCreate(entry.inputs, key, () => ({ input, low: -Infinity, high: Infinity, rules: [] }));

@@ -1,15 +1,15 @@
-import { LatticeError } from '../../../core/errors/index.ts';
 import { renameDevice } from '../../../core/expression/index.ts';
 import type { AlertRule, AlertRuleRequest, AlertSilence } from '../../../core/protocol/index.ts';
-import { isEquality } from './comparison.ts';
 import { type Condition, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';
+import { takesHysteresis } from './hysteresis.ts';
 import { matches, parseSelector, type Selector, selectorText } from './selector.ts';
 import { subjectOf } from './subject.ts';
-import { withAny } from './threshold.ts';
+import { isBatteryLow, refuse, withAny } from './threshold.ts';
+import { checkThreshold, withUntil } from './until.ts';
 
 /** A rule in the KV store. `when` is in the form of `storedWhen`, and `device` in that of `selectorText`. */
-export interface RuleRecord extends Omit<AlertRule, 'warnings' | keyof Selector> {
+export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed' | keyof Selector> {
   /** A new id is assigned when the condition or device pattern changes, which ends the rule's current alerts. */
   id: string;
   /** The rule's destinations, encrypted because read-only users can read the KV store. */
@@ -24,10 +24,11 @@ export interface Rule extends RuleRecord {
   flapWindowMs?: number;
 }
 
-type Settings = Pick<RuleRecord, 'when' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;
+type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;
 
 const FOR_MS: Partial<Record<Condition['kind'], number>> = {
   silent: 300_000,
+  'automation fault': 10_000,
   'node down': 30_000,
   'store unreachable': 30_000,
 };
@@ -38,41 +39,55 @@ export const CLOCK_STEP_MS = 60_000;
 
 /** Throws ALERT_RULE_INVALID. */
 export function ruleOf(record: RuleRecord): Rule {
-  const condition = parseCondition(record.when);
+  const condition = conditionOf(record);
   const rule = { ...record, when: writtenWhen(record.when), condition, selector: parseSelector(record.device) };
-  if (hasLimit(condition)) return { ...rule, flapWindowMs: FLAP_WINDOW_MS.threshold };
+  const isBattery = condition.kind === 'threshold' && condition.inputs.some(isBatteryLow);
+  if (hasLimit(condition) || isBattery) return { ...rule, flapWindowMs: FLAP_WINDOW_MS.threshold };
   return condition.kind === 'threshold' ? { ...rule, flapWindowMs: FLAP_WINDOW_MS.state } : rule;
 }
 
-/** Fills in defaults, and converts to the stored form. Throws ALERT_RULE_INVALID. */
-export function settingsOf(given: Omit<AlertRuleRequest, 'name'>): Settings {
-  const when = given.when.replace(/\p{Cc}/gu, ' ').trim();
-  const condition = parseCondition(given.when);
-  const defaults = defaultHysteresis(condition);
+function conditionOf({ when, until }: Pick<RuleRecord, 'when' | 'until'>): Condition {
+  const condition = parseCondition(when);
+  return condition.kind === 'threshold' ? withUntil(condition, until) : condition;
+}
+
+/** Fills in defaults, and converts to the stored form. `known` is the rule that is edited. Throws ALERT_RULE_INVALID. */
+export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settings): Settings {
+  const [when = '', until] = [given.when, given.until].map((text) => text?.replace(/\p{Cc}/gu, ' ').trim());
+  const condition = conditionOf({ when: given.when, until });
+  const defaults = until === undefined ? defaultHysteresis(condition) : [];
   const { forMs = FOR_MS[condition.kind] ?? 0, hysteresis = defaults.length === 1 ? (defaults[0] as number) : 0 } =
     given;
-  const refuse = (problem: string): never => {
-    throw new LatticeError('ALERT_RULE_INVALID', problem);
-  };
   const devices = [given.device ?? [], given.devices ?? []].flat();
   // A condition that names the device of each metric is the same for all devices, so it gets one alert.
   const named = condition.kind === 'threshold' ? condition.inputs.map(({ device }) => device) : [undefined];
   if (devices.length === 0 && !named.includes(undefined)) devices.push(named[0] as string);
   if (named.some((name) => name !== undefined && !/^[\w.-]{1,64}$/.test(name))) refuse('A device name must follow @.');
   const device = selectorText({ ...given, devices });
+  const isKept = known?.when === storedWhen(when) && known.until === until && hysteresisOf(known) === given.hysteresis;
+  if (condition.kind === 'threshold' && !isKept) checkThreshold(condition, given.hysteresis);
+  if (condition.kind !== 'threshold' && until !== undefined) refuse('--until applies only to a condition on metrics.');
   if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
   if (condition.kind === 'silent' && forMs < SILENT_MS_MIN) refuse('`silent` needs a duration of at least 1 s.');
   if (condition.kind === 'store unreachable' && device !== '*') refuse('`store unreachable` takes no device pattern.');
-  if (given.locations?.length && !isAboutDevices(condition)) refuse('Brokers and gateways have no location.');
-  const hasDefaultHysteresis = given.hysteresis === undefined && defaults.length > 0;
-  return { when: storedWhen(when), forMs, hysteresis, ...(hasDefaultHysteresis && { hasDefaultHysteresis }), device };
+  if (given.locations?.length && !isAboutDevices(condition))
+    refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
+  const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));
+  return {
+    when: storedWhen(when),
+    ...(until && { until }),
+    forMs,
+    hysteresis,
+    ...(hasDefaultHysteresis && { hasDefaultHysteresis }),
+    device,
+  };
 }
 
 /** The distinct defaults of the condition's comparisons. */
 function defaultHysteresis(condition: Condition): number[] {
   if (condition.kind === 'disk') return [Math.min(DISK_HYSTERESIS, Number(condition.limit) / 2)];
   const checks = condition.kind === 'threshold' ? condition.checks : [];
-  return [...new Set(checks.flatMap(({ operator, hysteresis }) => (isEquality(operator) ? [] : hysteresis)))];
+  return [...new Set(checks.filter(takesHysteresis).map(({ hysteresis }) => hysteresis))];
 }
 
 function hasLimit(condition: Condition): boolean {

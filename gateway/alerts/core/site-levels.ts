@@ -1,11 +1,13 @@
 import { z } from 'zod';
+import { oneLine } from '../../../core/command/output.ts';
 import { heartbeatCallsSchema } from '../../../core/protocol/heartbeat.ts';
+import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { type Level, levelOf } from './comparison.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { byMachine, type Machines } from './machines.ts';
 import { isOptional } from './quantity.ts';
-import { isAboutDevices, type Rule } from './rule.ts';
+import { isAboutDevices, isSilenced, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
 import { keyOf, subjectOf } from './subject.ts';
 
@@ -34,11 +36,26 @@ export const reportSchema = z.object({
   upMs: z.number().optional(),
   /** The last time at which the gateway is known to have run before its start. */
   lastRanMs: z.number().optional(),
+  /** Absent in reports from 0.3.0 too. A fault is an automation's name and the reason. */
+  automations: z
+    .object({ faults: z.array(z.tuple([z.string(), z.string()])), unconfirmed: z.string().optional() })
+    .optional(),
 });
 export type Report = z.infer<typeof reportSchema>;
 
 /** Whether the report is from 0.2.0. */
 export const isOld = ({ role }: Report): boolean => role === undefined;
+
+const REASON_LENGTH_MAX = 500;
+
+export function automationFaults(problems: GatewayStatus['problems'] = []): NonNullable<Report['automations']> {
+  const faults = problems.flatMap(({ code, automation, reason }): [string, string][] =>
+    code === 'AUTOMATION_FAULT' ? [[automation ?? 'site', oneLine(reason, REASON_LENGTH_MAX)]] : [],
+  );
+  const [first, ...others] = problems.filter(({ code }) => code === 'AUTOMATION_UNCONFIRMED');
+  const more = others.length === 0 ? '' : ` Also unconfirmed: ${others.map((each) => each.automation).join(', ')}.`;
+  return { faults, unconfirmed: first && oneLine(first.reason + more, REASON_LENGTH_MAX) };
+}
 
 export interface SiteView {
   directory: {
@@ -83,6 +100,9 @@ export function siteLevels(
     const detail = [...new Set(causes)].join('. ');
     nodes?.set('site', detail === '' ? { level: 'clear' } : { level: 'breach', detail });
   }
+  // During a failover, no gateway reports the faults of automations.
+  for (const name of rule.condition.kind === 'automation fault' ? alerts.keys() : [])
+    if (!nodes?.has(name)) nodes?.set(name, { level: isSettled ? 'clear' : undefined });
   const observations: Observation[] = [];
   /** Ends both alerts of a missing probe, since its last value would keep the other one firing. */
   const isGivenUp = (device: string, metric: string | undefined): boolean => {
@@ -107,7 +127,8 @@ export function siteLevels(
   if (rule.condition.kind === 'store unreachable' && alerts.get('store')?.phase !== 'firing' && site.isCovered(rule))
     nodes?.set('store', { level: 'clear' });
   const watched = new Map([...(nodes ?? [])].filter(([name]) => name === 'site' || selects(rule.selector, name)));
-  const levels = isNodeDown && site.machines ? byMachine(watched, site.machines, alerts) : watched;
+  const isMuted = (part: string): boolean => alerts.get(part)?.isMuted ?? isSilenced(rule, part, nowMs);
+  const levels = isNodeDown && site.machines ? byMachine(watched, site.machines, alerts, isMuted) : watched;
   for (const [device, { level, ...rest }] of levels) {
     const sinceMs = isNodeDown && level === 'breach' ? site.alone?.downSinceMs : undefined;
     const atMs = sinceMs === undefined ? nowMs : Math.max(sinceMs, (alerts.get(device)?.lastMs ?? 0) + 1);
@@ -175,6 +196,13 @@ export function nodeLevels(
     const isUp = (name: string): boolean =>
       reportOf(name) !== undefined || brokers.some((broker) => broker.id === name && broker.isUp);
     return each(nodes, (name) => ({ level: isUp(name) ? 'clear' : 'breach' }));
+  }
+  if (condition.kind === 'automation fault') {
+    const faults = reports.flatMap(({ automations }) => [
+      ...(automations?.faults ?? []),
+      ...(automations?.unconfirmed ? [['site', automations.unconfirmed] as const] : []),
+    ]);
+    return new Map(faults.toReversed().map(([name, detail]) => [name, { level: 'breach', detail }]));
   }
   if (condition.kind === 'readings dropped') {
     const losses = reports.flatMap((report) => report.losses);

@@ -3,7 +3,7 @@ import type { AlertNotification, DeviceLabel } from '../../../core/protocol/inde
 import type { Alert, Transition } from './machine.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
 import { subjectOf } from './subject.ts';
-import type { Check, Threshold } from './threshold.ts';
+import { type Check, isBatteryLow, type Threshold } from './threshold.ts';
 import { amount, causeText, type FieldTexts, metricLabel, unitOf } from './wording.ts';
 
 const NAMED_MAX = { summary: 5, payload: 20 };
@@ -48,9 +48,7 @@ export function notificationOf(
   const entry = isGroup || metric === undefined ? undefined : names.entryOf(device);
   const input = condition.kind === 'threshold' && !isMissing ? condition.inputs[0] : undefined;
   const field = metric === undefined || isGroup ? undefined : { metric, entry, unit: unitOf(input, metric, entry) };
-  const subject = isGroup
-    ? `${devices.length} ${isAboutDevices(condition) ? 'devices' : 'components'}`
-    : titleOf(device);
+  const subject = isGroup ? `${devices.length} ${nounOf(condition)}s` : titleOf(device);
   const text = isGroup
     ? groupText(rule, transition, devices.map(titleOf), isMissing)
     : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
@@ -76,12 +74,16 @@ export function notificationOf(
   };
 }
 
+function nounOf(condition: Rule['condition']): string {
+  return isAboutDevices(condition) ? 'device' : condition.kind === 'automation fault' ? 'automation' : 'component';
+}
+
 function soleMetric(condition: Rule['condition']): string | undefined {
   return condition.kind === 'threshold' && condition.isSimple ? condition.inputs[0]?.metric : undefined;
 }
 
 function thresholdTexts(
-  { checks, isSimple }: Threshold,
+  { checks, inputs, isSimple }: Threshold,
   when: string,
   alert: Alert,
   field: Field | undefined,
@@ -95,6 +97,7 @@ function thresholdTexts(
       `${label} ${detail === undefined ? 'has stopped arriving' : 'is unavailable or out of range'}, although the device still reports`,
       `${label} is arriving again`,
     ];
+  if (inputs.every(isBatteryLow) && detail !== undefined) return [detail, `the battery is no longer low (${label})`];
   const sample = { metric, value: detail ?? (value as number) };
   const firing = isSimple || detail === undefined ? causeText(checks[0] as Check, [sample], () => entry) : detail;
   return [firing, end?.value === undefined ? `no longer ${when}` : `${label} is back at ${amount(end.value, unit)}`];
@@ -129,6 +132,9 @@ function singleText(
           detail?.includes('quorum') ? 'The gateways have a quorum again' : 'Changes can be saved again',
         );
       return pick(detail ?? `${name} is down`, `${subject} is up again`);
+    case 'automation fault':
+      if (name === 'site') return pick(`${detail}`, 'The automations are confirmed again');
+      return pick(`${detail}`, `The automation ${name} no longer has a fault`);
     case 'disk':
       return pick(`${name}: the disk is ${value}% full`, `${name}: the disk is back at ${end?.value}%`);
     case 'readings dropped':
@@ -149,7 +155,7 @@ function groupText(
 ): string {
   const more = devices.length - NAMED_MAX.summary;
   const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
-  const subject = `${devices.length} ${isAboutDevices(condition) ? 'device' : 'component'}${devices.length === 1 ? '' : 's'}`;
+  const subject = `${devices.length} ${nounOf(condition)}${devices.length === 1 ? '' : 's'}`;
   if (state === 'resolved')
     return `${subject} recovered: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
   if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;

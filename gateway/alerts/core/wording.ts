@@ -1,8 +1,8 @@
 import { oneLine } from '../../../core/command/output.ts';
 import { METRICS, type Metric, type MetricValue, metricOf } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { own } from './quantity.ts';
-import type { Check, Input } from './threshold.ts';
+import { isInVolts, own } from './quantity.ts';
+import { type Check, type Input, isBatteryLow } from './threshold.ts';
 import type { Sample } from './verdict.ts';
 
 export type FieldTexts = Pick<DeviceEntry, 'labels' | 'units'> | undefined;
@@ -18,7 +18,7 @@ export function metricLabel(metric: string, entry: FieldTexts): string {
 
 /** The symbol of the unit in which a field is compared; empty if there is none. */
 export function unitOf(input: Input | undefined, metric: string, entry: FieldTexts): string {
-  if (input?.isQuantity) return own(TABLE, input.metric)?.symbol ?? '';
+  if (input?.isQuantity && !isBatteryLow(input)) return own(TABLE, input.metric)?.symbol ?? '';
   const unit = own(entry?.units, metric);
   if (unit === undefined) return metricOf(metric)?.symbol ?? '';
   return oneLine(Object.values(TABLE).find((known) => known.unit === unit)?.symbol ?? unit, 20);
@@ -30,11 +30,12 @@ export function amount(value: MetricValue, unit: string): string {
 
 /** Such as "Air temperature is -3 °C, below 2 °C". */
 export function causeText(check: Check, samples: Sample[], entryOf: (device?: string) => FieldTexts): string {
-  const parts = samples.map(({ metric, value }, at) => {
+  const parts = samples.map(({ metric, value, reported }, at) => {
     const input = check.inputs[at] as Input;
     const entry = entryOf(input.device);
-    const unit = unitOf(input, metric, entry);
-    const text = `${metricLabel(metric, entry)}${input.device ? ` of ${input.device}` : ''} is ${amount(value, unit)}`;
+    const unit = isInVolts(metric, reported, entry) ? 'V' : unitOf(input, metric, entry);
+    const text = `${metricLabel(metric, entry)}${input.device ? ` of ${input.device}` : ''} is ${amount(reported ?? value, unit)}`;
+    if (reported !== undefined) return `the battery is ${check.isForAll ? 'not ' : ''}low (${text})`;
     const hasLimit =
       check.limit !== undefined &&
       check.operator !== '==' &&

@@ -46,6 +46,27 @@ it('names the lost quorum in the same notification', async () => {
   ]);
 });
 
+it.each([[[]], [['broker-2 acknowledges with one copy']]])(
+  'reports the quorum that a silenced machine costs, after %j',
+  async (singleCopy) => {
+    await site.add({ when: 'node down' });
+    await site.settle(site.service.silence('rule', { forMs: 3_600 * S, device: '*-1' }, 'ada'));
+    site.report = { brokers: brokers(), singleCopy };
+    await site.pass(40 * S);
+    site.cutOff.add('gateway-2');
+    await site.kill('gateway-1');
+    await site.pass(60 * S);
+    site.report = { brokers: brokers() };
+    site.boot('gateway-1');
+    site.cutOff.clear();
+    await site.pass(20 * S);
+    expect(site.summaries.filter((text) => /quorum|node-1/.test(text))).toEqual([
+      expect.stringMatching(/^firing: The gateways have lost their quorum/),
+      'resolved: The gateways have a quorum again',
+    ]);
+  },
+);
+
 it.each([['store-1'], ['influx http://db']])('still reports %s, which is not on the failed machine', async (store) => {
   await site.add({ when: 'node down' });
   await site.add({ name: 'stores', when: 'store unreachable' });

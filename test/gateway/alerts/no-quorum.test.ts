@@ -36,6 +36,50 @@ async function history(name = ONE): Promise<string[]> {
   return (await site.serviceOf(name).history({ limit: 100 })).map(({ state }) => state).reverse();
 }
 
+describe('automations', () => {
+  const fault = (automation: string) => ({
+    code: 'AUTOMATION_FAULT',
+    automation,
+    reason: `${automation} is locked out`,
+  });
+
+  it.each([true, false])('have an alert each (quorum: %s)', async (hasQuorum) => {
+    expect((await site.add({ when: 'automation fault', exclude: ['test'] })).warnings).toEqual([]);
+    if (!hasQuorum) await killLeader();
+    for (const names of [['heat', 'test'], ['heat', 'fan'], ['fan']]) {
+      site.problems = names.map(fault);
+      await site.pass(25 * S);
+    }
+    expect(site.summaries).toEqual([
+      'firing: heat is locked out',
+      'firing: fan is locked out',
+      'resolved: The automation heat no longer has a fault',
+    ]);
+  });
+
+  it.each([
+    ['automation fault', 'rule'],
+    ['node down', 'rule'],
+    [WARM, 'site'],
+  ])('that are unconfirmed after a restart notify once, given a rule %s', async (when, rule) => {
+    await site.add({ when });
+    await site.pass(6 * S);
+    await killLeader();
+    await site.kill(TWO);
+    site.problems = [{ code: 'AUTOMATION_UNCONFIRMED', reason: 'heat is unconfirmed' }];
+    site.boot(TWO);
+    await site.pass(60 * S);
+    expect(await site.service.rules()).toMatchObject([{ isUnconfirmed: true }]);
+    site.problems = [];
+    await restore();
+    expect(site.sent.filter((each) => each.when === 'automation fault')).toMatchObject([
+      { rule, state: 'firing', summary: 'heat is unconfirmed' },
+      { rule, state: 'resolved' },
+    ]);
+    expect((await site.service.rules())[0]?.isUnconfirmed).toBeUndefined();
+  });
+});
+
 describe('the survivor of two', () => {
   it('notifies a threshold and its recovery, and the history has both when the quorum returns', async () => {
     await site.add({ when: WARM });

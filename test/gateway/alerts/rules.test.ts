@@ -132,6 +132,72 @@ describe('a combined condition', () => {
   });
 });
 
+describe('until', () => {
+  it('ends the alert of each probe, also after a failover', async () => {
+    await site.add({ when: 'any temperature > 30', until: 'any temperature < 27' });
+    for (const value of [28, 31, 28]) await report({ [A]: value, [B]: 20 });
+    await site.kill('gateway-1');
+    for (const value of [27, 26]) await report({ [A]: value, [B]: 20 });
+    expect(site.sent).toMatchObject([
+      { state: 'firing', value: 31 },
+      { state: 'resolved', value: 26 },
+    ]);
+  });
+
+  it.each(['barn', 'tank'])('reads another metric, of %s, and fires while that is unknown', async (device) => {
+    await site.add({
+      when: 'temperature > 30',
+      until: device === 'barn' ? 'level > 5' : 'level@old > 5',
+      device: 'barn',
+    });
+    await site.settle(site.service.moveDevice('old', 'tank', 'ada'));
+    await report({ temperature: 31 });
+    await report({ level: 1 }, 2 * S, device);
+    await report({ temperature: 20 });
+    expect(site.states).toEqual(['firing']);
+    await report({ level: 6 }, 2 * S, device);
+    expect(site.summaries[1]).toBe('resolved: barn: Temperature is back at 20 °C');
+  });
+
+  it('and the hysteresis replace each other in an edit', async () => {
+    const until = 'temperature < 27';
+    await site.add({ when: 'temperature > 30', hysteresis: 2 });
+    expect(await edit({ until })).toMatchObject({ until, hysteresis: 0 });
+    expect(await edit({ forMs: S })).toMatchObject({ until });
+    await expect(edit({ when: 'temperature > 20' })).rejects.toThrow('both start and end');
+    expect(await edit({ hysteresis: 1 })).toMatchObject({ until: undefined, hysteresis: 1 });
+    await edit({ until });
+    expect(await edit({ until: null })).toMatchObject({ until: undefined, hysteresis: 0.5 });
+  });
+});
+
+it('warns of a stored hysteresis for unlike quantities, uses the defaults, and keeps the rule editable', async () => {
+  await site.add({ when: 'temperature < 55 and power > 2000' });
+  const { key, value } = (await site.group.get('lattice/alerts/v1/rules/rule'))!;
+  await site.group.put(key, JSON.stringify({ ...JSON.parse(value), hysteresis: 300, hasDefaultHysteresis: undefined }));
+  expect((await edit({ exclude: ['x'] })).warnings[0]).toContain('cannot serve temperature and power');
+  for (const temperature of [50, 90]) await report({ temperature, power: 2_500 });
+  expect(site.states).toEqual(['firing', 'resolved']);
+});
+
+it('notifies of each low battery, and says which ones a percentage misses', async () => {
+  const healthy = { 'wh65.battery_low': 0, 'wh57.battery_level': 5, battery_low: false };
+  await report(healthy);
+  await report({ battery: 90 }, 0, 'door');
+  expect((await site.add({ name: 'percent', when: 'any battery < 10' })).warnings).toEqual([
+    expect.stringMatching(/does not watch barn, .* Use `battery low`/),
+  ]);
+  expect((await site.add({ when: 'battery low' })).warnings).toEqual([]);
+  for (const low of [{}, { battery_low: true }, {}, { 'wh57.battery_level': 1 }]) await report({ ...healthy, ...low });
+  for (const battery of [15, 24]) await report({ battery }, 2 * S, 'door');
+  expect(site.summaries).toEqual([
+    'firing: barn: the battery is low (Battery low is true)',
+    'resolved: barn: the battery is no longer low (Battery low)',
+    'firing: barn: the battery is low (Wh57 battery level is 1)',
+    'firing: door: the battery is low (Battery is 15 %)',
+  ]);
+});
+
 describe('a missing metric', () => {
   const repeat = async (times: number, values: Parameters<typeof report>[0]): Promise<void> => {
     for (let at = 0; at < times; at++) await report(values, 5 * S);
@@ -179,9 +245,10 @@ describe('a missing metric', () => {
     expect(site.sent).toMatchObject([{ state: 'firing', metric: B, isMissing: true }]);
   });
 
-  it('notifies after a day if its period is unknown, unless it is a state or arrives at another gateway', async () => {
+  it('notifies after a day if another gateway may have its topic, unless it is a state or does arrive there', async () => {
     await site.add({ when: `${FROST} or door == 1` });
     await report({ [B]: 8, [A]: 8 });
+    site.devices.get('barn')!.input = 'esphome';
     await site.kill('gateway-1');
     await report({ door: 0 });
     site.devices.get('barn')!.metrics[A] = 7;
@@ -192,6 +259,34 @@ describe('a missing metric', () => {
     }
     await site.pass(25 * S);
     expect(site.sent).toMatchObject([{ metric: B, isMissing: true }]);
+  });
+
+  it.each([
+    ['three readings', 3, 3, ''],
+    ['one reading', 1, 11, ''],
+    ['a failover', 3, 12, 'failover'],
+    ['three readings, while its other topics go to another gateway', 3, 4, 'gateway-2'],
+  ])("notifies in minutes if a device's only sensor stops after %s", async (_, readings, minutes, via) => {
+    const status = async (): Promise<void> => {
+      site.send('barn', { uptime: 1, signal_strength: -60 }, { via });
+      site.clock.advance(29 * S);
+      await site.pass(S);
+    };
+    await site.add({ when: FROST });
+    for (let at = 0; at < readings; at++) {
+      site.send('barn', { temperature: 5 + at });
+      if (via === 'gateway-2') site.devices.get('barn')!.input = 'tasmota';
+      await status();
+    }
+    if (via === 'failover') await site.kill('gateway-1');
+    for (let at = 0; at < 2 * minutes; at++) {
+      if (at < 4) expect(site.sent).toEqual([]);
+      await status();
+    }
+    await site.pass(5 * S);
+    expect(site.sent).toMatchObject([{ state: 'firing', metric: 'temperature', isMissing: true }]);
+    await report({ temperature: 5 });
+    expect(site.states).toEqual(['firing', 'resolved']);
   });
 
   it('ends with its threshold alert once it is optional, and is watched again if it returns', async () => {

@@ -7,6 +7,7 @@ import {
   type AlertRuleRequest,
   alertRuleRequestSchema,
   type DeviceLabel,
+  type GatewayStatus,
   type MetricValue,
   type Point,
   SHARD_COUNT,
@@ -55,6 +56,7 @@ export class Site {
   isPartitioned = false;
   /** The content of each gateway's alerts.json. */
   readonly disks = new Map<string, string>();
+  problems: GatewayStatus['problems'];
   report: Partial<Report> = {};
   readonly #gateways = new Map<string, Gateway>();
   readonly #author = { name: 'gateway', key: createSigningKey() };
@@ -229,6 +231,7 @@ export class Site {
       timeZone: 'UTC',
       machines: this.#machines,
       storage: () => ({ stored: 0, fault: undefined }),
+      automationProblems: () => (this.#first === gateway ? this.problems : []),
       seenLagMs: 1_000,
       clock: this.clock,
       random: seededRandom(`${name}-${++this.#boots}`),

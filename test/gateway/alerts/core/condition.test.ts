@@ -25,7 +25,9 @@ describe('parseCondition', () => {
   });
 
   it('reads every example', () => {
-    expect(new Set(ALERT_CONDITIONS.map(({ when }) => parseCondition(when).kind)).size).toBe(ALERT_CONDITIONS.length);
+    expect(ALERT_CONDITIONS.map(({ when }) => parseCondition(when).kind).join()).toBe(
+      'threshold,silent,anomaly,node down,disk,readings dropped,store unreachable,threshold,automation fault',
+    );
   });
 
   it.each([

@@ -19,7 +19,7 @@ describe('quantityOf', () => {
   it.each([
     [
       'temperature',
-      'temperature air.temperature DS18B20-1.temperature temperature_2 temperature.0 temp air_temp TempC_DS ProbeTemperature Temperature1 local_temperature temperature.value temperature.inside temperatures.1 MAX31865.temperature Id-0C.temperature',
+      'temperature air.temperature DS18B20-1.temperature temperature_2 temperature.0 temp air_temp TempC_DS ProbeTemperature Temperature1 local_temperature temperature.value temperature.state temperature.inside temperatures.1 MAX31865.temperature Id-0C.temperature',
     ],
     ['humidity', 'humidity AM2301.humidity temperature_sensor.humidity rh'],
     ['co2', 'co2 scd41.co2 CarbonDioxide'],

@@ -19,6 +19,11 @@ type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 /** The label and hint of each example condition. Only the protocol's type is imported, to keep its schemas out of the bundle. */
 const KINDS: Record<Example, [label: string, hint: string]> = {
   'any temperature < 2': ['A threshold is crossed', 'Combine comparisons with and, or, not.'],
+  'battery low': ['A battery is low', 'Works with a percentage, a warning flag, a level or a voltage.'],
+  'automation fault': [
+    'An automation has a fault',
+    'It is locked out, its sensor is silent, or its switch does not obey.',
+  ],
   silent: ['A device goes silent', 'No readings arrive for the duration below.'],
   anomaly: ['A value is anomalous', 'For one metric, write: anomaly co2'],
   'node down': ['A node is down', 'Its broker or gateway stops reporting.'],
@@ -41,14 +46,14 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
   const rows = useApi<DeviceList>(DEVICES_PATH, REFRESH_MS).data?.rows ?? [];
-  const isAboutDevices = kind === THRESHOLD || kind === 'silent' || kind === 'anomaly';
+  const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
   const bind = (key: keyof Form) => ({
     value: form[key],
     onInput: (value: string) => setForm((old) => ({ ...old, [key]: value })),
   });
   const chooseKind = (example: Example): void => {
     setKind(example);
-    setForm({ ...form, when: example === THRESHOLD ? '' : example, for: '', hysteresis: '' });
+    setForm({ ...form, when: example === THRESHOLD ? '' : example, until: '', for: '', hysteresis: '' });
   };
   const save = async (): Promise<void> => {
     const settings = {
@@ -61,6 +66,8 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       const removeDestinations = labels.filter((label) => !kept.includes(label));
       const change = {
         ...settings,
+        // An older gateway refuses the key.
+        until: settings.until ?? (rule.until && null),
         forMs: settings.forMs ?? null,
         hysteresis: settings.hysteresis ?? null,
         removeDestinations,
@@ -89,9 +96,17 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       </div>
       {kind === THRESHOLD && <ComparisonPicker when={form.when} rows={rows} onChange={bind('when').onInput} />}
       <TextField label="Condition" placeholder={kind} hint={KINDS[kind][1]} required {...bind('when')} />
+      {(kind === THRESHOLD || rule?.until) && (
+        <TextField
+          label="Until"
+          placeholder="it is back to normal"
+          hint="When the alert ends, such as any temperature > 4."
+          {...bind('until')}
+        />
+      )}
       <div class="field-row">
         <TextField label="Duration" placeholder="default" hint="How long it must hold, such as 5m." {...bind('for')} />
-        {(kind === THRESHOLD || kind === 'disk filling') && (
+        {(kind === THRESHOLD || kind === 'disk filling') && form.until.trim() === '' && (
           <TextField
             label="Hysteresis"
             placeholder="default"
@@ -102,7 +117,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       </div>
       <div class="field-row">
         <TextField
-          label="Devices"
+          label={kind === 'automation fault' ? 'Automations' : 'Devices'}
           placeholder="all"
           hint="Names, separated by commas; * matches anything."
           {...bind('devices')}
@@ -134,12 +149,13 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
 
 function formOf(
   rule: AlertRule | undefined,
-): Record<'name' | 'when' | 'for' | 'devices' | 'exclude' | 'hysteresis', string> {
+): Record<'name' | 'when' | 'until' | 'for' | 'devices' | 'exclude' | 'hysteresis', string> {
   const { name = '', when = '', device = '*', devices = [device], exclude = [] } = rule ?? {};
   const hasOwnHysteresis = rule !== undefined && !rule.hasDefaultHysteresis && /[<>]|^disk/.test(when);
   return {
     name,
     when,
+    until: rule?.until ?? '',
     for: rule === undefined ? '' : rule.forMs === 0 ? '0' : exactDuration(rule.forMs),
     devices: devices.join() === '*' ? '' : devices.join(', '),
     exclude: exclude.join(', '),
@@ -157,11 +173,15 @@ function listOf(text: string): string[] {
   return text.split(/[\s,]+/).filter(Boolean);
 }
 
-function settingsOf(form: Form): Pick<AlertRuleRequest, 'when' | 'forMs' | 'devices' | 'exclude' | 'hysteresis'> {
-  const hysteresis = form.hysteresis.trim();
+function settingsOf(
+  form: Form,
+): Pick<AlertRuleRequest, 'when' | 'until' | 'forMs' | 'devices' | 'exclude' | 'hysteresis'> {
+  const until = form.until.trim() || undefined;
+  const hysteresis = until ? '' : form.hysteresis.trim();
   if (hysteresis !== '' && !/^\d*\.?\d+$/.test(hysteresis)) throw new Error('Hysteresis must be a number such as 0.5.');
   return {
     when: form.when,
+    until,
     forMs: form.for.trim() === '' ? undefined : durationMsOf('Duration', form.for),
     devices: listOf(form.devices),
     exclude: listOf(form.exclude),

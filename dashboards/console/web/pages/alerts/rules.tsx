@@ -96,11 +96,17 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
   );
 }
 
-function Condition({ rule: { when, forMs, hysteresis, warnings, silences } }: { rule: AlertRule }) {
+function Condition({ rule: { when, until, forMs, hysteresis, warnings, silences } }: { rule: AlertRule }) {
   return (
     <>
       <code>{when}</code>
       {forMs > 0 && ` for ${exactDuration(forMs)}`}
+      {until && (
+        <>
+          {' '}
+          until <code>{until}</code>
+        </>
+      )}
       {hysteresis > 0 && <span class="hint"> · hysteresis {hysteresis}</span>}
       {warnings.map((text) => (
         <p key={text} class="hint warning">
