@@ -1,5 +1,6 @@
 import { isNode, LineCounter, parseDocument } from 'yaml';
 import type { z } from 'zod';
+import { decodeText } from '../bytes/index.ts';
 import { type ErrorCode, isNestedDeeper, LatticeError, messageOf, NESTING_MAX } from '../errors/index.ts';
 import { type MirrorOptions, readMirrored } from '../files/index.ts';
 
@@ -17,7 +18,7 @@ export function loadConfig<Schema extends z.ZodType>(
 ): z.output<Schema> {
   let text: string;
   try {
-    text = readMirrored(file, mirror).toString();
+    text = decodeText(readMirrored(file, mirror));
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('CONFIG_UNREADABLE', `${file}: ${messageOf(cause)}.`, { cause });

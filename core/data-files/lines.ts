@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { pipeline } from 'node:stream';
 import { TextDecoder } from 'node:util';
 import { createGunzip } from 'node:zlib';
+import { decodeLine, utf16Of } from '../bytes/index.ts';
 import type { FileReport } from './report.ts';
 
 const LINE_CHARACTERS_MAX = 16 * 1024 ** 2;
@@ -75,11 +76,6 @@ async function signed(source: AsyncIterable<Buffer>): Promise<{ signature: strin
   return { signature: Buffer.concat(head).toString('hex', 0, SIGNATURE_BYTES), all };
 }
 
-function utf16Of(signature: string): string | undefined {
-  if (/^(fffe|(?!00)..00..00)/.test(signature)) return 'utf-16le';
-  return /^(feff|00(?!00)..00)/.test(signature) ? 'utf-16be' : undefined;
-}
-
 function strictDecoder(encoding: string, report: FileReport): (chunk?: Buffer) => string {
   let decoder: TextDecoder;
   try {
@@ -106,8 +102,7 @@ function detectEncoding(raw: string, line: number, report: FileReport): string {
   if (/[\x80-\xff]{4}|[\x81\x8d\x8f\x90\x9d]/.test(raw)) {
     throw report.error(`the text is not UTF-8; set ${option}, such as windows-1251, gbk or shift_jis`, line);
   }
-  // Pass `stream`, because without it some Node.js versions decode Windows-1252 as ISO 8859-1.
-  const text = new TextDecoder('windows-1252').decode(bytes, { stream: true });
+  const text = decodeLine(raw);
   report.warn(`not UTF-8, read as Windows-1252; ${option} overrides this`, line, text);
   return text;
 }

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { tryParseJson } from '../bytes/index.ts';
+import { decodeText, tryParseJson } from '../bytes/index.ts';
 
 /*
  * A small text file cannot hold its own checksum: scripts and older releases read it, and users edit some. So `NAME.mirror` holds
@@ -49,17 +49,23 @@ export function isDamagedVersion(file: Buffer, mirrored: Buffer, { isEdit, isHan
   const changed = [...file.keys()].filter((at) => file[at] !== mirrored[at]);
   const isResized = changed.length > 0 ? file.length !== mirrored.length : file.length > mirrored.length;
   if (isResized && isHandWritten) return false;
-  if (!isText(file) || (!isHandWritten && !hasSyntaxOf(file, mirrored))) return true;
+  // A hand-written file may be in Windows-1252 or UTF-16, where damage shows as more characters outside printable ASCII.
+  const isReadable = isHandWritten && !isText(mirrored) ? nonAsciiCount(file) <= nonAsciiCount(mirrored) : isText(file);
+  if (!isReadable || (!isHandWritten && !hasSyntaxOf(file, mirrored))) return true;
   const isOneBit = (at: number): boolean => Number.isInteger(Math.log2((file[at] ?? 0) ^ (mirrored[at] ?? 0)));
   if (isResized || (changed.length > 1 && !changed.every(isOneBit))) return false;
   return (changed.length > 0 ? changed : [file.length]).some((at) => {
     const [from, to] = [mirrored.toString('latin1', at, at + 1), file.toString('latin1', at, at + 1)];
-    return isEdit?.({ before: file.toString('utf8', 0, at), from, to, isOneBit: isOneBit(at) }) !== true;
+    return isEdit?.({ before: decodeText(file.subarray(0, at)), from, to, isOneBit: isOneBit(at) }) !== true;
   });
 }
 
 function isText(file: Buffer): boolean {
   return isUtf8(file) && file.every((byte) => byte >= 0x20 || WHITESPACE.includes(byte));
+}
+
+function nonAsciiCount(file: Buffer): number {
+  return decodeText(file).replace(/[\t\n -~]/g, '').length;
 }
 
 function hasSyntaxOf(file: Buffer, mirrored: Buffer): boolean {

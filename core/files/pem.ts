@@ -1,3 +1,4 @@
+import { decodeText } from '../bytes/index.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored } from './mirrored-file.ts';
 
@@ -10,7 +11,7 @@ export interface TlsFiles {
 /** Throws `code` if the file is unreadable or not PEM, which Node.js would silently accept as a CA. */
 export function readPem(file: string, code: ErrorCode = 'CERTIFICATE_INVALID'): string {
   try {
-    const text = readMirrored(file).toString();
+    const text = decodeText(readMirrored(file));
     if (!text.includes('-----BEGIN ')) throw new Error('it is not in PEM format');
     return text;
   } catch (cause) {

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { assertUnreserved, issuedPassword } from '../../core/auth/index.ts';
+import { decodeText } from '../../core/bytes/index.ts';
 import type { Prompter } from '../../core/command/prompter.ts';
 import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
@@ -249,7 +250,7 @@ async function textOf(option: string, path: string): Promise<string> {
 
 async function contentOf(option: string, path: string): Promise<string> {
   try {
-    return await readFile(path, 'utf8');
+    return decodeText(await readFile(path));
   } catch (cause) {
     throw new LatticeError('USAGE', `${option}: ${messageOf(cause)}.`, { cause });
   }

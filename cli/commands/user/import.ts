@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
 import { type Grants, NO_GRANTS } from '../../../core/auth/index.ts';
+import { decodeText } from '../../../core/bytes/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { AccountAdmin, type AccountOptions, isReservedName, validGrants } from '../../clients/account-admin.ts';
 import { grantLines } from '../device/acl.ts';
@@ -61,7 +62,7 @@ export async function userImport(file: string, options: ImportOptions, audited: 
 }
 
 function read(file: string): Promise<string> {
-  return readFile(file, 'utf8').catch((cause: unknown) => {
+  return readFile(file).then(decodeText, (cause: unknown) => {
     throw new LatticeError('CONFIG_UNREADABLE', `Cannot read ${file}: ${messageOf(cause)}`, { cause });
   });
 }
