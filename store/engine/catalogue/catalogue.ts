@@ -181,7 +181,7 @@ export class Catalogue {
     this.#seriesCount -= measurement.seriesByKey.size;
   }
 
-  /** Adds a field, or changes the type of one. Only a boolean can become a float, since both are stored as the same doubles. */
+  /** Adds a field, or changes the type of one. Only a boolean or an integer can become a float, since all are stored as doubles. */
   addField(measurement: MeasurementRecord, name: string, type: FieldType): Field {
     const known = measurement.fields.get(name);
     if (known !== undefined) measurement.layouts.clear();
@@ -189,6 +189,15 @@ export class Catalogue {
     measurement.fields.set(name, field);
     this.note(['addField', measurement.id, field.id, name, type]);
     return field;
+  }
+
+  /** The field keeps its points, which refer to its id. */
+  renameField(measurement: MeasurementRecord, field: Field, name: string): void {
+    measurement.fields.delete(field.name);
+    measurement.fields.set(name, { ...field, name });
+    measurement.layouts.clear();
+    for (const series of measurement.seriesByKey.values()) series.layout = undefined;
+    this.note(['addField', measurement.id, field.id, name, field.type]);
   }
 
   /** Adds a series. The key must be canonical: tags sorted, and escaped as in line protocol. */

@@ -6,14 +6,15 @@ import {
   type ParsedLine,
   parseLineAt,
 } from '../../../core/line-protocol/index.ts';
-import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { textField } from '../../../core/protocol/index.ts';
 import type { BodyRows } from '../body-rows.ts';
 import type { Catalogue, MeasurementRecord, PolicyRecord, SeriesRecord } from '../catalogue/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
-import type { FieldType, FieldValue, WriteOutcome } from '../types.ts';
+import type { Field, FieldType, FieldValue, WriteOutcome } from '../types.ts';
 import { layoutOf } from './layout.ts';
 import { QuickLines } from './quick-line.ts';
+import { displacedName, resolveType } from './reading-types.ts';
 import { RowLines } from './row-lines.ts';
 import type { SeriesAdmission } from './series-admission.ts';
 
@@ -170,8 +171,12 @@ class LineApplier implements LineSink {
     const row = table.append(series.id, offsetNs);
     for (const [at, name] of line.names.entries()) {
       const type = line.types[at] as FieldType;
-      let field = measurement.fields.get(name);
-      if (field === undefined || (field.type === 'boolean' && type === 'float'))
+      let field = measurement.fields.get(name) ?? catalogue.addField(measurement, name, type);
+      const resolution = field.type === type ? undefined : resolveType(measurement, field, type);
+      if (resolution === 'displace')
+        catalogue.renameField(measurement, field, displacedName(measurement, field, line.names));
+      if (resolution === 'divert') field = measurement.fields.get(textField(name)) as Field;
+      else if (resolution === 'displace' || (resolution === 'widen' && type === 'float'))
         field = catalogue.addField(measurement, name, type);
       table.column(field.id, type).set(row, line.values[at] as FieldValue);
     }
@@ -183,8 +188,8 @@ class LineApplier implements LineSink {
     let added = 0;
     for (const [at, fieldName] of line.names.entries()) {
       const field = measurement?.fields.get(fieldName);
-      if (field === undefined) added++;
-      else if (field.type !== line.types[at] && !isSwitch(name, [field.type, line.types[at]])) {
+      if (measurement === undefined || field === undefined) added++;
+      else if (field.type !== line.types[at] && !resolveType(measurement, field, line.types[at] as FieldType)) {
         return `field type conflict: input field "${fieldName}" on measurement "${name}" is type ${line.types[at]}, already exists as type ${field.type}`;
       }
     }
@@ -198,14 +203,6 @@ class LineApplier implements LineSink {
     this.outcome.dropReason ??= reason;
     return undefined;
   }
-}
-
-/**
- * Whether a boolean meets a float among readings. Gateways write on and off as 1 and 0, and other writers may write the same field as
- * booleans. Unlike in InfluxDB, both are then kept as floats.
- */
-function isSwitch(measurement: string, types: (FieldType | undefined)[]): boolean {
-  return measurement === MEASUREMENTS.reading && types.includes('boolean') && types.includes('float');
 }
 
 /** Drops a field named `time`; for a duplicate field the last value wins. */

@@ -79,6 +79,28 @@ describe('the columnar engine', () => {
     expect(await write('m door=1 2\nreading,device=a door="open" 7')).toMatchObject({ stored: 0, dropped: 2 });
   });
 
+  // biome-ignore format: one case per line
+  test.each<[history: string, live: string, fields: object]>([
+    ['v=5i', 'v=1.5', { v: [5, 1.5, 5, 1.5] }],
+    ['v="full"', 'v=1.5', { v: [1.5, 1.5], v_text: ['full', 'full'] }],
+    ['v="full"', 'v_text="low",v=1.5', { v: [1.5, 1.5], v_2_text: ['full'], v_text: ['low', 'full', 'low'] }],
+    ['boot=3i,seq=0.5', 'boot="b",seq=7i', { boot: ['b', 'b'], boot_value: [3], seq: [7, 7], seq_value: [0.5] }],
+  ])('keeps the history %s, and accepts the reading %s', async (history, live, expected) => {
+    const stored = () => {
+      const names = [...engine.database('db')!.defaultPolicy!.measurement('reading')!.fields.keys()];
+      return Object.fromEntries(names.map((name, at) => [name, rows('reading').flatMap((row) => row[at + 2] ?? [])]));
+    };
+    await write(`reading,device=a ${history} 1`);
+    await engine.close();
+    engine = await open();
+    await write([history, live, history, live].map((fields, at) => `reading,device=a ${fields} ${at + 1}`).join('\n'));
+    expect(stored()).toEqual(expected);
+    await engine.close();
+    engine = await open();
+    expect(stored()).toEqual(expected);
+    expect(await write(`m ${history} 1\nm ${live} 2`)).toMatchObject({ stored: 1, dropped: 1 });
+  });
+
   test('a line without a timestamp gets the wall time', async () => {
     await write('m v=1');
     expect(rows('m')).toEqual([['m', BigInt(clock.wallMs()) * 1_000_000n, 1]]);
