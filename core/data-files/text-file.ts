@@ -54,9 +54,10 @@ export async function headOf(file: TextFile, count: number, isLast = (_line: str
   return head.flat().slice(0, count);
 }
 
-/** Returns the lines for a first pass, and a function that starts another pass. Piped input is buffered in memory for that. */
-export function passesOf({ lines, reopen, report }: TextFile): [LineBatches, () => LineBatches | string[][]] {
-  if (reopen !== undefined) return [lines, reopen];
+/** Returns a function that starts a pass over the lines, once the last has ended. Piped input is buffered in memory for that. */
+export function passesOf({ lines, reopen, report }: TextFile): () => LineBatches | string[][] {
+  let passes = 0;
+  if (reopen !== undefined) return () => (passes++ === 0 ? lines : reopen());
   const kept: string[][] = [];
   async function* keep(): LineBatches {
     let characters = 0;
@@ -68,5 +69,5 @@ export function passesOf({ lines, reopen, report }: TextFile): [LineBatches, () 
       yield batch;
     }
   }
-  return [keep(), () => kept];
+  return () => (passes++ === 0 ? keep() : kept);
 }

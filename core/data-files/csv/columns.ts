@@ -2,7 +2,7 @@ import type { FileOptions } from '../options.ts';
 import { isQuantity, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
-import { findColumn, HEADINGS, isOwnExport, keyOf, namedColumn } from './headings.ts';
+import { findColumn, HEADINGS, isFluxHeader, isOwnExport, keyOf, namedColumn } from './headings.ts';
 import type { Layout } from './layout.ts';
 import { isUnit, parseNumber } from './numbers.ts';
 import { cellAt } from './records.ts';
@@ -39,7 +39,7 @@ export function findColumns(
   report: FileReport,
 ): Columns {
   const available = `available: ${layout.headings.join(', ')}`;
-  const isFlux = layout.headings.includes('result') && layout.headings.includes('table');
+  const isFlux = isFluxHeader(layout.headings);
   const isUnused = (heading: string, at: number): boolean =>
     options.dropped.includes(at) || (isFlux && /^(?:|result|table|_start|_stop)$/.test(heading));
   const headings = layout.headings.map((heading, at) => (isUnused(heading, at) ? '' : heading));
@@ -59,7 +59,8 @@ export function findColumns(
   const time = options.needsTime ? timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]) : [];
   if (options.needsTime && time.length === 0)
     throw report.error(`no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`);
-  const device = named(options.deviceColumn) ?? found(HEADINGS.device);
+  const device =
+    named(options.deviceColumn) ?? layout.deviceColumns?.filter((at) => headings[at]) ?? found(HEADINGS.device);
   const hasUnits = (at: number): boolean => sample.every((cells) => !cells[at] || isUnit(standardUnit(cells[at])));
   const isLong = found(HEADINGS.value).length > 0;
   const metric = named(options.metricColumn) ?? found(HEADINGS.metric).filter((at) => isLong && !device.includes(at));

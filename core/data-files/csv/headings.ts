@@ -30,6 +30,16 @@ export function isOwnExport(headings: readonly string[]): boolean {
   return /^time,device,metric,.*,time_utc(?:,|$)/.test(headings.join());
 }
 
+/** Whether a row is the header of a table from InfluxDB 2. */
+export function isFluxHeader(cells: readonly string[]): boolean {
+  return cells.includes('result') && cells.includes('table');
+}
+
+/** Whether a row is one of the annotations above such a header. */
+export function isAnnotation(cells: readonly string[]): boolean {
+  return /^#(?:group|datatype|default)$/.test(cells[0] ?? '');
+}
+
 /** The column that the user named, exactly or else loosely. */
 export function namedColumn(headings: readonly string[], name: string): number | undefined {
   return headings.includes(name) ? headings.indexOf(name) : findColumn(headings, [keyOf(name)].filter(Boolean));

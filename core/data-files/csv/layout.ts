@@ -2,15 +2,16 @@ import type { FileOptions } from '../options.ts';
 import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
-import { findColumn, HEADINGS, namedColumn } from './headings.ts';
+import { findColumn, HEADINGS, isAnnotation, namedColumn } from './headings.ts';
 import { isUnit, parseNumber } from './numbers.ts';
 import { type CsvRecord, cellAt, sampleRecords } from './records.ts';
 
 /** The header must lie within this many lines. */
 export const HEAD_LINES = 500;
-const COLUMNS_MAX = 1_000;
+export const COLUMNS_MAX = 1_000;
 /** In order of preference. Commas and spaces come last, because they also occur inside cells. */
 const SEPARATORS = ['\t', ';', '|', ',', ' '];
+const DECLARED_SEPARATOR = /^"?sep=(.)"?\s*$/i;
 const VALUE_WORD = /^(?:nan?|n\/a|null|true|false|on|off|)$/i;
 /** Matches cells of the header row in which Campbell and SMA loggers state how each column was sampled. */
 const SAMPLING_WORD = /^(?:Smp|Avg|Min|Max|Tot|Std|WVc|TM[nx]|SM[nxM]|Analog|Counter|Status|)$/;
@@ -25,6 +26,14 @@ export interface Layout {
   headerEnd: number;
   /** The first rows of data. */
   sample: CsvRecord[];
+  /** The rows above the header. */
+  titles?: CsvRecord[];
+  /** Set if the file's rows do not match `headings`. Starts a pass, and returns the function that converts each row. */
+  reshape?: () => (record: CsvRecord) => CsvRecord[];
+  /** The columns that name the device, unless the user chooses others. */
+  deviceColumns?: number[] | undefined;
+  /** Whether each row of the file becomes several, which share all cells but the time and the value. */
+  isUnpivoted?: boolean;
 }
 
 /** Rows of text, and the rows of data that follow them. */
@@ -33,17 +42,22 @@ interface Block {
   data: CsvRecord[];
 }
 
+/** The separators to try. */
+export function separatorsOf(head: readonly string[], { separator }: FileOptions): string[] {
+  const given = separator?.replace(/^(?:tab|\\t)$/, '\t') || DECLARED_SEPARATOR.exec(head[0] ?? '')?.[1];
+  return given === undefined ? SEPARATORS : [given];
+}
+
 /** Finds the separator and the header, below any title and metadata rows. Throws FILE_INVALID. */
 export function findLayout(head: readonly string[], options: FileOptions, report: FileReport): Layout {
   if (head.every((line) => line.trim() === '')) throw report.error('the file is empty');
-  const declared = /^"?sep=(.)"?\s*$/i.exec(head[0] ?? '')?.[1];
-  const lines = declared === undefined ? head : head.with(0, '');
-  const given = options.separator?.replace(/^(?:tab|\\t)$/, '\t') || declared;
+  const lines = DECLARED_SEPARATOR.test(head[0] ?? '') ? head.with(0, '') : head;
+  const separators = separatorsOf(head, options);
   const namesTime = ({ cells }: CsvRecord): boolean =>
     cells.length > 1 &&
     (findColumn(cells, [...HEADINGS.time, ...HEADINGS.year]) ?? namedColumn(cells, options.timeColumn ?? 'time')) !==
       undefined;
-  const candidates = (given === undefined ? SEPARATORS : [given]).flatMap((separator) => {
+  const candidates = separators.flatMap((separator) => {
     const records = sampleRecords(lines, separator);
     return blocksOf(records, namesTime).map((block) => {
       const rows = block.text.filter(
@@ -69,7 +83,7 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     },
   );
   const isTable = found !== undefined && found.header.cells.length > 1 && found.data.length > 0;
-  const unheaded = isTable ? undefined : unheadedLayout(lines, given === undefined ? SEPARATORS : [given], report);
+  const unheaded = isTable ? undefined : unheadedLayout(lines, separators, report);
   if (unheaded !== undefined) return unheaded;
   const hasData = found !== undefined && found.records.at(-1) !== found.header;
   if (!hasData) throw report.error('no header row with rows of data below it');
@@ -78,7 +92,7 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     throw report.error(`no header row was found; add one, or set ${report.option('separator', 'CHARACTER')}`);
   }
   if (header.cells.length > COLUMNS_MAX) throw report.error(`the table exceeds the limit of ${COLUMNS_MAX} columns`);
-  const above = records.slice(0, records.indexOf(header));
+  const above = records.slice(0, records.indexOf(header)).filter(({ cells }) => !isAnnotation(cells));
   for (const { line, cells } of above) report.warn('skipped text above the header', line, cells.join(separator));
   const below = data.length === 0 ? [] : text.slice(text.indexOf(header) + 1);
   const unitRow = below.find(isUnitRow);
@@ -101,6 +115,7 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     units: unitRow?.cells.map(bareUnit).map((unit) => (isUnit(unit) ? unit : '')) ?? [],
     headerEnd: (last ?? header).line,
     sample: data,
+    titles: above,
   };
 }
 

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../collections/index.ts';
 import { converterOf } from '../../protocol/index.ts';
 import { isQuantity, recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
@@ -6,15 +7,17 @@ import { isClock, parseDate } from './dates.ts';
 import { keyOf } from './headings.ts';
 import type { Layout } from './layout.ts';
 import { isUnit, parseNumber, rescale } from './numbers.ts';
+import type { CsvRecord } from './records.ts';
+import { Sections } from './sections.ts';
 import { parseCell } from './value-column.ts';
 
 // Decides whether a column of labels identifies series (hall, freezer) or is a state of one series (heat, off). Its heading may
 // say which. Otherwise it identifies series if rows with different labels share a timestamp, or if time restarts with each label.
-// Labels that alternate or follow each other, each with its own range of values, are suspect: the import fails and the user
+// Labels that follow each other, or alternate with their own ranges of values, are suspect: the import fails and the user
 // decides. Any other label that is not a known state gets a warning.
 
 const ID =
-  /^(?:(?:sensor|device|logger|probe|node|station|meter|inverter|channel|serial|mac|ean|host|client|ger[aä]te?|z[aä]hler|f[uü]hler|kanal|capteur|sonde?a?|compteur|dispositivo|contador)(?:id|name|no|nr|number|nummer|address|code)?|deveui|seriennummer|id|name|nom|nombre|topic|tags)$/;
+  /^(?:(?:sensor|device|logger|probe|node|station|meter|inverter|channel|serial|mac|ean|host|client|ger[aä]te?|z[aä]hler|f[uü]hler|kanal|capteur|sonde?a?|compteur|dispositivo|contador)(?:id|name|no|nr|number|nummer|address|code)?|deveui|mpan|nmi|seriennummer|id|name|nom|nombre|topic|tags)$/;
 const PLACE = /^(?:room|location|place|site|building|raum|standort|ort|pi[eè]ce|lieu|sala|ubicaci[oó]n)(?:id|name)?$/;
 const METRIC =
   /^(?:register|obis(?:code)?|entity(?:id)?|metric|measurement|quantity|parameter|variable|series|messgr(?:ö|oe)(?:ß|ss)e|grandeur|magnitud)(?:name)?$/;
@@ -23,7 +26,10 @@ const KIND = /(?:type?|kind|key|phase|direction|richtung|tarif+|stat|statistic|f
 const STATE =
   /stat(?:e|us)|mode(?!l)|action|note|comment|dir|cond|weather|quality|flag|alarm|event|trend|tarif|timezone|^tz|dst|offset/;
 const STATE_WORD =
-  /^(?:on|off|true|false|yes|no|open|closed?|ok|error|idle|heat(?:ing)?|cool(?:ing)?|running|stopped|an|aus|ein)$/i;
+  /^(?:on|off|true|false|yes|no|open|closed?|ok|error|idle|heat(?:ing)?|cool(?:ing)?|running|stopped|actual|estimated|an|aus|ein)$/i;
+/** Headings of labels that follow each other within one series. */
+const CALENDAR =
+  /day|week|month|year|hour|season|stage|batch|version|firmware|wochentag|woche|monat|jahr|jour|mois|^doy$/;
 const CODE = /^\d+[A-Z]?$/;
 const CONVERTED = ['temperature', 'pressure', 'wind_speed', 'rain'];
 const LABELS_MAX = 100_000;
@@ -33,7 +39,6 @@ const FEW_ROWS = 20;
 const JUMP_FACTOR = 10;
 
 type Steps = [backward: number, tied: number, forward: number];
-type Range = [min: number, max: number];
 
 /** A text or integer column that may identify series, with statistics on how its value (the label) changes between rows. */
 class Candidate {
@@ -65,6 +70,7 @@ class Candidate {
 
 /** Detects rows of several series that `columns` would merge into one, and finds the column that separates them. */
 export class SeriesFinder {
+  readonly sections: Sections;
   readonly #headings: readonly string[];
   readonly #columns: Columns;
   readonly #candidates: Candidate[];
@@ -76,13 +82,15 @@ export class SeriesFinder {
   readonly #distance = { tied: 0, apart: 0 };
   /** The sum of the absolute changes in value between successive rows. */
   #travel = 0;
-  /** The time and value ranges of each section of the file; a repeated header starts a new one. */
-  readonly #sections: { line: number; times: Range; values: Range }[] = [];
+  /** The values of title rows above the data, such as `Sensor: fridge`, by key. */
+  readonly #titles = new Map<string, Set<string>>();
+  #otherTitle: { line: number; text: string } | undefined;
 
-  constructor({ headings, sample }: Layout, columns: Columns) {
+  constructor({ headings, sample, titles = [] }: Layout, columns: Columns, isRepeatedHour: (time: number) => boolean) {
     this.#headings = headings;
     this.#columns = columns;
-    this.startSection(0);
+    this.sections = new Sections(isRepeatedHour);
+    for (const title of titles) this.surveyTitle(title);
     const used = [columns.time, columns.device, columns.metric, columns.dropped].flat();
     const free = [...headings.keys()].filter((at) => !used.includes(at));
     const cellsOf = (at: number): string[] =>
@@ -104,16 +112,19 @@ export class SeriesFinder {
     });
   }
 
-  /** Call this at a repeated header. */
-  startSection(line: number): void {
-    if (this.#sections.length > LABELS_MAX || this.#sections.at(-1)?.times[0] === Infinity) return;
-    this.#sections.push({ line, times: [Infinity, -Infinity], values: [Infinity, -Infinity] });
+  /** Inspects a row without a timestamp, which may name the sensor of the rows below it. */
+  surveyTitle({ cells, line }: CsvRecord): void {
+    const text = cells.join(': ').slice(0, 200);
+    const [, name = '', value = ''] = /^(.+?)[:=][:\s]*(.+)/.exec(text) ?? /^\W*(\S+) (\S+)$/.exec(text) ?? [];
+    const key = keyOf(name);
+    if (!(ID.test(key) || PLACE.test(key)) || name === this.#headings[0]) return;
+    if (this.#last.size === 0) getOrCreate(this.#titles, key, () => new Set<string>()).add(value);
+    else if (this.#titles.get(key)?.has(value) === false) this.#otherTitle ??= { line, text };
   }
 
   /** Adds a row to the statistics. `time` is only compared, so any unit works. */
-  survey(cells: readonly string[], series: string, time: number): void {
-    widen(this.#sections.at(-1)?.times, time);
-    widen(this.#sections.at(-1)?.values, numberIn(cells[this.#probe]));
+  survey({ cells, line }: CsvRecord, series: string, time: number): void {
+    if (this.#last.size <= 1) this.sections.survey(time, numberIn(cells[this.#probe]), line);
     const last = this.#last.get(series);
     if (last === undefined) return void this.#last.set(series, { cells, time, opening: cells });
     const step = (Math.sign(time - last.time) + 1) as 0 | 1 | 2;
@@ -173,14 +184,14 @@ export class SeriesFinder {
       if (verdict === 'possible')
         report.warn(`${column} was read as a state, but may name series; ${advice(`"${names}"`)}`);
     }
-    // Check sections that overlap in time. Overlapping values suggest two downloads from one logger, and get only a warning.
-    for (const [at, { line, times, values }] of this.#sections.entries()) {
-      const before = this.#sections[at - 1];
-      if (before === undefined || this.#last.size > 1 || !overlap(times, before.times)) continue;
-      const reason = 'a table for the same period starts here; if it is of another sensor, put each in its own file';
-      if (overlap(values, before.values) || values[0] === Infinity) report.warn(reason, line);
-      else throw report.error(`${reason}, else set --one-series`, line);
+    if (this.#last.size === 1 && this.#otherTitle !== undefined) {
+      const { text, line } = this.#otherTitle;
+      throw report.error(
+        `"${text}" seems to start another sensor; put each in its own file, else set --one-series`,
+        line,
+      );
     }
+    if (this.#last.size === 1) this.sections.check(report);
     // Reject repeated timestamps only if their values jump: a logger that samples faster than its timestamps repeats them too.
     const [backward, tied, forward] = this.#steps;
     const isJumpy = this.#distance.tied / tied > (2 * this.#distance.apart) / (backward + forward);
@@ -221,10 +232,18 @@ export class SeriesFinder {
     const fallback = isText ? 'possible' : undefined;
     if (isState) return fallback;
     const alternates = changes >= 0.9 * steps && returns.count > 0 && returns.within <= returns.across;
-    if (isNamed) return isSmooth || (alternates && labels.size <= FEW_ROWS) ? 'sure' : fallback;
-    if (!isText) return alternates && isSmooth ? 'suspect' : undefined;
-    const follows = returns.count === 0 && jumps / changes > (JUMP_FACTOR * (this.#travel - jumps)) / (steps - changes);
-    if (!alternates && !(isSmooth && changes * 8 >= steps)) return follows ? 'suspect' : fallback;
+    const follows = returns.count === 0 && !CALENDAR.test(key);
+    if (isNamed && (isSmooth || (alternates && labels.size <= FEW_ROWS))) return 'sure';
+    if (isNamed) return follows && !isDetail ? 'suspect' : fallback;
+    const usualStep = (this.#travel - jumps) / (steps - changes);
+    const isJumpy = jumps / changes > JUMP_FACTOR * usualStep;
+    // Integers that include 0 are more likely a switch or a stage, which also makes values jump.
+    if (!isText)
+      return (alternates && isSmooth) || (follows && isJumpy && usualStep > 0 && !labels.has('0'))
+        ? 'suspect'
+        : undefined;
+    if (!alternates && !(isSmooth && changes * 8 >= steps))
+      return follows && (isJumpy || !isDetail) ? 'suspect' : fallback;
     return KIND.test(key) ? 'sure' : 'suspect';
   }
 }
@@ -235,13 +254,4 @@ function numberIn(cell = ''): number {
 
 function distance(a = '', b = ''): number {
   return Math.abs(numberIn(a) - numberIn(b)) || 0;
-}
-
-function widen(range: Range | undefined, value: number): void {
-  if (range && value < range[0]) range[0] = value;
-  if (range && value > range[1]) range[1] = value;
-}
-
-function overlap(a: Range, b: Range): boolean {
-  return a[0] <= b[1] && b[0] <= a[1];
 }

@@ -4,8 +4,10 @@ import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { headOf, type LineBatches, passesOf, type TextFile } from '../text-file.ts';
 import { type Columns, findColumns, timeText } from './columns.ts';
+import { findDayTable, unpivotDays } from './day-rows.ts';
 import { fieldNames } from './field-names.ts';
-import { isOwnExport } from './headings.ts';
+import { joinFluxTables } from './flux-tables.ts';
+import { isFluxHeader, isOwnExport } from './headings.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { parseNumber } from './numbers.ts';
 import { type CsvRecord, cellAt, readRecords } from './records.ts';
@@ -55,27 +57,38 @@ export interface Table {
  */
 export async function readTable(file: TextFile, options: TableOptions): Promise<Table> {
   const { report } = file;
-  const layout = findLayout(await headOf(file, HEAD_LINES), options, report);
+  const head = await headOf(file, HEAD_LINES);
+  const pass = passesOf(file);
+  const layout = await layoutOf(head, pass, options, report);
+  async function* allRecords(): AsyncGenerator<CsvRecord[]> {
+    const reshape = layout.reshape?.();
+    for await (const records of readRecords(pass(), layout, report)) yield reshape ? records.flatMap(reshape) : records;
+  }
   const choices = new ColumnChoices(options, report);
   const dropped = [...layout.headings.keys()].filter((at) => choices.isDropped(cellAt(layout.headings, at)));
   const needsTime = !options.isReplay || options.timeColumn !== undefined;
   const keepNames = options.keepNames || options.isReplay;
-  const settings = { ...options, keepNames, needsTime, dropped };
-  const [first, again] = passesOf(file);
+  const settings = {
+    ...options,
+    keepNames,
+    needsTime,
+    dropped,
+    ...(layout.isUnpivoted && { timeColumn: 'time', dateFormat: undefined }),
+  };
   let columns = findColumns(layout, settings, report);
   let reader: RowReader;
   let rowCount = 0;
-  for (let lines: LineBatches | string[][] | undefined; ; ) {
+  for (let isSample = true; ; ) {
     reader = new RowReader(layout, columns, settings, choices, report);
     rowCount = 0;
-    for await (const records of lines === undefined ? [layout.sample] : readRecords(lines, layout, report)) {
+    for await (const records of isSample ? [layout.sample] : allRecords()) {
       for (const record of records) reader.survey(record);
       rowCount += records.length;
     }
     const split = reader.finder?.split();
-    if (split === undefined && lines !== undefined) break;
+    if (split === undefined && !isSample) break;
     columns = split ?? columns;
-    lines = lines === undefined ? (split === undefined ? first : undefined) : again();
+    isSample &&= split !== undefined;
   }
   // Converts rows lazily, so that the caller's warnings and the reader's are in file order.
   function* rowsOf(records: readonly CsvRecord[]): Generator<TableRow> {
@@ -86,7 +99,7 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
   }
   async function* batches(): AsyncGenerator<Iterable<TableRow>> {
     let left = rowCount;
-    for await (const records of readRecords(again(), layout, report)) {
+    for await (const records of allRecords()) {
       yield rowsOf(records.slice(0, left));
       const appended = records[left];
       if (appended !== undefined) return report.skip('rows that were appended during the read', appended.line);
@@ -97,6 +110,20 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
     for await (const batch of batches()) yield* batch;
   }
   return { metrics: reader.settle(), devices: [...reader.devices], rowCount, rows: rows(), batches: batches() };
+}
+
+/** A table with a row for each day, or an export of InfluxDB 2, takes a pass of its own. */
+async function layoutOf(
+  head: readonly string[],
+  pass: () => LineBatches | string[][],
+  options: TableOptions,
+  report: FileReport,
+): Promise<Layout> {
+  const days = options.isReplay ? undefined : findDayTable(head, options, report);
+  if (days !== undefined) return unpivotDays(days, readRecords(pass(), days, report), options, report);
+  const layout = findLayout(head, options, report);
+  if (!isFluxHeader(layout.headings)) return layout;
+  return joinFluxTables(layout, readRecords(pass(), { ...layout, headerEnd: 0 }, report), report);
 }
 
 class RowReader {
@@ -132,8 +159,9 @@ class RowReader {
     this.#time =
       time.length === 0 ? undefined : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
     this.#seriesOf = seriesReader(headings, columns);
-    this.finder = isReplay || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns);
-    const isLong = metric.length > 0 && value !== undefined;
+    const isRepeatedHour = (position: number): boolean => this.#time?.isRepeatedHour(position) ?? false;
+    this.finder = isReplay || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns, isRepeatedHour);
+    const isLong = (metric.length > 0 || layout.isUnpivoted) && value !== undefined;
     const before = (unit ?? 0) - 1;
     this.#unitOwner = isLong ? value : recognize(headings[before] ?? '') && before;
     const special = [
@@ -147,7 +175,8 @@ class RowReader {
     // Besides the value column, a long-format table keeps Home Assistant attribute columns and decimal ones such as a cost, not
     // tags.
     const isEntity = /entity/i.test(cellAt(headings, metric[0])) && !headings.includes('domain');
-    const isMeasured = (at: number): boolean => sample.some(({ cells }) => /^\W?\d+[.,]\d+$/.test(cellAt(cells, at)));
+    const isMeasured = (at: number): boolean =>
+      !layout.isUnpivoted && sample.some(({ cells }) => /^\W?\d+[.,]\d+$/.test(cellAt(cells, at)));
     const others = [...headings.keys()].filter((at) => !special.includes(at));
     this.#valueColumns = others.filter(
       (at) => headings[at] !== '' && (!isLong || isEntity || at === value || isMeasured(at)),
@@ -158,13 +187,14 @@ class RowReader {
 
   survey(record: CsvRecord): void {
     const { cells, line } = record;
-    if (cells[0] === this.#layout.headings[0] && this.#isHeader(record)) this.finder?.startSection(line);
-    if (this.#isHeader(record) || this.#problemOf(cells) !== undefined) return;
+    if (cells[0] === this.#layout.headings[0] && this.#isHeader(record)) this.finder?.sections.noteHeader(line);
+    if (this.#isHeader(record) || this.#problemOf(cells) !== undefined) return void this.finder?.surveyTitle(record);
     const position = this.#time?.survey(timeText(cells, this.#columns), line);
     const series = this.#seriesOf(cells);
     if (this.devices.add(series.device).size > DEVICES_MAX)
       throw this.#report.error(`the table exceeds the limit of ${DEVICES_MAX} devices`, line);
-    if (position !== undefined) this.finder?.survey(cells, series.key, position);
+    if (position === undefined) this.finder?.surveyTitle(record);
+    else this.finder?.survey(record, series.key, position);
     this.#eachValue(cells, series, (column, cell, unit) => column.survey(cell, unit, line));
   }
 

@@ -1,4 +1,5 @@
 import { isTimeZone, zonedToUtcMs } from '../../protocol/index.ts';
+import { utcOffsetMs } from '../../protocol/payload/timestamps.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
 import type { FileReport } from '../report.ts';
 import { type DateCell, type DateOrder, parseDate, zoneOffsetMs } from './dates.ts';
@@ -24,6 +25,8 @@ export interface TimeOptions extends FileOptions {
   defaultTimeZone: string;
   /** Whether to accept elapsed times, which count from an unknown start. */
   allowsElapsed?: boolean;
+  /** Whether a value under the end time of an interval was measured at that instant, rather than over the interval. */
+  isInstant?: boolean;
 }
 
 /** The unit of a Unix timestamp, by its magnitude. */
@@ -114,6 +117,41 @@ export class TimeColumn {
     if (value === undefined) return undefined;
     if (this.#kind === 'elapsed') return scaled(text, this.#options.precision ?? elapsedUnit(this.#heading));
     return kindOf(value) === 'epoch' ? scaled(text, epochUnit(value)) : undefined;
+  }
+
+  /** A date's local time, as ms since 1970; undefined if the cell is no date. */
+  localMs(text: string): number | undefined {
+    if (this.#kind === 'serial') return /^\d{5}$/.test(text) ? (Number(text) - SERIAL.unixEpoch) * DAY_MS : undefined;
+    const localMs = parseDate(text)?.localMs;
+    return localMs?.certain ?? localMs?.[this.#order];
+  }
+
+  /** The Unix times of a local time: none if daylight saving skips it, and two if it repeats it. `zone` is the cell's own. */
+  instantsMs(localMs: number, zone: string): number[] {
+    const offsetMs = this.#offsetMs(zone || this.#headingZone);
+    if (offsetMs !== undefined) return [localMs - offsetMs];
+    this.#warnOfDefaultZone();
+    return this.#zonedInstantsMs(localMs);
+  }
+
+  /** Whether a result of `survey` lies in the hour that daylight saving repeats. */
+  isRepeatedHour(position: number): boolean {
+    const localMs = kindOf(position) === 'serial' ? (position - SERIAL.unixEpoch) * DAY_MS : position;
+    const isLocal = this.#headingZone === '' && this.#counts.epoch + this.#counts.elapsed === 0;
+    return isLocal && this.#zonedInstantsMs(Math.round(localMs)).length > 1;
+  }
+
+  #zonedInstantsMs(localMs: number): number[] {
+    const zone = this.#options.timeZone ?? this.#options.defaultTimeZone;
+    const instants = new Set([-DAY_MS, DAY_MS].map((awayMs) => localMs - utcOffsetMs(zone, localMs + awayMs)));
+    return [...instants].filter((timeMs) => timeMs + utcOffsetMs(zone, timeMs) === localMs);
+  }
+
+  #warnOfDefaultZone(): void {
+    const { timeZone, defaultTimeZone, allowsElapsed } = this.#options;
+    if (timeZone !== undefined || allowsElapsed) return;
+    const option = this.#report.option('timeZone', 'AREA/CITY');
+    this.#report.warn(`timestamps without an offset were read as ${defaultTimeZone}; ${option} overrides this`);
   }
 
   #surveyDate({ localMs, zone }: DateCell, example: Example): void {
@@ -251,12 +289,8 @@ export class TimeColumn {
 
   /** Converts a local time to Unix ms. The row order resolves the hour that occurs twice when daylight saving ends. */
   #fromLocal(localMs: number, series: string): number {
-    const { timeZone, defaultTimeZone, allowsElapsed } = this.#options;
-    if (timeZone === undefined && !allowsElapsed && this.#lastMs.size === 0) {
-      this.#report.warn(
-        `timestamps without an offset were read as ${defaultTimeZone}; ${this.#report.option('timeZone', 'AREA/CITY')} overrides this`,
-      );
-    }
+    const { timeZone, defaultTimeZone } = this.#options;
+    if (this.#lastMs.size === 0) this.#warnOfDefaultZone();
     const sign = this.#direction < 0 ? -1 : 1;
     const near = (days: number): number => zonedToUtcMs(localMs, timeZone ?? defaultTimeZone, localMs + days * DAY_MS);
     const first = near(-sign);

@@ -154,9 +154,36 @@ describe('series', () => {
     },
   );
 
+  // biome-ignore format: one file per line
+  it.each([
+    ['similar values', table('box,v', '0,a,4.5 1,a,4.6 2,b,4.4 3,b,4.6')],
+    ['numbers under a known heading', table('sensor,v', '0,1,4.5 1,1,4.6 2,2,4.4 3,2,4.6')],
+    ['numbers under any heading', table('box,v', '0,101,20.5 1,101,20.6 2,102,4.4 3,102,4.6')],
+    ['the same timestamps', table('v', '0,4.5 1,4.7 0,4.6 1,4.4')],
+    ['the same timestamps, newest first', table('v', '2,4.5 1,4.7 0,4.6 2,4.4 1,4.6 0,4.5')],
+    ['the same timestamps below a second header', `${table('v', '0,4.5 1,4.7')}\n${table('v', '0,4.6 1,4.4')}`],
+    ['the same period', table('v', '0,20.5 2,20.6 4,20.7 1,4.5 3,4.6 5,4.4')],
+    ...['Sensor: ', '# Serial number = ', 'Room,', 'Logger '].map((title) => [`the title ${title}`, `${title}a\n${table('v', '0,4.5 1,4.7')}\n\n${title}b\n${table('v', '2,4.6 3,4.4')}`]),
+  ])('are refused if they follow each other with %s', async (_, content) => {
+    await expect(read(content)).rejects.toThrow('--one-series');
+    expect((await read(content, { oneSeries: true })).rows).toHaveLength(content.match(/^\d/gm)?.length ?? 0);
+  });
+
+  // biome-ignore format: one file per line
+  it.each([
+    ['overlapping downloads', table('v', '0,1.5 1,1.6 2,1.7 1,1.6 2,1.7 3,1.8')],
+    ['downloads in reverse order', table('v', '3,9.5 4,9.6 5,9.7 0,1.5 1,1.6 2,1.7')],
+    ['a repeated title', `# Sensor: a\n${table('v', '0,1 1,2 2,3')}\n# Sensor: a\n${table('v', '3,4 4,5 5,6')}`],
+    ['weekdays', table('weekday,v', '0,Mo,1.5 1,Mo,1.6 2,Mo,1.7 3,Di,0.1 4,Di,0.2 5,Di,0.3')],
+    ['a relay', table('relay,v', '0,0,1.5 1,0,1.6 2,0,1.5 3,1,900.5 4,1,900.6 5,1,900.5')],
+    ['the end of daylight saving', `time,v\n${[0, 1, 2, 3, 4, 5].map((n) => `2026-10-25 02:${(n % 3) * 2}0,${n}`).join('\n')}`],
+  ])('stay one despite %s', async (_, content) => {
+    expect((await seriesOf(content))['v']).toHaveLength(6);
+  });
+
   it('get a warning if only an unknown label suggests them', async () => {
     const warnings = async (header: string, options: Options = {}): Promise<string> =>
-      (await read(table(header, '0,a,20.5 1,a,20.6 2,b,20.4 3,b,20.6'), options)).warnings;
+      (await read(table(header, '0,a,20.5 1,a,20.6 2,b,20.4 3,b,20.6 4,a,20.5'), options)).warnings;
     expect(await warnings('box,v')).toMatch(/"box" \(a, b\) was read as a state.*--device-column "box"/);
     expect(await warnings('box,v', { oneSeries: true })).toBe('');
     expect(await warnings('mode,v')).toBe('');

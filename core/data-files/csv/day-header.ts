@@ -1,0 +1,71 @@
+import { isUnit } from './numbers.ts';
+
+/* Recognizes the header of a table with a row for each day and a column for each time of day, as utilities export load profiles. */
+
+export const DAY_MINUTES = 1_440;
+const CLOCK_LABEL =
+  /^(\D{0,20}?)(\d\d?)[AB]?(?:[:.h]([0-5]\d)(?::00)?|(?= ?[ap]m))(?: ?([ap])m)?( ?(?:[-–]|to|bis|à) ?\d.{0,20}|\D{0,20})$/i;
+const NUMBER_LABEL =
+  /^(?:h[her]?|qh?|s?p|hour(?: ending)?|period|interval|stunde|hora|heure)?[ _]?(\d{1,3})(?:h|\D?-\D?\d\d?h?)?$/i;
+/** A day's hours, half hours and quarter hours. */
+const COUNTS = [24, 48, 96];
+
+export interface Slot {
+  column: number;
+  /** The start of the interval on the local clock, in minutes after midnight. */
+  minute: number;
+  /** How many earlier columns have the same time, as in the hour that daylight saving repeats. */
+  repeat: number;
+}
+
+export interface DayHeader {
+  slots: Slot[];
+  /** Set if the columns cover a day from midnight in equal steps. */
+  stepMinutes: number | undefined;
+  labels: 'starts' | 'ends' | 'numbers';
+  unit: string;
+}
+
+export function dayHeaderOf(cells: readonly string[]): DayHeader | undefined {
+  return clockHeader(cells) ?? numberedHeader(cells);
+}
+
+function clockHeader(cells: readonly string[]): DayHeader | undefined {
+  const slots: Slot[] = [];
+  for (const [column, cell] of cells.entries()) {
+    const [, , hours, minutes = 0, half] = CLOCK_LABEL.exec(cell.replace(/\s+/g, ' ')) ?? [];
+    if (hours === undefined || Number(hours) > 24 || /status|quality|flag/i.test(cell)) continue;
+    const hour = half === undefined ? Number(hours) : (Number(hours) % 12) + (/p/i.test(half) ? 12 : 0);
+    let minute = hour * 60 + Number(minutes);
+    if (minute === DAY_MINUTES - 1 && slots.at(-1)?.minute !== minute - 1) minute++;
+    // The columns may run past midnight: to the end of the last interval, or through a gas day.
+    const first = slots[0]?.minute ?? -1;
+    if (minute < first || (minute === first && slots.at(-1)?.minute !== first)) minute += DAY_MINUTES;
+    slots.push({ column, minute, repeat: slots.filter((slot) => slot.minute === minute).length });
+  }
+  const minutes = [...new Set(slots.map(({ minute }) => minute))];
+  const [first = 0, step] = [minutes[0], DAY_MINUTES / minutes.length];
+  const label = cells[slots[0]?.column ?? 0] ?? '';
+  const isRegular = minutes.every((minute, at) => minute === first + at * step);
+  // A few headings such as `Temp 07:00` or `0.30` name separate metrics.
+  if (minutes.length < 3 || (!(isRegular && step <= 60) && !/^\d+:/.test(label))) return undefined;
+  const isEnds = isRegular && first === step && step <= 60 && !/\d/.test(CLOCK_LABEL.exec(label)?.[5] ?? '');
+  return {
+    slots: isEnds ? slots.map((slot) => ({ ...slot, minute: slot.minute - step })) : slots,
+    stepMinutes: isEnds || (isRegular && first === 0) ? step : undefined,
+    labels: isEnds ? 'ends' : 'starts',
+    unit: label.split(/[\s()[\]_]/).find((word) => word !== 'h' && isUnit(word)) ?? '',
+  };
+}
+
+/** Columns such as `H1` to `H24`, perhaps with one more hour for the longest day. */
+function numberedHeader(cells: readonly string[]): DayHeader | undefined {
+  const numbers = cells.map((cell) => Number(NUMBER_LABEL.exec(cell)?.[1]));
+  const columns = [...cells.keys()].filter((column) => !Number.isNaN(numbers[column]));
+  const count = COUNTS.find((each) => columns.length === each || columns.length === each + each / 24);
+  const isCounted = [0, 1].some((first) => columns.every((column, at) => numbers[column] === first + at));
+  if (count === undefined || !isCounted) return undefined;
+  const stepMinutes = DAY_MINUTES / count;
+  const slots = columns.map((column, at) => ({ column, minute: at * stepMinutes, repeat: 0 }));
+  return { slots, stepMinutes, labels: 'numbers', unit: '' };
+}

@@ -1,0 +1,156 @@
+import type { FileReport } from '../report.ts';
+import { parseDate } from './dates.ts';
+import { DAY_MINUTES, type DayHeader, dayHeaderOf } from './day-header.ts';
+import { findColumn, HEADINGS, namedColumn } from './headings.ts';
+import { type Layout, separatorsOf } from './layout.ts';
+import { parseNumber } from './numbers.ts';
+import { type CsvRecord, cellAt, sampleRecords } from './records.ts';
+import { TimeColumn, type TimeOptions } from './time-column.ts';
+
+const MINUTE_MS = 60_000;
+/** The header must lie within this many lines. */
+const HEAD_LINES = 100;
+/** A column for each minute, and some to spare. */
+const COLUMNS_MAX = 1_600;
+const SUMMARY = /total|\bsum|summe|gesamt|\b(?:min|max|mean|average|avg|peak)/i;
+
+/** A table with a row for each day and a column for each time of day. */
+export interface DayTable extends DayHeader {
+  separator: string;
+  headerEnd: number;
+  header: CsvRecord;
+  dayColumn: number;
+  sample: CsvRecord[];
+}
+
+export function findDayTable(head: readonly string[], options: TimeOptions, report: FileReport): DayTable | undefined {
+  const isDay = (cell = ''): boolean =>
+    options.dateFormat === 'serial'
+      ? /^\d{5}$/.test(cell)
+      : Object.values(parseDate(cell)?.localMs ?? {}).some((ms) => ms % (DAY_MINUTES * MINUTE_MS) === 0);
+  for (const separator of separatorsOf(head, options).filter((each) => each !== ' ')) {
+    const records = sampleRecords(head.slice(0, HEAD_LINES), separator);
+    for (const [at, header] of records.entries()) {
+      const { cells, line } = header;
+      const found = cells.length > COLUMNS_MAX ? undefined : dayHeaderOf(cells);
+      if (found === undefined || cells.some(parseDate) || (found.labels === 'numbers' && options.keepNames)) continue;
+      const sample = records.slice(at + 1).filter((row) => row.cells.some(isDay));
+      const named = options.timeColumn ? namedColumn(cells, options.timeColumn) : findColumn(cells, HEADINGS.time);
+      const dayColumn = [named ?? 0, ...cells.keys()].find((column) => isDay(sample[0]?.cells[column]));
+      const isTimed = (row: CsvRecord): boolean => row.cells.some((cell) => /\d:\d/.test(cell) && !isDay(cell));
+      // Numbered columns beside a time of day are a logger's channels.
+      if (found.labels === 'numbers' && records.slice(at + 1).some(isTimed)) continue;
+      if (dayColumn === undefined) continue;
+      for (const above of records.slice(0, at))
+        report.warn('skipped text above the header', above.line, above.cells.join(separator));
+      return { ...found, separator, header, headerEnd: line, dayColumn, sample };
+    }
+  }
+  return undefined;
+}
+
+/** Reads all dates to settle their format, and returns the layout of a table with a row for each value. Throws FILE_INVALID. */
+export async function unpivotDays(
+  table: DayTable,
+  all: AsyncIterable<CsvRecord[]>,
+  options: TimeOptions,
+  report: FileReport,
+): Promise<Layout> {
+  const { separator, headerEnd, header, dayColumn, slots, labels, sample } = table;
+  const days = new TimeColumn(cellAt(header.cells, dayColumn), options, report);
+  for await (const records of all) for (const { cells, line } of records) days.survey(cellAt(cells, dayColumn), line);
+  days.settle();
+  const others = [...header.cells.keys()].filter(
+    (at) => at !== dayColumn && !slots.some(({ column }) => column === at),
+  );
+  // Keep the columns that may name a meter, a register or a unit.
+  const kept = others.filter((at) => {
+    const heading = cellAt(header.cells, at);
+    const isBetween = slots.some(({ column }) => column < at) && slots.some(({ column }) => column > at);
+    if (!isBetween && !SUMMARY.test(heading)) return true;
+    return report.warn(
+      isBetween ? 'skipped the columns between the times' : `skipped column "${heading}": it sums up the day`,
+    );
+  });
+  const shiftMs = labels === 'ends' && options.isInstant ? (table.stepMinutes ?? 0) * MINUTE_MS : 0;
+  if (labels === 'ends' && shiftMs === 0)
+    report.warn('the times were read as the ends of intervals, and each value has the time of its start');
+  if (labels === 'numbers')
+    report.warn('the numbered columns were read as intervals from midnight; --keep-names makes each a metric');
+  const headings = ['time', 'value', ...kept.map((at) => cellAt(header.cells, at))];
+  const unpivot = (record: CsvRecord): CsvRecord[] => {
+    const { cells, line } = record;
+    const rowOf = (...own: string[]): CsvRecord => ({
+      line,
+      cells: [...own, ...kept.map((at) => cellAt(cells, at))],
+      width: headings.length,
+    });
+    const day = cellAt(cells, dayColumn);
+    const dayMs = days.localMs(day);
+    if (dayMs === undefined) {
+      if (cells.join() === header.cells.join()) return [{ ...rowOf(), cells: headings }];
+      if (dayHeaderOf(cells) === undefined)
+        return [rowOf(/^[\d.,]+$/.test(day) ? '' : day, cellAt(cells, dayColumn + 1))];
+      throw report.error('a table with other columns starts here; put each table in its own file', line);
+    }
+    const zone = parseDate(day)?.zone ?? '';
+    const values = placeValues(table, record, (minute) => days.instantsMs(dayMs + minute * MINUTE_MS, zone), report);
+    // biome-ignore lint/style/noRestrictedGlobals: formats a timestamp, and reads no clock
+    return values.map(([timeMs, cell]) => rowOf(new Date(timeMs + shiftMs).toISOString(), cell));
+  };
+  const reshape = (): typeof unpivot => unpivot;
+  return {
+    separator,
+    headerEnd,
+    headings,
+    units: ['', table.unit],
+    sample: sample.flatMap(unpivot),
+    reshape,
+    isUnpivoted: true,
+  };
+}
+
+/**
+ * Gives each value of a day its time. On a day of 23 or 25 hours, some files keep each value under its heading, and others list the
+ * values in order, in fewer or more cells. `instantsAt` gives the Unix times at which the clock showed a minute of this day.
+ */
+function placeValues(
+  { slots, stepMinutes, labels, header }: DayTable,
+  { cells, width, line }: CsvRecord,
+  instantsAt: (minute: number) => number[],
+  report: FileReport,
+): [timeMs: number, cell: string][] {
+  const isInDay = (minute: number): boolean => labels !== 'numbers' || minute < DAY_MINUTES;
+  const instants = slots.map(({ minute }) => (isInDay(minute) ? instantsAt(minute) : []));
+  const inOrder = [...new Set(instants.flat())].sort((a, b) => a - b);
+  const surplus = stepMinutes === undefined ? 0 : inOrder.length - slots.length;
+  const isResized = surplus !== 0 && [width - header.width, cells.length - header.cells.length].includes(surplus);
+  const start = slots[0]?.column ?? 0;
+  const values = isResized
+    ? cells.slice(start, start + inOrder.length)
+    : slots.map(({ column }) => cellAt(cells, column));
+  const byHeading = slots.map(({ repeat }, at) => instants[at]?.[repeat]);
+  const gaps = [...slots.keys()].filter((at) => byHeading[at] === undefined);
+  const keepsGaps = gaps.length > 0 && !gaps.some((at) => parseNumber(cellAt(values, at)));
+  const endsEarly = surplus < 0 && !values.slice(surplus).some(parseNumber);
+  const times = !keepsGaps && (isResized || endsEarly || (labels === 'numbers' && surplus <= 0)) ? inOrder : byHeading;
+  if (cells.length > header.cells.length && !isResized)
+    throw report.error(
+      `the row has more cells than the header; if the clocks changed that day, set ${report.option('timeZone', 'AREA/CITY')}`,
+      line,
+    );
+  const advice = `if the file ignores daylight saving, set its offset, such as ${report.option('timeZone', 'UTC+01:00')}`;
+  if (times.length < inOrder.length)
+    report.warn(`the hour that daylight saving repeats is there only once; ${advice}`, line);
+  const placed = values.flatMap((cell, at): [number, string][] => {
+    const timeMs = times[at];
+    if (timeMs !== undefined) return cell === '' ? [] : [[timeMs, cell]];
+    if (!/[1-9]/.test(cell)) return [];
+    const heading = cellAt(header.cells, slots[at]?.column);
+    const fault = slots[at]?.repeat
+      ? 'repeats a time that this day has once; keep one column for each time'
+      : `has a value, but this day has no such time; ${advice}`;
+    throw report.error(`column "${heading}" ${fault}`, line);
+  });
+  return placed.sort(([a], [b]) => a - b);
+}

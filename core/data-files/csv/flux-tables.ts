@@ -1,0 +1,80 @@
+import { getOrCreate } from '../../collections/index.ts';
+import type { FileReport } from '../report.ts';
+import { findColumn, HEADINGS, isAnnotation, isFluxHeader } from './headings.ts';
+import { COLUMNS_MAX, HEAD_LINES, type Layout } from './layout.ts';
+import { type CsvRecord, cellAt } from './records.ts';
+
+/*
+ * InfluxDB 2 starts a new table, with its own annotations and header, whenever the tags or the type of the values change.
+ * https://docs.influxdata.com/influxdb/v2.7/reference/syntax/annotated-csv/
+ */
+
+const NAME_TAG = /^(?:sensor|name|logger|probe|meter|room|location)$/i;
+const NO_TAG = /^(?:_.*|result|table|)$/;
+/** The most series whose tags are compared to choose the device's name. */
+const SERIES_MAX = 10_000;
+
+/** Reads the whole file, and returns its layout as one table with the columns of all. Throws FILE_INVALID. */
+export async function joinFluxTables(
+  first: Layout,
+  all: AsyncIterable<CsvRecord[]>,
+  report: FileReport,
+): Promise<Layout> {
+  const headings = [...first.headings];
+  const reshape = (): ((record: CsvRecord) => CsvRecord[]) => aligner(headings, report);
+  const align = reshape();
+  const sample: CsvRecord[] = [];
+  const table = headings.indexOf('table');
+  let hasOtherColumns = false;
+  for await (const records of all) {
+    hasOtherColumns ||= records.some(({ cells }) => isFluxHeader(cells) && cells.join() !== first.headings.join());
+    for (const row of records.flatMap(align)) {
+      const isNewSeries = row.cells[table] !== sample.at(-1)?.cells[table] || row.width !== sample.at(-1)?.width;
+      if (sample.length < (isNewSeries ? SERIES_MAX : HEAD_LINES)) sample.push(row);
+    }
+  }
+  const deviceColumns = hasOtherColumns ? namingTags(headings, sample) : undefined;
+  return { ...first, headings, sample, headerEnd: 0, reshape, deviceColumns };
+}
+
+/** Returns a function that moves each row's cells to their place in `headings`, to which it adds new columns. */
+function aligner(headings: string[], report: FileReport): (record: CsvRecord) => CsvRecord[] {
+  let own: string[] = [];
+  let places: number[] = [];
+  let defaults: string[] = [];
+  return ({ cells, line }) => {
+    if (cells[0] === '#default') defaults = cells.with(0, '');
+    if (isAnnotation(cells)) return [];
+    if (cells.at(-2) === 'error' && cells.at(-1) === 'reference')
+      throw report.error('InfluxDB reported an error here, so the export is incomplete', line);
+    if (isFluxHeader(cells)) {
+      own = cells.map((cell) => cell.replace(/\s+/g, ' ').normalize());
+      if (own.length > COLUMNS_MAX || headings.push(...own.filter((name) => !headings.includes(name))) > COLUMNS_MAX)
+        throw report.error(`the tables exceed the limit of ${COLUMNS_MAX} columns`, line);
+      places = headings.map((heading) => own.indexOf(heading));
+      return [];
+    }
+    if (own.length === 0) return [];
+    // Surplus cells stay at the end, so that the row is reported as too long.
+    const aligned = places.map((at) => cells[at] || defaults[at] || '').concat(cells.slice(own.length));
+    return [{ line, cells: aligned, width: aligned.length }];
+  };
+}
+
+/**
+ * Where tables have different tags, finds those such as `sensor` that all have and that determine the rest. Naming devices after all
+ * tags would make two devices of a sensor that has a `floor` in only one table.
+ */
+function namingTags(headings: readonly string[], rows: readonly CsvRecord[]): number[] | undefined {
+  if (!headings.includes('_field') || findColumn(headings, [...HEADINGS.device, 'entityid']) !== undefined)
+    return undefined;
+  const tags = [...headings.keys()].filter((at) => !NO_TAG.test(cellAt(headings, at)));
+  const naming = tags.filter((at) => NAME_TAG.test(cellAt(headings, at)) && rows.every(({ cells }) => cells[at]));
+  const seen = new Map<string, string>();
+  const isDetermined = ({ cells }: CsvRecord): boolean =>
+    tags.every((at) => {
+      const value = cells[at];
+      return !value || getOrCreate(seen, [at, ...naming.map((tag) => cells[tag])].join('\n'), () => value) === value;
+    });
+  return naming.length > 0 && rows.every(isDetermined) ? naming : undefined;
+}

@@ -1,0 +1,93 @@
+import type { FileReport } from '../report.ts';
+
+const SECTIONS_MAX = 100_000;
+/** How many of the first timestamps are remembered, to see whether they return with other values. */
+const REMEMBERED_MAX = 1_000;
+/** Shorter runs in time order occur by chance in an unsorted file. */
+const RUN_ROWS_MIN = 3;
+
+type Range = [min: number, max: number];
+
+/** Rows in time order. A section ends at a repeated header, or where time turns back. */
+interface Section {
+  line: number;
+  hasHeader: boolean;
+  rows: number;
+  direction: number;
+  times: Range;
+  values: Range;
+}
+
+/** Detects tables of several sensors that follow each other in a file without a column that names them. */
+export class Sections {
+  readonly #isRepeatedHour: (time: number) => boolean;
+  readonly #sections: Section[] = [];
+  readonly #remembered = new Map<number, number>();
+  readonly #revisits = { equal: 0, different: 0, line: 0 };
+  #headerLine: number | undefined;
+  #lastTime = 0;
+
+  constructor(isRepeatedHour: (time: number) => boolean) {
+    this.#isRepeatedHour = isRepeatedHour;
+  }
+
+  noteHeader(line: number): void {
+    this.#headerLine ??= line;
+  }
+
+  survey(time: number, value: number, line: number): void {
+    if (this.#sections.length > SECTIONS_MAX) return;
+    let section = this.#sections.at(-1);
+    const step = Math.sign(time - this.#lastTime);
+    const hasHeader = this.#headerLine !== undefined;
+    if (section === undefined || hasHeader || (step * section.direction < 0 && !this.#isRepeatedHour(time))) {
+      section = {
+        line: this.#headerLine ?? line,
+        hasHeader,
+        rows: 0,
+        direction: 0,
+        times: [time, time],
+        values: [Infinity, -Infinity],
+      };
+      this.#sections.push(section);
+    } else section.direction ||= step;
+    section.rows++;
+    widen(section.times, time);
+    widen(section.values, value);
+    this.#lastTime = time;
+    this.#headerLine = undefined;
+    if (step === 0 || Number.isNaN(value)) return;
+    const earlier = this.#sections.length > 1 ? this.#remembered.get(time) : undefined;
+    if (earlier === undefined && this.#remembered.size < REMEMBERED_MAX) this.#remembered.set(time, value);
+    if (earlier === undefined || this.#isRepeatedHour(time)) return;
+    this.#revisits[earlier === value ? 'equal' : 'different']++;
+    this.#revisits.line ||= section.line;
+  }
+
+  /** Throws FILE_INVALID if sections for one period disagree. Those that agree may be two downloads from one logger. */
+  check(report: FileReport): void {
+    const reason = 'a table for the same period starts here; if it is of another sensor, put each in its own file';
+    const refusal = `${reason}, else set --one-series`;
+    const { equal, different, line } = this.#revisits;
+    if (different > Math.max(1, equal, this.#remembered.size / 4)) throw report.error(refusal, line);
+    const isSorted = this.#sections.every(({ rows }) => rows >= RUN_ROWS_MIN);
+    for (const [at, { line, hasHeader, times, values }] of this.#sections.entries()) {
+      const before = this.#sections[at - 1];
+      if (before === undefined || !(hasHeader || isSorted) || gap(times, before.times) > 0) continue;
+      const tolerance = hasHeader ? 0 : Math.min(values[1] - values[0], before.values[1] - before.values[0]);
+      const distance = gap(values, before.values);
+      if (Number.isFinite(distance) && distance > tolerance) throw report.error(refusal, line);
+      report.warn(reason, line);
+    }
+  }
+}
+
+function widen(range: Range, value: number): void {
+  if (value < range[0]) range[0] = value;
+  if (value > range[1]) range[1] = value;
+}
+
+/** Positive if the ranges do not overlap. */
+function gap(a: Range, b: Range): number {
+  return Math.max(a[0] - b[1], b[0] - a[1]);
+}
