@@ -31,6 +31,8 @@ export interface FileOptions {
   drop?: readonly string[] | undefined;
   /** Keeps headings as field names; only an exact metric name is recognized as a quantity. */
   keepNames?: boolean | undefined;
+  /** Whether a value under the end time of an interval was measured at that instant, rather than over the interval. */
+  isInstant?: boolean;
   /** Reads the rows as one series, even if a column or repeated timestamps suggest several. */
   oneSeries?: boolean | undefined;
 }

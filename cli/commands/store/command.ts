@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { configOption, dataOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 import { fileOptions } from '../../arguments/file-options.ts';
+import { KINDS_HELP } from '../../arguments/kind-option.ts';
 
 export function addStoreCommands(program: Command): void {
   const store = program
@@ -118,6 +119,11 @@ Examples:
       ).choices(['both', 'devices', 'original']),
     )
     .addOption(new Option('--format <name>', 'file format; detected if omitted').choices(['csv', 'line-protocol']))
+    .option(
+      '--kind <kind>',
+      'what the numbers mean, as KIND or METRIC=KIND; repeatable',
+      (text: string, earlier: string[] = []) => [...earlier, text],
+    )
     .option('--dry-run', 'print the points as line protocol and store nothing', false)
     .addHelpText(
       'after',
@@ -125,6 +131,8 @@ Examples:
 An imported value overwrites a stored one with the same series, field and timestamp, so an interrupted import is safe
 to repeat. CSV rows and InfluxDB series become readings of devices; --device-column and --metric-column also name tags.
 Warnings name everything that was skipped or assumed.
+
+${KINDS_HELP}
 
 Exit code 1 if lines were rejected, or rows or values were skipped; 2 if the file is unreadable or ambiguous.
 
@@ -134,6 +142,7 @@ Examples:
   $ lattice store import export.lp --layout devices --device-column room --unit temperature=°F --drop uptime
   $ lattice store import history.csv --dry-run
   $ lattice store import history.csv --device cellar --date-format dmy --time-zone Europe/Berlin
+  $ lattice store import load-profile.csv --rename value=energy --kind amount
   $ influxd inspect export-lp --engine-path engine --bucket-id ID --output-path - | lattice store import -`,
     )
     .action(run(async (options, file) => (await import('./import.ts')).storeImport(options, file)));

@@ -15,6 +15,8 @@ export type ImportFormat = 'csv' | 'line-protocol';
 
 const SAMPLE_LINES = 100;
 const POINT = /^\s*(?:[^ \\]|\\.)+ +(?:[^ =,\\]|\\.)+=[-+.\d"tf]/i;
+const FIELD = /((?:[^ ,=\\\n]|\\.)+)=("(?:[^"\\]|\\.)*"|[^ ,"\n]+)/gs;
+const READING = new RegExp(String.raw`^(reading,(?:[^ \\\n]|\\.)* +)(${FIELD.source}(?:,${FIELD.source})*)`, 'gms');
 /** The years 2000 to 2100. A timestamp that falls in this range in another unit is taken to be in that unit, not nanoseconds. */
 const PLAUSIBLE_NS = { min: 946_684_800n * NS_PER_UNIT.s, max: 4_102_444_800n * NS_PER_UNIT.s };
 /** Repeated timestamps are recognized within at least this many rows. */
@@ -68,6 +70,19 @@ export class TimestampScaler {
     );
     return isScaled ? `${text.slice(0, start)}${timeNs}` : text;
   }
+}
+
+/**
+ * Gives the readings in line protocol the field types that gateways write. InfluxDB keeps the type of a field's first value, and
+ * would reject live readings after integers, booleans or text.
+ */
+export function withLiveTypes(lines: string): string {
+  const convert = (field: string, name: string, value: string): string => {
+    if (/^(?:seq|boot|tq)$|_text$/.test(name)) return field;
+    if (value.startsWith('"')) return `${textField(name)}=${value}`;
+    return `${name}=${/^(?:t|true|f|false)$/i.test(value) ? Number(/^t/i.test(value)) : value.replace(/(?<=\d)[iu]$/, '')}`;
+  };
+  return lines.replace(READING, (_, key: string, fields: string) => key + fields.replace(FIELD, convert));
 }
 
 /** Rows as the points that a gateway would write, in line protocol. Adds each device to `devices`. */

@@ -5,11 +5,13 @@ import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { deviceId } from '../../../core/protocol/index.ts';
+import { deviceId, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { csvHistory, type HistoryOptions } from '../../clients/csv-history.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 import { bodiesOf, type ImportPiece } from './bodies.ts';
-import { formatOf, type ImportFormat, pointLines, TimestampScaler } from './import-sources.ts';
+import { ImportKinds, saveKinds } from './import-kinds.ts';
+import { formatOf, type ImportFormat, pointLines, TimestampScaler, withLiveTypes } from './import-sources.ts';
 import { type LayoutOptions, laidOut } from './influx-layout.ts';
 import { hasForeignLines, InfluxMapping } from './influx-mapping.ts';
 import type { StoreRemote } from './remote.ts';
@@ -21,6 +23,7 @@ const SERIES_SHOWN = 30;
 export interface ImportOptions extends HistoryOptions, LayoutOptions {
   json: boolean;
   format?: ImportFormat;
+  kind?: string[];
   dryRun?: boolean;
 }
 
@@ -41,21 +44,36 @@ export async function storeImport(options: ImportOptions, path: string): Promise
   const { timeZone, site: ownSite } = siteDecoding(options.data);
   const site = deviceId(options.site ?? ownSite);
   const series = new InfluxMapping(options, site, report);
-  const pieces =
+  const kinds = new ImportKinds(options.kind ?? [], report);
+  const isInstant = kinds.given.length > 0 && kinds.given.every(({ kind }) => kind !== 'amount');
+  const pieces = kinds.watch(
     format === 'csv'
-      ? bodiesOf(pointLines(csvHistory(file, options, timeZone), { site, report, devices }))
-      : laidOut(file, options, scaler, series);
+      ? bodiesOf(pointLines(csvHistory(file, { ...options, isInstant }, timeZone), { site, report, devices }))
+      : laidOut(file, options, scaler, series),
+  );
   const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options)).finally(() =>
     report.warnings.forEach(printWarning),
   );
+  const settings = kinds.settings();
+  if (!options.dryRun) await saveKinds(settings, options);
   const { skipped, warnings } = report;
   const mapping: Mapping = format === 'csv' ? report.mapping : series.mapping;
   for (const { device } of mapping) if (device !== undefined) devices.add(device);
   if (options.json) {
-    const result = { ...written, format, skipped, devices: [...devices], mapping, warnings };
+    const result = {
+      ...written,
+      format,
+      skipped,
+      devices: [...devices],
+      mapping,
+      warnings,
+      ...(options.kind && { kinds: settings }),
+    };
     process.stdout.write(`${JSON.stringify(result)}\n`);
   } else {
     printMapping(mapping, options.dryRun ? mapping.length : SERIES_SHOWN);
+    for (const text of new Set(settings.map(({ metric, kind }) => `Kind of ${oneLine(metric, 120)}: ${kind}.\n`)))
+      process.stderr.write(text);
     const shown = format === 'csv' ? [...devices] : [];
     if (!options.dryRun) process.stdout.write(`${summary(written, shown, skipped, scaler.untimed)}.\n`);
   }
@@ -96,7 +114,8 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
   const { retentionNote, startExternalRollups } = await import('./rollups.ts');
   const { checkNotDeleted, unfinishedEdits } = await import('./pending-deletions.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
-    const edits = await unfinishedEdits(loadEndpoints(resolve(data)));
+    const endpoints = loadEndpoints(resolve(data));
+    const edits = await unfinishedEdits(endpoints);
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
     showProgress('Reading …');
@@ -108,7 +127,9 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
       const { database = db ?? remote.database, policy } = piece.isReadings ? { database: remote.database } : piece;
       if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
       if (database === remote.database) checkNotDeleted(piece.text, edits);
-      const refusal = await remote.write(piece.text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
+      const isLive = database === remote.database && !Object.hasOwn(ROLLUP_BUCKET_MS, policy ?? '');
+      const text = isLive && !outputOf(endpoints.store).isEmbedded ? withLiveTypes(piece.text) : piece.text;
+      const refusal = await remote.write(text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
       written.lines += piece.lines;
       if (refusal !== undefined && written.refusals.length < REFUSALS_MAX) written.refusals.push(refusal);
       else if (refusal !== undefined) printWarning(refusal);

@@ -25,8 +25,6 @@ export interface TimeOptions extends FileOptions {
   defaultTimeZone: string;
   /** Whether to accept elapsed times, which count from an unknown start. */
   allowsElapsed?: boolean;
-  /** Whether a value under the end time of an interval was measured at that instant, rather than over the interval. */
-  isInstant?: boolean;
 }
 
 /** The unit of a Unix timestamp, by its magnitude. */
