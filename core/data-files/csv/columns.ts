@@ -41,7 +41,9 @@ export function findColumns(
   const available = `available: ${layout.headings.join(', ')}`;
   const isFlux = isFluxHeader(layout.headings);
   const isUnused = (heading: string, at: number): boolean =>
-    options.dropped.includes(at) || (isFlux && /^(?:|result|table|_start|_stop)$/.test(heading));
+    options.dropped.includes(at) ||
+    (at === 0 && isOwnExport(layout.headings) && options.timeColumn === undefined) ||
+    (isFlux && /^(?:|result|table|_start|_stop)$/.test(heading));
   const headings = layout.headings.map((heading, at) => (isUnused(heading, at) ? '' : heading));
   const named = (name: string | undefined): number[] | undefined =>
     (name !== undefined && headings.includes(name) ? [name] : name?.split(','))?.map((each) => {
@@ -54,7 +56,7 @@ export function findColumns(
   const periods = [...headings.keys()].filter((at) => isPeriodColumn(sample.map((cells) => cellAt(cells, at))));
   const starts = sample.map((cells) => cells.map((cell, at) => (periods.includes(at) ? startOf(cell) : cell)));
   // In a file of `lattice data export`, `time` is local and lacks the milliseconds.
-  const exact = isOwnExport(headings) ? headings.indexOf('time_utc') : undefined;
+  const exact = isOwnExport(layout.headings) ? layout.headings.indexOf('time_utc') : undefined;
   const chosen = options.timeColumn === undefined ? exact : namedColumn(layout.headings, options.timeColumn);
   const time = options.needsTime ? timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]) : [];
   if (options.needsTime && time.length === 0)

@@ -4,7 +4,7 @@ import { isUnit } from './numbers.ts';
 
 export const DAY_MINUTES = 1_440;
 const CLOCK_LABEL =
-  /^(\D{0,20}?)(\d\d?)[AB]?(?:[:.h]([0-5]\d)(?::00)?|(?= ?[ap]m))(?: ?([ap])m)?( ?(?:[-–]|to|bis|à) ?\d.{0,20}|\D{0,20})$/i;
+  /^(\D{0,20}?)(\d\d?)[AB]?(?:[:.h]([0-5]\d)(?::00)?|(?= ?[ap]m))(?: ?([ap])m)?( ?(?:[-–_ ]|to|bis|à) ?\d.{0,20}|\D{0,20})$/i;
 const NUMBER_LABEL =
   /^(?:h[her]?|qh?|s?p|hour(?: ending)?|period|interval|stunde|hora|heure)?[ _]?(\d{1,3})(?:h|\D?-\D?\d\d?h?)?$/i;
 /** A day's hours, half hours and quarter hours. */
@@ -30,7 +30,8 @@ export function dayHeaderOf(cells: readonly string[]): DayHeader | undefined {
   return clockHeader(cells) ?? numberedHeader(cells);
 }
 
-function clockHeader(cells: readonly string[]): DayHeader | undefined {
+/** The columns with a time of day, in order of time. With `wraps`, a time before the first column's is on the next day. */
+function clockSlots(cells: readonly string[], wraps: boolean): Slot[] {
   const slots: Slot[] = [];
   for (const [column, cell] of cells.entries()) {
     const [, , hours, minutes = 0, half] = CLOCK_LABEL.exec(cell.replace(/\s+/g, ' ')) ?? [];
@@ -39,10 +40,19 @@ function clockHeader(cells: readonly string[]): DayHeader | undefined {
     let minute = hour * 60 + Number(minutes);
     if (minute === DAY_MINUTES - 1 && slots.at(-1)?.minute !== minute - 1) minute++;
     // The columns may run past midnight: to the end of the last interval, or through a gas day.
-    const first = slots[0]?.minute ?? -1;
+    const first = wraps ? (slots[0]?.minute ?? -1) : -1;
     if (minute < first || (minute === first && slots.at(-1)?.minute !== first)) minute += DAY_MINUTES;
     slots.push({ column, minute, repeat: slots.filter((slot) => slot.minute === minute).length });
   }
+  const isAscending = slots
+    .filter(({ repeat }) => repeat === 0)
+    .every(({ minute }, at, all) => minute > (all[at - 1]?.minute ?? -1));
+  if (isAscending) return slots;
+  return wraps ? clockSlots(cells, false) : slots.sort((a, b) => a.minute - b.minute);
+}
+
+function clockHeader(cells: readonly string[]): DayHeader | undefined {
+  const slots = clockSlots(cells, true);
   const minutes = [...new Set(slots.map(({ minute }) => minute))];
   const [first = 0, step] = [minutes[0], DAY_MINUTES / minutes.length];
   const label = cells[slots[0]?.column ?? 0] ?? '';

@@ -12,6 +12,7 @@ const MINUTE_MS = 60_000;
 const HEAD_LINES = 100;
 /** A column for each minute, and some to spare. */
 const COLUMNS_MAX = 1_600;
+const SERIAL_DATE = /^[3-5]\d{4}$/;
 const SUMMARY = /total|\bsum|summe|gesamt|\b(?:min|max|mean|average|avg|peak)/i;
 
 /** A table with a row for each day and a column for each time of day. */
@@ -25,9 +26,8 @@ export interface DayTable extends DayHeader {
 
 export function findDayTable(head: readonly string[], options: TimeOptions, report: FileReport): DayTable | undefined {
   const isDay = (cell = ''): boolean =>
-    options.dateFormat === 'serial'
-      ? /^\d{5}$/.test(cell)
-      : Object.values(parseDate(cell)?.localMs ?? {}).some((ms) => ms % (DAY_MINUTES * MINUTE_MS) === 0);
+    SERIAL_DATE.test(cell) ||
+    Object.values(parseDate(cell)?.localMs ?? {}).some((ms) => ms % (DAY_MINUTES * MINUTE_MS) === 0);
   for (const separator of separatorsOf(head, options).filter((each) => each !== ' ')) {
     const records = sampleRecords(head.slice(0, HEAD_LINES), separator);
     for (const [at, header] of records.entries()) {
@@ -35,12 +35,16 @@ export function findDayTable(head: readonly string[], options: TimeOptions, repo
       const found = cells.length > COLUMNS_MAX ? undefined : dayHeaderOf(cells);
       if (found === undefined || cells.some(parseDate) || (found.labels === 'numbers' && options.keepNames)) continue;
       const sample = records.slice(at + 1).filter((row) => row.cells.some(isDay));
-      const named = options.timeColumn ? namedColumn(cells, options.timeColumn) : findColumn(cells, HEADINGS.time);
-      const dayColumn = [named ?? 0, ...cells.keys()].find((column) => isDay(sample[0]?.cells[column]));
+      const named = options.timeColumn
+        ? namedColumn(cells, options.timeColumn)
+        : findColumn(cells, [...HEADINGS.time, 'day', 'tag']);
+      const first = sample[0]?.cells ?? [];
+      const dated = [...cells.keys()].filter((column) => parseDate(cellAt(first, column)));
+      const dayColumn = [named ?? [], dated].flat().find((column) => isDay(first[column]));
       const isTimed = (row: CsvRecord): boolean => row.cells.some((cell) => /\d:\d/.test(cell) && !isDay(cell));
       // Numbered columns beside a time of day are a logger's channels.
-      if (found.labels === 'numbers' && records.slice(at + 1).some(isTimed)) continue;
-      if (dayColumn === undefined) continue;
+      const isLogger = found.labels === 'numbers' && (dated.length === 0 || records.slice(at + 1).some(isTimed));
+      if (dayColumn === undefined || isLogger) continue;
       for (const above of records.slice(0, at))
         report.warn('skipped text above the header', above.line, above.cells.join(separator));
       return { ...found, separator, header, headerEnd: line, dayColumn, sample };
@@ -75,6 +79,8 @@ export async function unpivotDays(
   const shiftMs = labels === 'ends' && options.isInstant ? (table.stepMinutes ?? 0) * MINUTE_MS : 0;
   if (labels === 'ends' && shiftMs === 0)
     report.warn('the times were read as the ends of intervals, and each value has the time of its start');
+  if (labels === 'starts' && slots.some(({ minute }) => minute > DAY_MINUTES))
+    report.warn('the columns after midnight were read as the next day');
   if (labels === 'numbers')
     report.warn('the numbered columns were read as intervals from midnight; --keep-names makes each a metric');
   const headings = ['time', 'value', ...kept.map((at) => cellAt(header.cells, at))];

@@ -29,6 +29,7 @@ export async function joinFluxTables(
   for await (const records of all) {
     hasOtherColumns ||= records.some(({ cells }) => isFluxHeader(cells) && cells.join() !== first.headings.join());
     for (const row of records.flatMap(align)) {
+      if (cellAt(row.cells, table) === '' && row.cells[0] !== '') continue;
       const isNewSeries = row.cells[table] !== sample.at(-1)?.cells[table] || row.width !== sample.at(-1)?.width;
       if (sample.length < (isNewSeries ? SERIES_MAX : HEAD_LINES)) sample.push(row);
     }

@@ -37,7 +37,7 @@ export function isFluxHeader(cells: readonly string[]): boolean {
 
 /** Whether a row is one of the annotations above such a header. */
 export function isAnnotation(cells: readonly string[]): boolean {
-  return /^#(?:group|datatype|default)$/.test(cells[0] ?? '');
+  return /^#(?:group|datatype|default)(?:,|$)/.test(cells[0] ?? '');
 }
 
 /** The column that the user named, exactly or else loosely. */

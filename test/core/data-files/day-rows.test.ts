@@ -65,6 +65,7 @@ it.each<[string, unknown[], string, unknown[], number]>([
   ['an unused repeated hour', HOURS.toSpliced(2, 0, '02:00'), USUAL, counting(24).toSpliced(3, 0, 0), 24],
   ['a 25th hour', counting(25), LONG, counting(25), 25],
   ['an unused 25th hour', counting(25), USUAL, [...counting(24), 0], 24],
+  ['columns in reverse', HOURS.toReversed(), USUAL, counting(24).reverse(), 24],
   ['a gas day', [...HOURS.slice(6), ...HOURS.slice(0, 6)], '2026-10-13T06:00+02:00', counting(24), 24],
   ['a status beside each value', HOURS.map((hour) => `${hour},Status`), USUAL, counting(24).map((n) => `${n},A`), 24],
 ])('reads %s', (_, ...file) => expectDay(...file));
@@ -90,6 +91,10 @@ it('separates meters and registers, and converts their unit', async () => {
     { device: 'a', Export: 1 },
     { device: 'b', energy: 0.001 },
   ]);
+});
+
+it('reads spreadsheet serial dates', async () => {
+  expect((await read(`Date,${HOURS}\n46308,${counting(24)}`, BERLIN)).timesMs[0]).toBe(Date.parse(USUAL));
 });
 
 it('keeps the time of a meter reading at the end of an interval', async () => {

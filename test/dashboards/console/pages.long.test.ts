@@ -178,6 +178,10 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
       unit: '°C',
     });
     expect(text).toContain(',temperature,-12.5,');
+    await page.evaluate("void Object.defineProperty(navigator, 'language', { value: 'de-DE', configurable: true })");
+    const [german] = await Promise.all([page.waitForEvent('download'), press(button('Download CSV'))]);
+    await page.evaluate('delete navigator.language');
+    expect(readFileSync(await german.path(), 'utf8')).toContain(';temperature;-12,5;');
   });
 
   it("shows a counter's consumption on its device's page", async () => {
