@@ -19,6 +19,8 @@ export interface RoutedMessage {
   onUnreadKeys?: ((keys: string[]) => void) | undefined;
   /** Decoder state that is replicated between gateways, for facts that rarely change, such as units. */
   declared: Declarations;
+  /** The same account's state under another key, for facts that arrive on a topic without the device's name. */
+  declaredFor?: (key: string) => Declarations;
   /** Decoder state that is local to this process, and may be evicted at any time. */
   recent: Pick<Declarations, 'get' | 'set'>;
 }

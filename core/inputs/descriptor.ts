@@ -31,6 +31,10 @@ export interface Switching {
   outputs: RegExp;
   /** The field of a single-output device, assumed until the device has reported one. */
   mainOutput?: string;
+  /** Matches the fields of devices that measure power but lack `mainOutput`, such as roller shutters. */
+  notPlug?: RegExp;
+  /** Matches the outputs that restart or reset the device. They are not offered, and are switched only by name. */
+  maintenance?: RegExp;
   /** Derives the address from a message that reports an output of `device`. */
   addressOf: (message: RoutedMessage, device: string) => string;
   /** The address under the settings that `device add` prints. */

@@ -13,7 +13,8 @@ import { createInputRouter, type InputRoute, type InputRouter } from './router.t
 
 /** Topics that discovery never reads: Lattice's own, zigbee2mqtt's, and ESPHome's log, which are busy and hold no announced state. */
 const UNANNOUNCED = /^(?:\$|mesh\/v1\/|zigbee2mqtt\/|homeassistant\/\w+\/0x[\da-f]{16}\/.*config$)|\/debug$/;
-const AVAILABILITY_PATHS = ['status', 'online', 'LWT'];
+/** Read by both their decoder and discovery: availability, and Tasmota's responses, of which its decoder takes only the relays. */
+const SHARED_PATHS = ['status', 'online', 'LWT', 'RESULT'];
 
 /** The topics of discovery messages; none if the input is off. */
 export function discoveryFilters({ disabled, aliases }: InputsConfig): string[] {
@@ -27,8 +28,8 @@ export function isAnnounceable(topic: string, routeOf: InputRouter): boolean {
   return !UNANNOUNCED.test(topic) && routeOf(topic)?.input !== 'rule';
 }
 
-export const isAvailability = ({ input, captures }: InputRoute): boolean =>
-  input !== 'rule' && AVAILABILITY_PATHS.includes(captures['path'] ?? '');
+export const isShared = ({ input, captures }: InputRoute): boolean =>
+  input !== 'rule' && SHARED_PATHS.includes(captures['path'] ?? '');
 
 /** Gets a message that nothing reads; or, with `keys`, one that discovery reads apart from those keys, which may be none. */
 export type OnUnread = (message: InputMessage, keys?: string[]) => void;
@@ -48,7 +49,7 @@ export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Disc
   return (received, route, scopeOf) => {
     const { topic, payload, receivedMs, account } = received;
     const isConfig = route?.input === 'homeassistant';
-    if (route !== undefined && !isConfig && route.input !== 'esphome' && !isAvailability(route)) return undefined;
+    if (route !== undefined && !isConfig && route.input !== 'esphome' && !isShared(route)) return undefined;
     if (route === undefined && ignored.some((pattern) => pattern.test(topic))) return [];
     const path = isConfig ? (route.captures['path'] as string) : topic;
     const message = {
@@ -64,7 +65,7 @@ export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Disc
     if (!isConfig) return decodeAnnounced(message);
     declareEntities(message, (stateTopic, { steps, unit }, deviceClass) => {
       const owner = ownerOf(stateTopic);
-      if (owner === undefined || isAvailability(owner)) return UNANNOUNCED.test(stateTopic);
+      if (owner === undefined || isShared(owner)) return UNANNOUNCED.test(stateTopic);
       if (owner.input !== 'esphome') return true;
       const declaration = owner.key === route.key ? [unit, deviceClass] : [unit, deviceClass, true];
       scopeOf('esphome', owner.key).declared.set(owner.captures['path'] as string, unit && declaration);

@@ -5,7 +5,7 @@ import { Access, type DeclarationStore, Declarations, recentOf, volatileStore } 
 import type { Report, RoutedMessage } from './decoder.ts';
 import { endOffTimers } from './decoders/homeassistant/off-delay.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
-import { createDiscovery, isAvailability, type OnUnread } from './discovery.ts';
+import { createDiscovery, isShared, type OnUnread } from './discovery.ts';
 import { storeFields, withStatedUnits } from './fields.ts';
 import { assignNames, hasNames } from './names.ts';
 import { refine, refinementFinder } from './refine.ts';
@@ -74,7 +74,18 @@ function createDecoder(
       // Ignore an empty payload, which only clears a retained message, unless it clears a Homie unit.
       if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
       const id = message.isTrial ? undefined : (message.tieBreak ?? receivedMs);
-      const routed: RoutedMessage = { id, topic, key, path, captures, payload, receivedMs, ...scopeOf(input, key) };
+      const declaredFor = (other: string): Declarations => scopeOf(input, other).declared;
+      const routed: RoutedMessage = {
+        id,
+        topic,
+        key,
+        path,
+        captures,
+        payload,
+        receivedMs,
+        declaredFor,
+        ...scopeOf(input, key),
+      };
       if (input === 'rule') return decodeByRule(found.rule, routed, access).map((report) => observe(report, input));
       const { decode: read, switching } = descriptorOf(input);
       return read(routed).map((report) => {
@@ -91,7 +102,7 @@ function createDecoder(
         .map(([ofTopic, report]) => observe(report, 'homeassistant', ofTopic));
     }
     const announced = discover?.(message, route, scopeOf)?.map((report) => observe(report, 'homeassistant'));
-    if (announced !== undefined) return route && isAvailability(route) ? [...decode(route), ...announced] : announced;
+    if (announced !== undefined) return route && isShared(route) ? [...decode(route), ...announced] : announced;
     if (route !== undefined) return decode(route);
     if (discover === undefined || account === '') return undefined;
     if (!message.isTrial) onUnread?.(message);

@@ -20,9 +20,14 @@ const SWITCHING = new Map<string | undefined, Switching | undefined>(
   DECODERS.map(({ name, switching }) => [name, switching]),
 );
 
-/** The outputs that a device has reported. A text state, such as a cover's, is not one. */
-export function outputsOf({ input, metrics, meta }: Switchable): string[] {
-  if (meta?.poll !== undefined) return meta.poll.outputs;
+/** The outputs that a device has reported, except those that restart or reset it. */
+export function outputsOf(entry: Switchable): string[] {
+  const maintenance = SWITCHING.get(entry.input)?.maintenance;
+  return entry.meta?.poll?.outputs ?? reportedOutputs(entry).filter((name) => !maintenance?.test(name));
+}
+
+/** A text state, such as a cover's, is not an output. */
+function reportedOutputs({ input, metrics }: Switchable): string[] {
   const pattern = SWITCHING.get(input)?.outputs;
   return Object.keys(metrics)
     .filter((name) => pattern?.test(name) && typeof metrics[name] !== 'string')
@@ -58,10 +63,15 @@ export function switchOf(entry: Switchable, channel?: string): Switch {
   }
   const switching = SWITCHING.get(input);
   if (switching === undefined) throw refuse(`is read by the ${input} decoder, which has no switch commands`);
-  const outputs = outputsOf(entry);
-  // A plug may have sent only its availability or its power so far.
-  const mayBePlug = channel !== undefined || 'power' in metrics || Object.keys(metrics).length === 0;
-  if (outputs.length === 0 && mayBePlug && switching.mainOutput !== undefined) outputs.push(switching.mainOutput);
+  const outputs = channel === undefined ? outputsOf(entry) : reportedOutputs(entry);
+  const { mainOutput, notPlug } = switching;
+  const names = Object.keys(metrics);
+  if (outputs.length === 0 && mainOutput !== undefined && !names.some((name) => notPlug?.test(name))) {
+    // A plug may have sent only its availability or its power so far.
+    if (channel !== undefined || 'power' in metrics || names.length === 0) outputs.push(mainOutput);
+    else if (typeof metrics[mainOutput] === 'string')
+      throw refuse('reports its state in an unknown word; see `lattice device show`');
+  }
   if (outputs.length === 0) throw refuse('has not reported an output. If it has one, switch it once by hand');
   const output = choose(outputs, channel === undefined ? outputs : matching(outputs, channel, switching));
   const address = entry.address ?? switching.defaultAddress(device);

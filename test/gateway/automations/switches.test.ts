@@ -50,6 +50,16 @@ describe('switch commands', () => {
       'cmnd/zb/ZbSend',
       '{"Device":"0x1234","Endpoint":2,"Send":{"Power":1}}',
     ],
+    ['stat/plug/RESULT', '{"POWER":"AUS"}', undefined, 'cmnd/plug/POWER', 'ON'],
+    ['shellies/rgbw/color/0', 'off', undefined, 'shellies/rgbw/color/0/command', 'on'],
+    ['shellies/rgbw/white/2', 'off', undefined, 'shellies/rgbw/white/2/command', 'on'],
+    [
+      'led/status/rgbw:0',
+      '{"id":0,"output":false,"apower":0}',
+      undefined,
+      'led/rpc',
+      rpc('led/lattice', 'RGBW.Set', 0),
+    ],
     ['shellies/one/relay/0', 'off', undefined, 'shellies/one/relay/0/command', 'on'],
     ['shellies/two/relay/1', 'off', 'relay_2', 'shellies/two/relay/1/command', 'on'],
     ['shellies/dim/light/0', 'off', undefined, 'shellies/dim/light/0/command', 'on'],
@@ -91,6 +101,30 @@ describe('switch commands', () => {
     expect(JSON.parse(command(true).payload).src).toMatch(/^fan\//);
   });
 
+  it.each([
+    ['tele/home/cellar/zb', 'cmnd/home/cellar/zb'],
+    ['tele/home/cellar/zb/1234', 'cmnd/home/cellar/zb'],
+    ['tele/home/cellar/zb/1234_1', 'cmnd/home/cellar/zb'],
+    ['tele/home/zb/heat_mat_2', 'cmnd/home/zb'],
+    ['farm/tele/barn/zb', 'farm/cmnd/barn/zb'],
+    ['farm/zb/1234/tele', 'farm/zb/cmnd'],
+    ['tele/1234', 'cmnd/1234'],
+  ])('reach the Zigbee bridge that publishes under %s', (from, to) => {
+    const command = commandOf(deviceOf([`${from}/SENSOR`, zigbee({ Name: 'heat mat 2' })]));
+    expect(command(true).topic).toBe(`${to}/ZbSend`);
+  });
+
+  it.each(['restart', 'barn_restart', 'restart__safe_mode_', 'shutdown', 'factory_reset'])(
+    "reach ESPHome's %s switch only by name",
+    (id) => {
+      const state: [string, string] = [`node/switch/${id}/state`, 'OFF'];
+      expect(() => switchOf(deviceOf(state))).toThrow('has not reported an output');
+      const node = deviceOf(state, ['node/switch/preset/state', 'OFF']);
+      expect([outputsOf(node), switchOf(node).output]).toEqual([['switch.preset'], 'switch.preset']);
+      expect(switchOf(node, id).output).toBe(`switch.${id}`);
+    },
+  );
+
   it('names an output alike in every spelling', () => {
     const strip = deviceOf(['stat/strip/POWER1', 'ON'], ['stat/strip/POWER2', 'ON']);
     expect(outputsOf(strip)).toEqual(['relay', 'relay_2']);
@@ -118,6 +152,8 @@ describe('switch commands', () => {
   it.each([
     ['tele/probe/SENSOR', '{"DS18B20":{"Temperature":3}}', 'has not reported an output'],
     ['zigbee2mqtt/blind', '{"state":"STOP"}', 'has not reported an output'],
+    ['blind/status/cover:0', '{"id":0,"state":"open","apower":0}', 'has not reported an output'],
+    ['stat/valve/POWER', 'Zu', 'unknown word'],
     ['homie/box/air/temperature', '3', 'no switch commands'],
   ])('are refused for %s', (topic, payload, reason) => {
     expect(() => switchOf(deviceOf([topic, payload]))).toThrow(reason);

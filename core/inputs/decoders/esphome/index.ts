@@ -13,6 +13,7 @@ export const esphome: Descriptor<'esphome'> = {
   decode: decodeEsphome,
   switching: {
     outputs: /^(?:(?:switch|fan)\.[^.]+|light\.[^.]+\.state)$/,
+    maintenance: /^switch\.(?:.*[_-])?(?:restart|reboot|neustart|reset|shut_?down|safe[_-]?mode)(?:$|[_-])/,
     addressOf: ({ topic, path }) => topic.slice(0, -`${path}/state`.length),
     defaultAddress: (device) => `${device}/`,
     command(address, output, isOn) {

@@ -9,12 +9,13 @@ export const shellyGen1: Descriptor<'shelly-gen1'> = {
   ],
   decode: decodeShellyGen1,
   switching: {
-    outputs: /^(?:relay(?:_\d+)?|light\.\d+)$/,
+    outputs: /^(?:relay(?:_\d+)?|(?:light|color|white)\.\d+)$/,
     mainOutput: 'relay',
+    notPlug: /^(?:roller|light|color|white)\./,
     addressOf: ({ topic, path }) => topic.slice(0, -path.length),
     defaultAddress: (device) => `shellies/${device}/`,
     command: (address, output, isOn) => ({
-      topic: `${address}${output.startsWith('light') ? 'light' : 'relay'}/${channelOf(output)}/command`,
+      topic: `${address}${output.split(/[._]/)[0]}/${channelOf(output)}/command`,
       payload: isOn ? 'on' : 'off',
     }),
   },

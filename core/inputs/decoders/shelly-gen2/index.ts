@@ -3,7 +3,8 @@ import { channelOf } from '../shelly-gen1/decode.ts';
 import { decodeShellyGen2 } from './decode.ts';
 
 function setOutput(address: string, output: string, params: object): SwitchMessage {
-  const method = output.startsWith('light') ? 'Light.Set' : 'Switch.Set';
+  const component = /^(\w+):/.exec(output)?.[1];
+  const method = `${component === 'light' ? 'Light' : (component?.toUpperCase() ?? 'Switch')}.Set`;
   // The device responds on `{src}/rpc`, so `src` must be below its own prefix: a forbidden publish closes its connection.
   const request = { id: 1, src: `${address}lattice`, method, params: { id: channelOf(output), ...params } };
   return { topic: `${address}rpc`, payload: JSON.stringify(request) };
@@ -18,8 +19,9 @@ export const shellyGen2: Descriptor<'shelly-gen2'> = {
   ],
   decode: decodeShellyGen2,
   switching: {
-    outputs: /^(?:relay(?:_\d+)?|light:\d+\.output)$/,
+    outputs: /^(?:relay(?:_\d+)?|(?:light|rgbw?|cct|rgbcct):\d+\.output)$/,
     mainOutput: 'relay',
+    notPlug: /^(?:cover|light|rgbw?|cct|rgbcct):/,
     addressOf: ({ topic, path }) => topic.slice(0, -path.length),
     defaultAddress: (device) => `${device}/`,
     command: (address, output, on) => setOutput(address, output, { on }),

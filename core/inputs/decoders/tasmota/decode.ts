@@ -1,4 +1,4 @@
-import { isObject, type PayloadRules, parsePayload } from '../../../protocol/index.ts';
+import { type FieldIssue, isObject, type PayloadRules, parsePayload } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import {
   asObject,
@@ -14,6 +14,7 @@ import {
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
 import { resolveLocalTime } from '../../local-time.ts';
 import { sensorFields } from './sensors.ts';
+import { declareFromDiscovery, declareFromResult, relayState } from './state-text.ts';
 import { zigbeeAddress } from './switching.ts';
 
 /* https://tasmota.github.io/docs/JSON-Status-Responses/ */
@@ -39,6 +40,7 @@ const ZIGBEE = quantities({
 const ZIGBEE_COUNTER = /^(EnergyTotal|CurrentSumm\w+)$/;
 /** Zigbee energy counters have 48 bits, and Tasmota sends them as hexadecimal strings. */
 const HEXADECIMAL = /^0x0*[\dA-F]{1,12}$/i;
+const RELAY = /^POWER(\d*)$/;
 const STATE_OMITTED = /^(Time|Epoch|Uptime|Sleep(Mode)?|Hostname|IPAddress|Wifi\.(AP|B?SSId|Mode|Downtime))$/;
 const STATE_DIAGNOSTIC = /^(UptimeSec|Heap|LoadAvg|MqttCount|Vcc|Battery\w*)$|^(Wifi|Ethernet|Berry)\./;
 
@@ -55,32 +57,51 @@ export function decodeTasmota(message: RoutedMessage): Report[] {
   const deviceOf = (topic: string): string => joinLevels((root === undefined ? topic : `${root}/${topic}`).split('/'));
   const device = deviceOf(name);
   if (path === 'LWT') return availabilityReport(device, tryParse(payload));
+  if (path === 'config') {
+    declareFromDiscovery(message, asObject(tryParse(payload)));
+    return [];
+  }
+  if (path === 'RESULT') return resultReport(message, device);
   if (path.startsWith('POWER')) {
     const state = parsePayload(payload);
-    return reportOf({ device }, stateFields(isObject(state) ? state : { [path]: state }));
+    return stateReport(message, { device }, isObject(state) ? state : { [path]: state });
   }
   const outer = parseObject(payload);
   const json = asObject(outer['StatusSNS'] ?? outer['StatusSTS'] ?? outer['Info1'] ?? outer);
   if (path === 'INFO1') return [{ device, ...metaOf({ model: json['Module'], software: json['Version'] }) }];
   const time = json['Epoch'] ?? resolveLocalTime(json['Time'], receivedMs);
-  if (path === 'STATE' || path === 'STATUS11') return reportOf({ device, time }, stateFields(json));
+  if (path === 'STATE' || path === 'STATUS11') return stateReport(message, { device, time }, json);
   const zigbee = zigbeeNodes(json);
   if (zigbee.length === 0) return reportOf({ device, time }, sensorFields(json));
   return zigbee.flatMap(([id, node]) => {
     const nodeName = asText(node['Name']) ?? id;
     const report: Report = { device: `${deviceOf(key)}.${nodeName}`, time };
-    if ('Power' in node) report.address = zigbeeAddress(message, nodeName);
+    if ('Power' in node) report.address = zigbeeAddress(message, nodeName, asText(node['Device']) ?? id);
     return zigbeeReport(report, node);
   });
 }
 
-function stateFields(json: JsonObject): Field[] {
-  const fields = leavesOf(json).filter(({ source }) => !STATE_OMITTED.test(source));
-  return mapFields(fields, STATE).map((field) => {
+/** Reads only the relays from a command's response. With `SetOption90 1`, nothing else confirms a switch command. */
+function resultReport(message: RoutedMessage, device: string): Report[] {
+  const json = asObject(tryParse(message.payload));
+  declareFromResult(message, json);
+  const relays = Object.entries(json).filter(
+    ([key, value]) => RELAY.test(key) && typeof value === 'string' && !value.startsWith('Blink '),
+  );
+  return stateReport(message, { device }, Object.fromEntries(relays));
+}
+
+function stateReport(message: RoutedMessage, report: Report, json: JsonObject): Report[] {
+  const issues: FieldIssue[] = [];
+  const leaves = leavesOf(json).filter(({ source }) => !STATE_OMITTED.test(source));
+  const fields = mapFields(leaves, STATE).map((field): Field => {
     if (STATE_DIAGNOSTIC.test(field.source)) return { ...field, role: 'diagnostic' };
-    const relay = /^POWER(\d*)$/.exec(field.source)?.[1];
-    return relay === undefined ? field : { ...field, name: Number(relay) > 1 ? `relay_${relay}` : 'relay' };
+    const relay = RELAY.exec(field.source)?.[1];
+    if (relay === undefined) return field;
+    const name = Number(relay) > 1 ? `relay_${relay}` : 'relay';
+    return { ...field, name, value: relayState(message, name, field.value, issues) };
   });
+  return reportOf({ ...report, issues }, fields);
 }
 
 /** Extracts the Zigbee devices from `{"ZbReceived":{"0x1234":{…}}}`. Tasmota options can remove either wrapping level. */

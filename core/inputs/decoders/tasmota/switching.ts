@@ -7,14 +7,24 @@ import type { Switching } from '../../descriptor.ts';
 const NODE = '#';
 const BEFORE_TIMED_POWER = /^(?:\d|1[0-2]|13\.[0-3])\./;
 
-function commandPrefix({ topic, path }: RoutedMessage): string {
+export function commandPrefix({ topic, path }: RoutedMessage): string {
   return topic.slice(0, -path.length).replace(/(^|\/)(?:tele|stat)\//, '$1cmnd/');
 }
 
-/** Tasmota can add the Zigbee device to the topic (SetOption89), but takes commands only on the bridge's own. */
-export function zigbeeAddress(message: RoutedMessage, node: string): string {
-  const { name = message.key } = message.captures;
-  return commandPrefix(message).replace(`cmnd/${name}/`, () => `cmnd/${message.key}/`) + NODE + node;
+/**
+ * Tasmota can append the Zigbee device's short address or name, and its endpoint, to the bridge's topic (SetOption89), but takes
+ * commands only on the bridge's own.
+ */
+export function zigbeeAddress(message: RoutedMessage, node: string, shortAddress: string): string {
+  const prefix = commandPrefix(message);
+  const tail = prefix.endsWith('/cmnd/') ? '/cmnd/' : '/';
+  const head = prefix.slice(0, -tail.length);
+  for (const level of [shortAddress.replace(/^0x/, ''), node.replace(/[ +#]/g, '_'), node]) {
+    const whole = [head, head.replace(/_\d+$/, '')].find((each) => each.endsWith(`/${level}`));
+    const bridge = whole?.slice(0, -level.length - 1);
+    if (bridge !== undefined && !/(?:^|\/)cmnd$/.test(bridge)) return bridge + tail + NODE + node;
+  }
+  return prefix + NODE + node;
 }
 
 export const tasmotaSwitching: Switching = {
