@@ -1,4 +1,5 @@
 import { LatticeError } from '../errors/index.ts';
+import { likelyMarker, Marker, sunSpecMarker } from './markers.ts';
 import { holdsBits, type NumberType, type Order, type Point, type Value } from './point.ts';
 
 /** SunSpec's scale factors range from -10 to 10, and this one means "not implemented". */
@@ -60,10 +61,10 @@ const exponentOf = ({ scaleAddress }: Point, data: Buffer, start: number): numbe
   scaleAddress === undefined ? 0 : data.readInt16BE(2 * (scaleAddress - start));
 
 /**
- * A point's value in the data of a response that begins at address `start`. Null if the device says that it has no value, and an
- * Error if the value cannot be represented.
+ * A point's value in the data of a response that begins at address `start`. Null if the device says that it has no value, a
+ * Marker for a marker that the map does not list, and an Error if the value cannot be represented.
  */
-export function decode(point: Point, data: Buffer, start: number): Value | null | Error {
+export function decode(point: Point, data: Buffer, start: number): Value | null | Marker | Error {
   const { type, order, bit, noValue } = point;
   const at = point.address - start;
   if (holdsBits(point.table)) return ((data[at >> 3]! >> (at & 7)) & 1) === 1;
@@ -83,13 +84,17 @@ export function decode(point: Point, data: Buffer, start: number): Value | null 
   }
   if (bit !== undefined) return ((BigInt(exact) >> BigInt(bit)) & 1n) === 1n;
   if (type === 'bool') return raw !== 0;
+  const marker = sunSpecMarker(point, exact);
+  if (marker !== undefined) return marker;
   if (typeof exact === 'bigint' && !Number.isSafeInteger(raw))
     return new Error(`${exact} is beyond 2^53 and cannot be stored exactly; check the order, or list it in noValue`);
   const exponent = exponentOf(point, data, start);
-  if (exponent === NO_EXPONENT) return null;
+  if (exponent === NO_EXPONENT) return new Marker(null, `has the scale factor 0x8000, SunSpec's "not implemented"`);
   if (Math.abs(exponent) > EXPONENT_MAX) return new Error(`its scale register holds ${exponent}, not -10 to 10`);
   const value = scaled(raw, point, exponent);
-  return Number.isFinite(value) ? value : new Error(`${raw} is too large to scale`);
+  return Number.isFinite(value)
+    ? (likelyMarker(point, exact, value) ?? value)
+    : new Error(`${raw} is too large to scale`);
 }
 
 /**

@@ -63,7 +63,13 @@ export const registerMapSchema = z
   .strictObject({
     description: z.string().max(500).optional(),
     order,
-    registers: z.array(entrySchema, 'must be a list of points').min(1).max(PAYLOAD_LIMITS.fieldsMax),
+    registers: z
+      .array(entrySchema, 'must be a list of points')
+      .min(1, 'needs at least one point')
+      .max(PAYLOAD_LIMITS.fieldsMax, {
+        error: ({ input }) =>
+          `has ${(input as unknown[]).length} points, but a map takes at most ${PAYLOAD_LIMITS.fieldsMax}; split it between two devices with the same URL`,
+      }),
   })
   .superRefine((map, context) => {
     const names = new Set<string>();
@@ -109,6 +115,7 @@ function pointOf(entry: Entry, { table, address }: Location, mapOrder: Order = '
     offset,
     scaleAddress: isNumbered ? (scaleLocation?.table === table ? scaleLocation.address : -1) : scaleRegister,
     noValue: [noValue].flat().filter((each) => each !== 'NaN'),
+    mayHaveMarker: type.includes('int') && [entry.noValue].flat().length > 0,
     unit,
     role: (entry.counter ?? ENERGY_UNIT.test(unit ?? '')) ? 'counter' : undefined,
     writable,

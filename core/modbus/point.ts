@@ -39,6 +39,8 @@ export interface Point extends Location {
   /** The address of an int16 in the same table; the value is multiplied by 10 to its power. */
   scaleAddress?: number | undefined;
   noValue: readonly number[];
+  /** False for a float, and if the map says with `noValue: []` that every value is real. */
+  mayHaveMarker: boolean;
   unit?: string | undefined;
   role?: 'counter' | undefined;
   writable: boolean;

@@ -1,7 +1,7 @@
 import { LatticeError } from '../errors/index.ts';
 
 export type Endpoint =
-  | { transport: 'tcp' | 'rtu+tcp'; host: string; port: number }
+  | { transport: 'tcp' | 'rtu+tcp'; host: string; port: number; ignoresTransactionId?: true }
   | { transport: 'rtu'; path: string; baud: number; parity: 'none' | 'even' | 'odd'; stopBits: 1 | 2 };
 
 /** One unit on a bus, and how to talk to it. */
@@ -23,7 +23,7 @@ const TRANSPORTS = new Map<string, Endpoint['transport']>([
   ['serial:', 'rtu'],
 ]);
 const OPTIONS = ['unit', 'timeout', 'pause'];
-const SERIAL_OPTIONS = [...OPTIONS, 'baud', 'parity', 'stopBits'];
+const OWN_OPTIONS = { tcp: ['transactionId'], 'rtu+tcp': [], rtu: ['baud', 'parity', 'stopBits'] };
 const PARITIES = ['none', 'even', 'odd'] as const;
 const TIMEOUT_MS = 1_000;
 /** The standard requires only 3.5 characters, but Eastron's protocol document asks for 60 ms. */
@@ -38,7 +38,7 @@ export function parseModbusUrl(text: string): ModbusTarget {
   const transport = TRANSPORTS.get(url.protocol) ?? invalid('has an unknown scheme');
   if (url.username !== '' || url.password !== '' || url.hash !== '') invalid('cannot have a login or a #');
   const query = url.searchParams;
-  const known = transport === 'rtu' ? SERIAL_OPTIONS : OPTIONS;
+  const known = [...OPTIONS, ...OWN_OPTIONS[transport]];
   for (const key of query.keys()) {
     if (!known.includes(key)) invalid(`has the option ${JSON.stringify(key)}, but takes only ${known.join(', ')}`);
     if (query.getAll(key).length > 1) invalid(`has ${key} twice`);
@@ -76,6 +76,9 @@ export function parseModbusUrl(text: string): ModbusTarget {
     if (inPath !== '') unit = unit === undefined ? inPath : invalid('has the unit twice');
     const host = url.hostname.replace(/^\[|\]$/g, '').toLowerCase() || invalid('has no host');
     endpoint = { transport, host, port: integer('port', url.port || '502', 1, 65_535) };
+    const transactionId = query.get('transactionId') ?? 'check';
+    if (transactionId === 'ignore') endpoint.ignoresTransactionId = true;
+    else if (transactionId !== 'check') invalid('needs transactionId check or ignore');
   }
   return {
     endpoint,

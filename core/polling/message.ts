@@ -1,4 +1,11 @@
-import { DECLARE_KEY, type Declared, decodeMessage, meshTopic, type NormalReading } from '../protocol/index.ts';
+import {
+  DECLARE_KEY,
+  type Declared,
+  decodeMessage,
+  meshTopic,
+  type NormalReading,
+  withIssues,
+} from '../protocol/index.ts';
 import type { Point, Poll } from './descriptor.ts';
 
 export function declaredOf(points: readonly Point[]): Declared {
@@ -9,10 +16,12 @@ export function declaredOf(points: readonly Point[]): Declared {
 }
 
 /** Returns the function that makes a device's `state` payloads. `isUnheard` is for the nulls of a device that did not answer. */
-export function stateEncoder(points: readonly Point[]): (values: Poll['values'], isUnheard?: boolean) => string {
+export function stateEncoder(
+  points: readonly Point[],
+): (values: Poll['values'], isUnheard?: boolean, issues?: Poll['issues']) => string {
   const declared = declaredOf(points);
-  return (values, isUnheard) =>
-    JSON.stringify({ ...values, [DECLARE_KEY]: isUnheard ? { ...declared, isUnheard } : declared });
+  return (values, isUnheard, issues) =>
+    JSON.stringify({ ...values, [DECLARE_KEY]: isUnheard ? { ...declared, isUnheard } : withIssues(declared, issues) });
 }
 
 /** Decodes a `state` payload as gateways will. Throws their error if it has no valid reading. */

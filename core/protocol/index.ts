@@ -159,7 +159,7 @@ export {
   type NumberKind,
   statedKindOf,
 } from './number-kinds.ts';
-export { DECLARE_KEY, type Declared } from './payload/declared.ts';
+export { DECLARE_KEY, type Declared, withIssues } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
 export { isHumidity, isMarkerNumber, isProbeMarker, limitHumidity, rescalesMarker } from './payload/markers.ts';

@@ -3,6 +3,7 @@ import { messageOf } from '../../core/errors/index.ts';
 import { loadMap } from '../../core/modbus/index.ts';
 import { declaredOf, type Poll, type ScheduledJob, Scheduler } from '../../core/polling/index.ts';
 import { type ModbusSettings, modbus } from '../../core/polling/modbus/index.ts';
+import { withIssues } from '../../core/protocol/index.ts';
 import type { Output } from '../gpio/index.ts';
 import type { ModbusConfig } from './config.ts';
 import { Input, type InputDeps } from './input.ts';
@@ -26,9 +27,14 @@ export function openModbus(units: Record<string, ModbusConfig>, deps: InputDeps)
     const points = modbus.pointsOf(settings);
     const declared = declaredOf(points.map((point) => ({ ...point, name: `${unit}.${point.name}` })));
     const onPoll = (result: Poll | Error): void => {
-      const { values, errors }: Poll = result instanceof Error ? { values: {}, errors: [messageOf(result)] } : result;
+      const { values, errors, issues }: Poll =
+        result instanceof Error ? { values: {}, errors: [messageOf(result)] } : result;
       const named = points.map(({ name }) => [`${unit}.${name}`, values[name] ?? null]);
-      void input.report(Object.fromEntries(named), errors.join(' ') || undefined, declared);
+      void input.report(
+        Object.fromEntries(named),
+        errors.join(' ') || undefined,
+        withIssues(declared, issues, `${unit}.`),
+      );
     };
     for (const { name } of points.filter(({ writable }) => writable === 'switch')) {
       outputs.set(`${unit}.${name}`, async (isOn) => {

@@ -17,8 +17,8 @@ export class StateMessages {
   }
 
   /** The poll comes last. Before it are nulls for the fields that have left the response or the map. */
-  ofPoll({ values, payload }: Poll, nowMs: number): (string | Uint8Array)[] {
-    const message = payload ?? this.#encode(values);
+  ofPoll({ values, payload, issues }: Poll, nowMs: number): (string | Uint8Array)[] {
+    const message = payload ?? this.#encode(values, false, issues);
     if (payload === undefined && this.#fields !== undefined) return [message];
     const stored = payload === undefined ? (decodePoll(Buffer.from(message), nowMs).map(valuesOf)[0] ?? {}) : values;
     const gone = (this.#fields ?? this.#liveFields()).filter((name) => !Object.hasOwn(stored, name));

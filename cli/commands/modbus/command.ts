@@ -7,6 +7,7 @@ URLs:
   rtu+tcp://HOST:PORT/UNIT     RTU through a transparent serial server
   rtu:///dev/ttyUSB0?unit=1&baud=9600&parity=none&stopBits=1
   Each also takes timeout=2s and pause=100ms.
+  tcp:// takes transactionId=ignore, for a gateway that returns another id.
 
 Addresses:
   input:0, holding:0x156, coil:3, discrete:0    on the wire, from 0

@@ -47,7 +47,7 @@ export function failed({ kind, message }: Failure): LatticeError {
   return new LatticeError('MODBUS_FAILED', `${message[0]?.toUpperCase()}${message.slice(1)}.`, {
     exitCode: EXIT.unreachable,
     remedy:
-      kind === 'connection'
+      kind === 'connection' || message.includes('transactionId')
         ? 'See docs/modbus.md.'
         : 'Check the unit id. Over a network, try both tcp:// and rtu+tcp://; on a serial line, check the baud rate, the parity and the A and B wires.',
   });

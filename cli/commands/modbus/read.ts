@@ -30,7 +30,7 @@ export async function read(url: string, address: string | undefined, options: Re
 }
 
 async function readMap(bus: Bus, target: ModbusTarget, map: RegisterMap, json: boolean): Promise<number> {
-  const { values, errors, failure } = await bus.read(target, map);
+  const { values, errors, issues = {}, failure } = await bus.read(target, map);
   if (failure !== undefined) throw failed(failure);
   const points = pointsOf(map);
   const rows = points.map(({ name, table, address, unit = '' }) => [
@@ -39,7 +39,10 @@ async function readMap(bus: Bus, target: ModbusTarget, map: RegisterMap, json: b
     values[name] === null ? `unavailable: ${errors[name] ?? 'the device reports no value'}` : `${values[name]} ${unit}`,
   ]);
   const units = Object.fromEntries(points.map(({ name, unit }) => [name, unit]));
-  const text = json ? JSON.stringify({ values, units, errors }) : table(['POINT', 'ADDRESS', 'VALUE'], rows);
+  const notes = Object.entries(issues).map(([name, reason]) => `\n${name} ${reason}.`);
+  const text = json
+    ? JSON.stringify({ values, units, errors, issues })
+    : table(['POINT', 'ADDRESS', 'VALUE'], rows) + notes.join('');
   process.stdout.write(`${text}\n`);
   return Object.keys(errors).length === 0 ? EXIT.ok : EXIT.failed;
 }

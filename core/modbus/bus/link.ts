@@ -6,8 +6,10 @@ import { type Clock, delay } from '../../time/index.ts';
 import { busKey, type Endpoint, type ModbusTarget } from '../url.ts';
 import type { Connect } from './connect.ts';
 import { exceptionFailure, Failure } from './failure.ts';
-import { type Framing, RtuFraming, TcpFraming } from './framing.ts';
-import { dataBytes, isWrite, type Outcome, probeFor, type Request } from './request.ts';
+import type { Framing } from './framing.ts';
+import { dataBytes, isConfirmedByCopy, isWrite, type Outcome, probeFor, type Request } from './request.ts';
+import { RtuFraming } from './rtu-framing.ts';
+import { TcpFraming } from './tcp-framing.ts';
 
 /** On RTU, a late response is recognized for this many timeouts, of at least a second each. */
 const LATE_TIMEOUTS = 10;
@@ -25,6 +27,7 @@ export class Link {
   readonly #closing = new AbortController();
   readonly #tcp = new TcpFraming();
   readonly #rtu = new RtuFraming();
+  readonly #tcpWithoutIds = new TcpFraming(this.#rtu);
   /** The port that modbus-serial writes its frames to. It is always open, since this class owns the connection. */
   readonly #port = Object.assign(new EventEmitter(), {
     isOpen: true,
@@ -54,6 +57,12 @@ export class Link {
       if (isAmbiguous(request))
         return outcome instanceof Failure ? outcome : new Failure('silence', `unit ${target.unit} responds late`);
     }
+    const isEchoTested = this.#open !== undefined && this.#rtu.isEchoTested;
+    // The write is sent even if the unit refuses or ignores this read, since some units have write-only addresses.
+    if (target.endpoint.transport !== 'tcp' && isConfirmedByCopy(request.code) && !isEchoTested) {
+      const outcome = await this.#exchange(target, probeFor(request));
+      if (outcome instanceof Failure && outcome.kind === 'connection') return outcome;
+    }
     const wasOpen = this.#open !== undefined;
     const outcome = await this.#exchange(target, request);
     // Some servers close a connection after each response, or when it is idle. A write is never repeated.
@@ -79,7 +88,8 @@ export class Link {
     const timeoutMs = target.timeoutMs + Math.ceil(lineMs);
     return new Promise((resolve) => {
       const timer = clock.setTimer(timeoutMs, () => {
-        const noise = this.#receivedBytes > 0 ? `, only ${this.#receivedBytes} late or garbled bytes` : '';
+        const stray = open.framing.stray ?? `${this.#receivedBytes} late or garbled bytes`;
+        const noise = this.#receivedBytes > 0 ? `, only ${stray}` : '';
         settle(new Failure('silence', `no response from unit ${unit} within ${target.timeoutMs} ms${noise}`));
         if (++this.#timeouts >= TIMEOUTS_MAX && endpoint.transport !== 'rtu') this.#disconnect('it is silent');
       });
@@ -129,7 +139,8 @@ export class Link {
       stream?.destroy();
       return new Failure('connection', 'the bus is closed');
     }
-    const open = { stream, endpoint, framing: endpoint.transport === 'tcp' ? this.#tcp : this.#rtu };
+    const tcp = 'ignoresTransactionId' in endpoint ? this.#tcpWithoutIds : this.#tcp;
+    const open = { stream, endpoint, framing: endpoint.transport === 'tcp' ? tcp : this.#rtu };
     const lost = (reason: string): void => {
       if (this.#open === open) this.#disconnect(`lost the connection to ${busKey(endpoint)}: ${reason}`);
     };
@@ -159,6 +170,6 @@ export class Link {
 }
 
 function isSame(a: Endpoint, b: Endpoint): boolean {
-  for (const key in a) if (a[key as keyof Endpoint] !== b[key as keyof Endpoint]) return false;
+  for (const key in { ...a, ...b }) if (a[key as keyof Endpoint] !== b[key as keyof Endpoint]) return false;
   return true;
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../time/index.ts';
 import { decode } from '../codec.ts';
 import { pointsOf, type RegisterMap } from '../map.ts';
+import { Marker } from '../markers.ts';
 import { locationOfNumber, type Point, type Value } from '../point.ts';
 import { Failure } from './failure.ts';
 import { type Block, plan, split } from './plan.ts';
@@ -11,6 +12,8 @@ export interface ReadResult {
   values: Record<string, Value | null>;
   /** The reason for each point that could not be read. */
   errors: Record<string, string>;
+  /** The points that were read, but hold a marker that the map does not list. */
+  issues?: Record<string, string>;
   /** Set if the bus or the unit did not respond at all. */
   failure?: Failure;
 }
@@ -90,11 +93,16 @@ export class Poll {
   }
 }
 
-function store({ values, errors }: ReadResult, block: Block, outcome: Outcome): void {
+function store(result: ReadResult, block: Block, outcome: Outcome): void {
+  const { values, errors } = result;
   for (const point of block.points) {
     const value = outcome instanceof Failure ? outcome : decode(point, outcome, block.address);
     if (value === null || typeof value !== 'object') values[point.name] = value;
-    else errors[point.name] = value instanceof Failure ? explain(value, point) : value.message;
+    else if (value instanceof Marker) {
+      values[point.name] = value.value;
+      result.issues ??= {};
+      result.issues[point.name] = value.reason;
+    } else errors[point.name] = value instanceof Failure ? explain(value, point) : value.message;
   }
 }
 

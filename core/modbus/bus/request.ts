@@ -17,9 +17,20 @@ export function isWrite(code: number): boolean {
   return code > READ_CODES.input;
 }
 
+/** Whether the unit confirms the request with an exact copy of it, which looks like an adapter's echo. */
+export function isConfirmedByCopy(code: number): boolean {
+  return code === 5 || code === 6;
+}
+
 /** The bytes that `count` bits or registers take. */
 export function dataBytes(code: number, count: number): number {
   return code <= READ_CODES.discrete ? Math.ceil(count / 8) : 2 * count;
+}
+
+/** Whether a response can begin with this request frame. For a read, the address's high byte must equal the response's byte count. */
+export function mayResembleResponse(request: Buffer): boolean {
+  const code = request[1]!;
+  return isWrite(code) ? isConfirmedByCopy(code) : request[2] === dataBytes(code, request.readUInt16BE(4));
 }
 
 /** A read at the request's address whose response cannot be mistaken for the request's. It stays within the request if it can. */

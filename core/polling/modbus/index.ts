@@ -41,7 +41,11 @@ export const modbus: Poller<ModbusSettings> = {
 };
 
 /** Groups the points' errors by reason, and throws if no point could be read. */
-function pollOf({ values, errors }: { values: Poll['values']; errors: Record<string, string> }): Poll {
+function pollOf({
+  values,
+  errors,
+  issues,
+}: Pick<Poll, 'values' | 'issues'> & { errors: Record<string, string> }): Poll {
   const failed = Object.keys(errors);
   const isDead = failed.length === Object.keys(values).length;
   const groups = [...Map.groupBy(failed, (name) => errors[name] as string)];
@@ -49,5 +53,5 @@ function pollOf({ values, errors }: { values: Poll['values']; errors: Record<str
     isDead && groups.length === 1 ? `${reason}.` : `${names.join(', ')}: ${reason}.`,
   );
   if (isDead) throw new LatticeError('POLL_FAILED', texts.join(' '));
-  return { values, errors: texts };
+  return { values, errors: texts, issues };
 }

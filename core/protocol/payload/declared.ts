@@ -13,10 +13,32 @@ const declaredSchema = z.strictObject({
 });
 export type Declared = z.infer<typeof declaredSchema>;
 
+/** Issues are sent among the units, under this prefix, because release 0.3.0 rejects a description with an unknown key. */
+const ISSUE_PREFIX = '$issue:';
+/** Limits the size of a message. A gateway keeps no more for a device. */
+const ISSUES_MAX = 20;
+
+/** Adds field issues, as reasons by field, to a description. `prefix` is prepended to each field. */
+export function withIssues(declared: Declared, issues: Record<string, string> | undefined, prefix = ''): Declared {
+  if (issues === undefined) return declared;
+  const units = { ...declared.units };
+  for (const [field, reason] of Object.entries(issues).slice(0, ISSUES_MAX))
+    units[ISSUE_PREFIX + prefix + field] = reason;
+  return { ...declared, units };
+}
+
 /** Splits a message into its values and their description. Undefined without a valid one; the key is then an ordinary field. */
 export function readDeclared(json: Record<string, unknown>): (Sample & { values: typeof json }) | undefined {
   const declared = json[DECLARE_KEY] === undefined ? undefined : declaredSchema.safeParse(json[DECLARE_KEY]).data;
   if (declared === undefined) return undefined;
   const { isUnheard, ...sample } = declared;
-  return { ...sample, timing: isUnheard ? 'unheard' : undefined, values: { ...json, [DECLARE_KEY]: undefined } };
+  const issues = Object.entries(sample.units ?? {})
+    .filter(([key]) => key.startsWith(ISSUE_PREFIX))
+    .map(([key, reason]) => ({ field: key.slice(ISSUE_PREFIX.length), reason }));
+  return {
+    ...sample,
+    issues,
+    timing: isUnheard ? 'unheard' : undefined,
+    values: { ...json, [DECLARE_KEY]: undefined },
+  };
 }

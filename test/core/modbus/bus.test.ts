@@ -16,6 +16,14 @@ interface Sent {
 }
 type Behavior = (request: Sent) => { delayMs?: number; exception?: number; fault?: 'silent' | 'close' | 'garbled' };
 
+interface Line {
+  /** The adapter echoes each request, in chunks of this size. */
+  echoBytes?: number;
+  /** The transaction id that the gateway returns. */
+  idOf?: (id: number) => number;
+  options?: string;
+}
+
 const mapOf = (...addresses: number[]): RegisterMap => ({
   registers: addresses.map((holding) => ({ name: `r${holding}`, holding, writable: true })),
 });
@@ -24,8 +32,8 @@ const withCrc = (bytes: number[]): number[] => {
   return [...bytes, crc & 0xff, crc >> 8];
 };
 
-/** A bus in virtual time, on which a register holds 1000 × its unit + its address. Each unit responds in order. */
-function simulate(scheme: 'tcp' | 'rtu+tcp', behavior: Behavior = () => ({})) {
+/** A bus in virtual time, on which a register holds 1000 × its unit + its address, and even coils are on. Each unit responds in order. */
+function simulate(scheme: 'tcp' | 'rtu+tcp', behavior: Behavior = () => ({}), line: Line = {}) {
   const clock = new VirtualClock();
   const sent: Sent[] = [];
   const streams: Duplex[] = [];
@@ -36,12 +44,18 @@ function simulate(scheme: 'tcp' | 'rtu+tcp', behavior: Behavior = () => ({})) {
     const request = { unit, code, address, count, atMs: clock.monotonicMs() };
     sent.push(request);
     const { delayMs = 5, exception, fault } = behavior(request);
+    const { echoBytes = 0, idOf = Number } = line;
+    for (let at = 0; echoBytes > 0 && at < bytes.length; at += echoBytes)
+      queueMicrotask(() => streams.at(-1)?.emit('data', bytes.subarray(at, at + echoBytes)));
     if (fault === 'close') streams.at(-1)?.destroy();
     if (fault === 'close' || fault === 'silent') return;
     const words = Array.from({ length: code === 3 ? count : 0 }, (_, at) => 1_000 * unit + address + at);
-    const data = code === 3 ? [2 * count, ...words.flatMap((word) => [word >> 8, word & 0xff])] : frame.subarray(2, 6);
+    const held =
+      code === 1 ? Buffer.alloc(Math.ceil(count / 8), 0x55) : words.flatMap((word) => [word >> 8, word & 0xff]);
+    const id = idOf(bytes.readUInt16BE(0));
+    const data = code <= 3 ? [held.length, ...held] : frame.subarray(2, 6);
     const body = exception ? [unit, code | 0x80, exception] : [unit, code, ...data];
-    const response = scheme === 'tcp' ? [bytes[0]!, bytes[1]!, 0, 0, 0, body.length, ...body] : [0, ...withCrc(body)];
+    const response = scheme === 'tcp' ? [id >> 8, id & 0xff, 0, 0, 0, body.length, ...body] : [0, ...withCrc(body)];
     if (fault === 'garbled') response[3]! ^= 1;
     busyUntilMs[unit] = Math.max(busyUntilMs[unit] ?? 0, request.atMs + delayMs) + 0.001;
     clock.setTimer(busyUntilMs[unit] - request.atMs, () => {
@@ -56,7 +70,8 @@ function simulate(scheme: 'tcp' | 'rtu+tcp', behavior: Behavior = () => ({})) {
     streams.push(new Duplex({ read() {}, write }));
     return streams.at(-1) as Duplex;
   });
-  const target = (unit: number): ModbusTarget => parseModbusUrl(`${scheme}://simulated/${unit}?pause=20ms`);
+  const target = (unit: number): ModbusTarget =>
+    parseModbusUrl(`${scheme}://simulated/${unit}?pause=20ms${line.options ?? ''}`);
   async function run<T>(work: Promise<T>): Promise<T> {
     let isDone = false;
     const finish = (): boolean => (isDone = true);
@@ -72,9 +87,16 @@ function simulate(scheme: 'tcp' | 'rtu+tcp', behavior: Behavior = () => ({})) {
   return { bus, clock, sent, streams, target, run, read, requests };
 }
 
-describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
+describe.each<['tcp' | 'rtu+tcp', Line]>([
+  ['tcp', {}],
+  ['tcp', { idOf: () => 0, options: '&transactionId=ignore' }],
+  ['rtu+tcp', {}],
+  ['rtu+tcp', { echoBytes: 3 }],
+])('a %s bus with %j', (scheme, line) => {
+  const open = (behavior?: Behavior) => simulate(scheme, behavior, line);
+
   it('sends one request at a time on one connection, pauses between them, and puts writes first', async () => {
-    const { bus, sent, streams, target, run } = simulate(scheme);
+    const { bus, sent, streams, target, run } = open();
     const reads = [1, 2, 3].map((unit) => bus.read(target(unit), mapOf(0)));
     await run(Promise.all([...reads, bus.write(target(4), mapOf(0), 'r0', 7)]));
     expect(sent.map(({ unit }) => unit)).toEqual([1, 4, 2, 3]);
@@ -83,7 +105,7 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
   });
 
   it('splits a refused request, and remembers the split for an hour', async () => {
-    const { clock, read, requests } = simulate(scheme, ({ address, count }) =>
+    const { clock, read, requests } = open(({ address, count }) =>
       address <= 2 && address + count > 2 ? { exception: 2 } : {},
     );
     const map = mapOf(0, 1, 2, 3);
@@ -99,14 +121,14 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
   });
 
   it.each([6, 11])('does not split on exception %i', async (exception) => {
-    const { read, requests } = simulate(scheme, () => ({ exception }));
+    const { read, requests } = open(() => ({ exception }));
     expect((await read(1, mapOf(0, 1))).values).toEqual({ r0: null, r1: null });
     expect(requests()).toEqual(['3:0+2']);
   });
 
   it('gives dead units a small share of the bus, and finds them again', async () => {
     let dead = [2, 3, 4];
-    const { clock, sent, read } = simulate(scheme, ({ unit }) => (dead.includes(unit) ? { fault: 'silent' } : {}));
+    const { clock, sent, read } = open(({ unit }) => (dead.includes(unit) ? { fault: 'silent' } : {}));
     const map = mapOf(0, 10, 20);
     const pollFor = async (durationMs: number): Promise<unknown[]> => {
       const values = [];
@@ -123,7 +145,7 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
   });
 
   it('reads the rest of a unit that ignores bad addresses', async () => {
-    const { read, requests } = simulate(scheme, ({ address }) => (address < 20 ? { fault: 'silent' } : {}));
+    const { read, requests } = open(({ address }) => (address < 20 ? { fault: 'silent' } : {}));
     const map = mapOf(0, 10, 20, 30);
     for (let poll = 0; poll < 6; poll++) await read(1, map);
     requests();
@@ -140,7 +162,7 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
     );
     await fc.assert(
       fc.asyncProperty(fc.array(behavior, { maxLength: 12 }), async ([...script]) => {
-        const { clock, read } = simulate(scheme, () => script.shift() ?? {});
+        const { clock, read } = open(() => script.shift() ?? {});
         const map = mapOf(0, 10, 20, 21);
         for (let poll = 0; poll < 6 || script.length > 0; poll++, clock.advance(100)) {
           const unit = 1 + (poll % 2);
@@ -157,7 +179,7 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
   it('repeats a read on a new connection, but never a write', async () => {
     const faults = [undefined, 'close', undefined, 'close'] as const;
     let at = 0;
-    const { bus, read, run, target, sent } = simulate(scheme, ({ count, code }) => {
+    const { bus, read, run, target, sent } = open(({ count, code }) => {
       const fault = code === 3 && count === 2 ? undefined : faults[at++];
       return fault ? { fault } : {};
     });
@@ -174,26 +196,98 @@ describe.each(['tcp', 'rtu+tcp'] as const)('a %s bus', (scheme) => {
   });
 
   it('writes only writable points, with function 16 if the device lacks function 6', async () => {
-    const { bus, run, target, requests } = simulate(scheme, ({ code }) => (code === 6 ? { exception: 1 } : {}));
+    const { bus, run, target, requests } = open(({ code }) => (code === 6 ? { exception: 1 } : {}));
     await expect(bus.write(target(1), { registers: [{ name: 'x', holding: 0 }] }, 'x', 1)).rejects.toThrow('writable');
     await run(bus.write(target(1), mapOf(5), 'r5', 1));
-    expect(requests()).toEqual(['6:5+1', '16:5+1']);
+    expect(requests()).toEqual([...(scheme === 'tcp' ? [] : ['3:5+1']), '6:5+1', '16:5+1']);
   });
 
   it('does not send a write that has expired or does not fit the queue', async () => {
-    const { bus, run, target, sent } = simulate(scheme, () => ({ delayMs: 900 }));
+    const { bus, run, target, sent } = open(() => ({ delayMs: 900 }));
     const writes = Array.from({ length: 70 }, () => bus.write(target(1), mapOf(0), 'r0', 1).catch(messageOf));
     await expect(writes[69]).resolves.toContain('too busy');
     const refused = (await run(Promise.all(writes))).filter((message) => message?.includes('too busy'));
-    expect([sent.length, refused.length]).toEqual([11, 59]);
+    expect([sent.length, refused.length]).toEqual([11, scheme === 'tcp' ? 59 : 60]);
   });
 
   it('ends waiting requests when it is closed', async () => {
-    const { bus, target, streams, clock } = simulate(scheme, () => ({ fault: 'silent' }));
+    const { bus, target, streams, clock } = open(() => ({ fault: 'silent' }));
     const reads = Promise.all([1, 2].map((unit) => bus.read(target(unit), mapOf(0))));
     await new Promise(setImmediate);
     await bus.close();
     expect((await reads).map(({ errors }) => errors['r0'])).toEqual(['the bus is closed', 'the bus is closed']);
     expect([streams.map(({ destroyed }) => destroyed), clock.nextDueMs()]).toEqual([[true], undefined]);
+  });
+});
+
+describe.each([0, 1, 5, 64])('an RTU line that echoes in chunks of %i bytes', (echoBytes) => {
+  const map: RegisterMap = {
+    registers: [
+      { name: 'coil', coil: 0, writable: true },
+      { name: 'word', holding: 0, writable: true },
+      { name: 'long', holding: 2, type: 'uint32', writable: true },
+    ],
+  };
+
+  it('confirms exactly the writes that the unit confirms', async () => {
+    const outcome = fc.constantFrom<ReturnType<Behavior>>(
+      {},
+      { exception: 3 },
+      { fault: 'silent' },
+      { fault: 'garbled' },
+      { fault: 'close' },
+    );
+    const steps = fc.array(fc.tuple(fc.constantFrom('coil', 'word', 'long'), outcome, fc.boolean()), { maxLength: 5 });
+    await fc.assert(
+      fc.asyncProperty(steps, async (script) => {
+        let behavior: Behavior;
+        const { bus, run, target, clock } = simulate('rtu+tcp', (request) => behavior(request), { echoBytes });
+        for (const [name, result, isReadable] of script) {
+          behavior = ({ code }) => (code > 4 ? result : isReadable ? {} : { fault: 'silent' });
+          const error = await run(bus.write(target(1), map, name, 1).catch(messageOf));
+          if (result.exception) expect(error).toContain('exception 3');
+          else expect(error).toEqual(result.fault && expect.stringContaining('not confirmed'));
+          clock.advance(11_000);
+        }
+      }),
+      { numRuns: 50 },
+    );
+  });
+
+  it.each([0, 0x300])('reads 16 to 25 coils from address %i', async (first) => {
+    for (let length = 16; length <= 25; length++) {
+      const registers = Array.from({ length }, (_, at) => ({ name: `c${at}`, coil: first + at }));
+      const { values } = await simulate('rtu+tcp', undefined, { echoBytes }).read(1, { registers });
+      expect(Object.values(values)).toEqual(registers.map((_, at) => at % 2 === 0));
+    }
+  });
+});
+
+describe('a faulty line', () => {
+  it('is tested for an echo again after its adapter is replaced', async () => {
+    const line: Line = {};
+    const { bus, run, target, streams } = simulate('rtu+tcp', () => (line.echoBytes ? { fault: 'silent' } : {}), line);
+    for (const echoBytes of [0, 8, 0]) {
+      line.echoBytes = echoBytes;
+      const error = await run(bus.write(target(1 + streams.length), mapOf(0), 'r0', 1).catch(messageOf));
+      expect(error).toEqual(echoBytes ? expect.stringContaining("only the adapter's echo") : undefined);
+      streams.at(-1)?.emit('close');
+    }
+  });
+
+  it('confirms no write if a tcp:// URL reaches a serial server that echoes', async () => {
+    const { bus, run, target, read } = simulate('tcp', () => ({ fault: 'silent' }), { echoBytes: 64 });
+    expect((await read(1, mapOf(0))).errors['r0']).toContain('try rtu+tcp://');
+    await expect(run(bus.write(target(1), mapOf(0), 'r0', 1))).rejects.toThrow('echoes');
+  });
+
+  it.each([0, 2, 256])('names the transaction id %i as the cause', async (id) => {
+    const { errors } = await simulate('tcp', undefined, { idOf: () => id }).read(1, mapOf(0));
+    expect(errors['r0']).toMatch(new RegExp(`transaction id ${id} instead of 1.*transactionId=ignore`));
+  });
+
+  it('does not blame the transaction id for a late response', async () => {
+    const { errors } = await simulate('tcp', () => ({ delayMs: 1_500 })).read(1, mapOf(0, 10));
+    expect(errors['r10']).toContain('late or garbled');
   });
 });

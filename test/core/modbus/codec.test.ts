@@ -21,7 +21,13 @@ describe('decoding', () => {
     [{ scale: 0.1 }, '0003', 0.3],
     [{ scale: -0.1 }, '0000', 0],
     [{ scale: 0.1, offset: -273.15 }, '0aac', 0.05],
-    [{ type: 'uint32', scale: 0.01 }, 'ffffffff', 42_949_672.95],
+    [{ type: 'uint32', scale: 0.01 }, 'fffffffe', 42_949_672.94],
+    [{ type: 'uint32', scale: 0.01, noValue: [] }, 'ffffffff', 42_949_672.95],
+    [{ scaleRegister: 1, noValue: [] }, 'fffffffe', 655.35],
+    [{ type: 'int16', scaleRegister: 1 }, 'ffffffff', -0.1],
+    [{ scaleRegister: 1 }, '80000000', 32_768],
+    [{ scaleRegister: 1 }, '00000000', 0],
+    [{ bit: 0 }, 'ffff', true],
     [{ scaleRegister: 2 }, '08fd1234ffff', 230.1],
     [{ scaleRegister: 1, scale: 0.001 }, '00070002', 0.7],
     [{ bit: 15 }, '8000', true],
@@ -42,9 +48,34 @@ describe('decoding', () => {
     [{ type: 'float32', noValue: -999.9 }, 'c479f99a'],
     [{ type: 'float32' }, '7fc00000'],
     [{ type: 'float32', noValue: Number.NaN }, '7f800000'],
-    [{ scaleRegister: 1 }, '00058000'],
+    [{ scaleRegister: 1, noValue: 0xffff }, 'ffff0000'],
     [{ type: 'string', length: 1 }, '0000'],
   ])('finds no value for %j in %s', (entry, hex) => expect(decoded(entry, hex)).toBeNull());
+
+  it.each([
+    [{ scaleRegister: 1 }, 'fffffffe'],
+    [{ scaleRegister: 1, noValue: 7 }, 'fffffffe'],
+    [{ scaleRegister: 1 }, '00058000'],
+    [{ type: 'int16', scaleRegister: 1 }, '8000fffe'],
+    [{ type: 'uint32', scaleRegister: 2 }, 'ffffffff0000'],
+    [{ type: 'uint32', scaleRegister: 2, unit: 'Wh' }, '000000000000'],
+    [{ type: 'int32', order: 'CDAB', scaleRegister: 2 }, '000080000000'],
+    [{ type: 'uint64', scaleRegister: 4 }, 'ffffffffffffffff0000'],
+    [{ type: 'int64', scaleRegister: 4 }, '80000000000000000000'],
+  ])("finds SunSpec's marker for %j in %s", (entry, hex) =>
+    expect(decoded(entry, hex)).toEqual({ value: null, reason: expect.stringContaining('not implemented') }),
+  );
+
+  it.each([
+    [{ scale: 0.01 }, 'FFFF', 655.35],
+    [{ type: 'int16' }, '8000', -32_768],
+    [{ type: 'int16' }, '7FFF', 32_767],
+    [{ type: 'uint32' }, 'FFFFFFFF', 2 ** 32 - 1],
+    [{ type: 'int32' }, '80000000', -(2 ** 31)],
+  ])('keeps a likely marker for %j in %s, with a hint that works', (entry, hex, value) => {
+    expect(decoded(entry, hex)).toEqual({ value, reason: expect.stringContaining(`noValue: 0x${hex} `) });
+    expect(decoded({ ...entry, noValue: Number(`0x${hex}`) }, hex)).toBeNull();
+  });
 
   it('reports a value that it cannot represent', () => {
     expect(decoded({ type: 'uint64' }, '001fffffffffffff')).toBe(Number.MAX_SAFE_INTEGER);
@@ -59,7 +90,9 @@ describe('decoding', () => {
         const bytes = Buffer.alloc(4);
         bytes.writeInt32BE(raw);
         const scale = Number(`${digits}e${exponent}`);
-        expect(decode(point({ type: 'int32', scale }), bytes, 0)).toBe(Number(`${raw * digits}e${exponent}`));
+        expect(decode(point({ type: 'int32', scale, noValue: [] }), bytes, 0)).toBe(
+          Number(`${raw * digits}e${exponent}`),
+        );
       }),
     );
   });
@@ -79,7 +112,7 @@ describe('encoding', () => {
     );
     fc.assert(
       fc.property(typed, order, ([type, value], order) => {
-        const each = point({ type, order });
+        const each = point({ type, order, noValue: [] });
         const again = decode(each, encode(each, value), 0) as number;
         expect((type === 'float32' ? Math.fround(again) : again) + 0).toBe(value + 0);
       }),

@@ -59,6 +59,14 @@ describe('a map', () => {
     expect(() => load(withEntry(entry))).toThrow(new RegExp(`meter.yaml has[^]*line 3, registers.1.*${message}`)),
   );
 
+  it('has 1 to 256 points', () => {
+    const sized = (length: number) =>
+      load(JSON.stringify({ registers: Array.from({ length }, (_, input) => ({ name: `p${input}`, input })) }));
+    expect(sized(256).registers).toHaveLength(256);
+    expect(() => sized(257)).toThrow('has 257 points, but a map takes at most 256');
+    expect(() => sized(0)).toThrow('at least one point');
+  });
+
   it('may be saved by a Windows editor', () => {
     const text = withEntry('name: x, input: 1, unit: °C').replaceAll('\n', '\r\n');
     for (const map of [load(`\ufeff${text}`), load(`\ufeff${text}`, 'utf16le'), load(text, 'latin1')])
@@ -93,6 +101,8 @@ describe('a URL', () => {
     ['tcp://host/1?unit=2', 'unit twice'],
     ['tcp://host/1?baud=9600', 'option "baud"'],
     ['tcp://host/1?timeout=500', 'with its unit'],
+    ['tcp://host/1?transactionId=0', 'check or ignore'],
+    ['rtu+tcp://host/1?transactionId=ignore', 'option "transactionId"'],
     ['rtu://dev/ttyUSB0', 'three slashes'],
     ['rtu:///dev/ttyUSB0?unit=0', 'unit id from 1'],
     ['rtu:///dev/ttyUSB0?parity=mark', 'none, even or odd'],

@@ -15,3 +15,12 @@ it('makes a field unavailable once, when it has left the map, and all of them af
   expect(decodePoll(Buffer.from(messages.ofFailure().join()), NOW_MS)).toMatchObject([{ timing: 'unheard' }]);
   expect(decoded(messages.ofFailure())).toEqual([{ 'energy (kvarh)': null }]);
 });
+
+it("makes a poll's issues field issues, in a description that release 0.3.0 accepts", () => {
+  const messages = new StateMessages([{ name: 'current' }, { name: 'power', unit: 'kW' }], () => []);
+  const poll = { values: { current: null, power: 2 }, errors: [], issues: { current: 'holds 0xFFFF' } };
+  const message = messages.ofPoll(poll, NOW_MS).join();
+  expect(decoded([message])).toEqual([{ current: null, power: 2_000 }]);
+  expect(decodePoll(Buffer.from(message), NOW_MS)[0]?.issues).toEqual([{ field: 'current', reason: 'holds 0xFFFF' }]);
+  expect(Object.keys(JSON.parse(message).$declare)).toEqual(['units', 'roles']);
+});
