@@ -1,8 +1,9 @@
 import { z } from 'zod';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { decodedSchema, isProbe } from '../../../core/protocol/index.ts';
+import { decodedSchema, isProbe, NUMBER_KINDS } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
+import { chartRolesOf } from '../model/metric-order.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const RETRY_MS = 1_000;
@@ -17,6 +18,7 @@ const entrySchema = decodedSchema.pick({ units: true, availability: true, meta: 
   tsMs: z.number().optional(),
   input: z.string().optional(),
   roles: z.record(z.string(), z.enum(['diagnostic', 'counter', 'state'])).optional(),
+  kinds: z.record(z.string(), z.enum(NUMBER_KINDS).optional().catch(undefined)).optional(),
   metrics: decodedSchema.shape.values,
 });
 
@@ -54,7 +56,8 @@ async function restore({ site, directory, gateways, devices, clock }: LastReadin
     if (entry?.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
     // Skips a device with neither a reading nor an input decoder: its state arrives in retained MQTT messages.
     if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
-    devices.restore(entry.device, { ...entry, values: entry.metrics }, now);
+    const roles = entry.kinds ? { ...entry.roles, ...chartRolesOf(entry.kinds, entry.roles) } : entry.roles;
+    devices.restore(entry.device, { ...entry, roles, values: entry.metrics }, now);
   }
   return true;
 }

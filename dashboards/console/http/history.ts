@@ -89,8 +89,13 @@ export function historyRoutes({ site, store, gateways, clock }: HistoryOptions):
         // USAGE means that nothing is stored yet. Its text lists other devices, so it must not be passed on.
         if (event.type === 'error' && event.code !== 'USAGE')
           throw new LatticeError(event.code as ErrorCode, event.detail);
-        for (const [timeMs, ofDevice, ofMetric, , , , , amount, , note] of event.type === 'rows' ? event.rows : [])
-          if (ofDevice === device && ofMetric === metric) found.periods.push([timeMs, Number(amount), String(note)]);
+        for (const [timeMs, ofDevice, ofMetric, , , , , amount, , note, imported, exported] of event.type === 'rows'
+          ? event.rows
+          : []) {
+          if (ofDevice !== device || ofMetric !== metric) continue;
+          const period = [timeMs, amount === null ? null : Number(amount), String(note)] as const;
+          found.periods.push(typeof imported === 'number' ? [...period, imported, Number(exported)] : [...period]);
+        }
         if (found.periods.length > PERIODS_MAX)
           throw new LatticeError('USAGE', `The range has over ${PERIODS_MAX} periods.`);
       }

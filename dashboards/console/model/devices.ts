@@ -5,10 +5,11 @@ import {
   PAYLOAD_LIMITS,
   type Reading,
   SIMULATOR,
+  statedKindOf,
   valuesOf,
 } from '../../../core/protocol/index.ts';
 import type { Bucket, ImportedDevice } from '../../../core/store-client/index.ts';
-import { trendMetricOf } from './metric-order.ts';
+import { chartRolesOf, trendMetricOf } from './metric-order.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
@@ -387,10 +388,8 @@ function chooseSpark(device: Device): void {
 
 function rolesOf({ roles, settings }: Device): Pick<DeviceRow, 'roles'> {
   if (settings === undefined) return roles === undefined ? {} : { roles };
-  const set = Object.entries(settings).flatMap(([name, { counter }]) =>
-    counter === undefined ? [] : [[name, counter ? 'counter' : 'gauge'] as const],
-  );
-  return { roles: { ...roles, ...Object.fromEntries(set) } };
+  const set = Object.entries(settings).map(([name, setting]) => [name, statedKindOf(name, setting)]);
+  return { roles: { ...roles, ...chartRolesOf(Object.fromEntries(set), roles) } };
 }
 
 /** Created on first use, since a collator maps ICU's tables into memory. */

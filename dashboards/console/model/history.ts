@@ -18,7 +18,7 @@ export interface History {
 /** GET /api/history/consumption */
 export interface Consumption {
   timeZone: string;
-  /** Oldest first. The notes are those of an export. */
-  periods: [startMs: number, amount: number, notes: string][];
+  /** Oldest first. The notes are those of an export. The amount is null if the kind is unknown; a net meter adds its flows. */
+  periods: [startMs: number, amount: number | null, notes: string, imported?: number, exported?: number][];
   warnings?: string[];
 }

@@ -1,5 +1,5 @@
 import { rolesOf } from '../../../core/protocol/field-kinds.ts';
-import type { FieldRole } from '../../../core/protocol/index.ts';
+import type { FieldRole, NumberKind } from '../../../core/protocol/index.ts';
 
 /* Decides which of a device's metrics matter most. The server and the page both import this file. */
 
@@ -88,4 +88,15 @@ function rankOf(metric: string, kind: MetricKind): number {
   if (DETAIL.test(words)) return DETAIL_RANK;
   const rank = RANKS.findIndex((pattern) => pattern?.test(words) ?? true);
   return kind === 'text' && RANKS[rank] === undefined ? DETAIL_RANK : rank;
+}
+
+/** The roles that follow from stated kinds: whatever has a consumption is charted as a counter. A diagnostic measurement stays one. */
+export function chartRolesOf(
+  kinds: Record<string, NumberKind | undefined> = {},
+  roles: Readonly<Record<string, string>> = {},
+): Record<string, 'counter' | 'gauge'> {
+  const stated = Object.entries(kinds).filter(
+    ([metric, kind]) => kind && !(kind === 'measurement' && roles[metric] === 'diagnostic'),
+  );
+  return Object.fromEntries(stated.map(([metric, kind]) => [metric, kind === 'measurement' ? 'gauge' : 'counter']));
 }

@@ -27,6 +27,22 @@ const SHORT = new Intl.NumberFormat('en', {
   roundingPriority: 'morePrecision',
 });
 
+/** An export's notes in the owner's words. */
+const NOTES: Record<string, string> = {
+  partial: 'not complete',
+  estimated: 'partly estimated',
+  gap: 'readings are missing',
+  reset: 'the meter restarted from 0',
+  rollover: 'the meter rolled over',
+  outage: 'a meter outage was bridged',
+  glitch: 'wrong readings were skipped',
+  jitter: 'small falls were ignored',
+  jump: 'a jump was not counted',
+  steep: 'includes an unusually large step',
+  doubtful: 'doubtful, as the meter keeps falling',
+  'old-scale': 'counted with an earlier scale',
+};
+
 /** A counter's consumption in each period of the site's time zone, with its number. */
 export function Bars({ device, metric, range, unit, label, isCompared }: PlotProps & { device: string }) {
   const spanMs = 'spanMs' in range ? range.spanMs : range.toMs - range.fromMs;
@@ -48,44 +64,67 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
     },
   );
   const [{ periods = [], timeZone = 'UTC' } = {}, previous] = data ?? [];
-  const withSymbol = (amount: number): string => `${AMOUNT.format(amount)} ${shown(metric, 0, unit).symbol}`.trimEnd();
+  const withSymbol = (amount: number | null): string =>
+    amount === null ? 'unknown' : `${AMOUNT.format(amount)} ${shown(metric, 0, unit).symbol}`.trimEnd();
   const daysAgo = (timeMs: number): number =>
     [nowMs(), timeMs]
       .map((each) => Date.parse(localTime(each, timeZone).slice(0, 10)) / DAY_MS)
       .reduce((now, then) => now - then);
   const dates = new Intl.DateTimeFormat('en-GB', { ...style, timeZone });
-  const bars = periods.map(([timeMs, amount, notes]) => ({
+  const bars = periods.map(([timeMs, amount, notes, imported, exported]) => ({
     title: (every === '1d' && ['Today', 'Yesterday'][daysAgo(timeMs)]) || dates.format(timeMs),
     amount,
     notes,
-    before: previous?.periods.find(([startMs]) => Math.abs(startMs + shiftMs - timeMs) < widthMs / 2)?.[1],
+    height: Math.max(0, imported ?? amount ?? 0),
+    exported,
+    before: previous?.periods.find(([startMs]) => Math.abs(startMs + shiftMs - timeMs) < widthMs / 2),
   }));
-  const max = Math.max(...bars.flatMap(({ amount, before = 0 }) => [amount, before])) || 1;
-  const total = (all: Consumption['periods']): string => withSymbol(all.reduce((sum, [, amount]) => sum + amount, 0));
-  const noted = [
-    ...Map.groupBy(
-      bars.filter(({ notes }) => notes),
-      ({ notes }) => notes,
-    ),
-  ];
+  const heightOf = (period?: Consumption['periods'][number]): number => Math.max(0, period?.[3] ?? period?.[1] ?? 0);
+  const max =
+    Math.max(...bars.flatMap(({ height, exported = 0, before }) => [height, exported, heightOf(before)])) || 1;
+  const sum = (all: Consumption['periods'], cell: 1 | 3 | 4): number | null =>
+    all.some((period) => period[cell] === null) ? null : all.reduce((sum, period) => sum + (period[cell] ?? 0), 0);
+  const total = (all: Consumption['periods']): string => withSymbol(sum(all, 1));
+  const flows = (imported: number | null, exported: number | null): string =>
+    `Imported ${withSymbol(imported)}, exported ${withSymbol(exported)}`;
+  const eachNote = bars.flatMap((bar) =>
+    bar.notes && bar.amount !== null ? bar.notes.split(' ').map((notes) => ({ ...bar, notes })) : [],
+  );
+  const noted = [...Map.groupBy(eachNote, ({ notes }) => notes)];
+  // The warning about the kind names a command, so the chart has its own.
+  const results = data?.map(({ warnings = [] }) => ({ warnings: warnings.filter((text) => !text.includes('--kind')) }));
   const span = (all: typeof bars): string =>
     all.length > 3 ? `${all.length} bars` : all.map(({ title }) => title).join(', ');
   return (
     <div class="plot-frame">
-      <Problems error={error} results={data} />
+      <Problems error={error} results={results} />
+      {bars.some(({ notes }) => /unknown-kind|doubtful/.test(notes)) && (
+        <p class="fault" role="alert">
+          <b>These readings do not rise like a meter's.</b> On the device's page, choose their kind of number under
+          Metrics, Adjust.
+        </p>
+      )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the list */}
       <ol class="bars" aria-label={`${label} per ${name}, newest first`} tabIndex={0}>
-        {bars.toReversed().map(({ title, amount, notes, before }, at) => (
-          <li key={at} title={before === undefined ? undefined : `Previous period: ${withSymbol(before)}`}>
+        {bars.toReversed().map(({ title, amount, notes, height, exported, before }, at) => (
+          <li
+            key={at}
+            title={
+              [exported !== undefined && flows(height, exported), before && `Previous period: ${withSymbol(before[1])}`]
+                .filter(Boolean)
+                .join(' · ') || undefined
+            }
+          >
             <span>{title}</span>
             <div>
-              {before !== undefined && <i class="before" style={{ height: `${(100 * before) / max}%` }} />}
-              <i style={{ height: `${(100 * amount) / max}%` }} />
+              {before !== undefined && <i class="before" style={{ height: `${(100 * heightOf(before)) / max}%` }} />}
+              <i
+                class={notes && notes !== 'partial' ? 'noted' : undefined}
+                style={{ height: `${(100 * height) / max}%` }}
+              />
+              {exported !== undefined && <i class="exported" style={{ height: `${(100 * exported) / max}%` }} />}
             </div>
-            <b>
-              {SHORT.format(amount)}
-              {notes && '*'}
-            </b>
+            <b>{amount === null ? '?' : SHORT.format(amount) + (notes && '*')}</b>
           </li>
         ))}
         {bars.length === 0 && (
@@ -105,13 +144,18 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
             )}
             total {total(periods)} since {dates.format(periods[0]?.[0])} · per {name}, {timeZone}
           </li>
+          {bars[0]?.exported !== undefined && (
+            <li>{flows(sum(periods, 3), sum(periods, 4))}, in orange. The figures above are net.</li>
+          )}
           {previous && (
             <li>
               Previous period, in grey:{' '}
               {previous.periods.length > 0 ? `total ${total(previous.periods)}` : 'no readings'}
             </li>
           )}
-          {noted.length > 0 && <li>* {noted.map(([notes, all]) => `${span(all)}: ${notes}`).join(' · ')}</li>}
+          {noted.length > 0 && (
+            <li>* {noted.map(([notes, all]) => `${span(all)}: ${NOTES[notes] ?? notes}`).join(' · ')}</li>
+          )}
         </ul>
       )}
     </div>

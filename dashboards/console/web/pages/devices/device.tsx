@@ -1,4 +1,5 @@
-import type { FieldRole } from '../../../../../core/protocol/index.ts';
+import type { FieldRole, NumberKind } from '../../../../../core/protocol/index.ts';
+import { chartRolesOf } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { Ago, Card, Empty, Facts, Page } from '../../components/index.ts';
 import { duration } from '../../format.ts';
@@ -12,7 +13,7 @@ import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
-import { MetricsCard } from './metrics.tsx';
+import { MetricsCard, useMetricViews } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
@@ -25,6 +26,7 @@ interface Entry extends Pick<DeviceRow, 'units'> {
   input?: string;
   availability?: string;
   roles?: Record<string, FieldRole>;
+  kinds?: Record<string, NumberKind>;
   settings?: Record<string, { label?: string }>;
 }
 
@@ -32,6 +34,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const route = deviceRoute(site, name);
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
   const { data: entry, error, reload } = useApi<Entry>(`/api/gateway${route}`);
+  const views = useMetricViews(route, name);
   const isOperator = useIsOperator();
   if (row === undefined && entry === undefined) {
     return (
@@ -53,6 +56,9 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const values = { ...entry?.metrics, ...row?.values };
   // The gateway lists no role for a gauge, even if its name suggests a counter.
   const gauges = Object.fromEntries(Object.keys(entry?.metrics ?? {}).map((metric) => [metric, 'gauge' as const]));
+  // A device with only imported history has settings, but no entry.
+  const set = (views.data ?? []).flatMap(({ metric, settings }) => (settings.kind ? [[metric, settings.kind]] : []));
+  const kinds: Record<string, NumberKind> = { ...entry?.kinds, ...Object.fromEntries(set) };
   const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
   // The entry is reloaded after a change to the metric settings, whereas the row follows with the next reading.
   const units = { ...row?.units, ...entry?.units };
@@ -94,11 +100,18 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         name={name}
         row={row}
         values={values}
-        roles={{ ...gauges, ...entry?.roles }}
+        roles={{ ...gauges, ...entry?.roles, ...chartRolesOf(kinds, entry?.roles) }}
+        kinds={kinds}
         units={units}
         labels={labels}
       />
-      <MetricsCard route={route} name={name} onSaved={reload} />
+      <MetricsCard
+        route={route}
+        name={name}
+        metrics={views}
+        imported={row?.importedUntilMs === undefined ? undefined : row.values}
+        onSaved={reload}
+      />
       <Rejections route={route} refreshMs={10_000} />
       <div class="columns">
         <ShadowCard route={route} isSupported={takesCalls} />

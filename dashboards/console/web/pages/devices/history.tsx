@@ -17,11 +17,13 @@ import { unitOf } from './row-parts.tsx';
 const CHARTS_AT_FIRST = 8;
 const COUNTER_DAYS = { spanMs: 14 * 86_400_000 };
 
-type Props = { name: string; row: DeviceRow | undefined } & Parameters<typeof orderMetrics>[0] &
+type Props = { name: string; row: DeviceRow | undefined; kinds: Record<string, string> } & Parameters<
+  typeof orderMetrics
+>[0] &
   Pick<DeviceRow, 'units' | 'labels'>;
 
 /** A chart for each of a device's metrics. The range is in the URL, as in Explore. */
-export function HistoryCard({ name, row, values, roles, units, labels }: Props) {
+export function HistoryCard({ name, row, values, roles, kinds, units, labels }: Props) {
   const { searchParams } = useUrl();
   const [isAll, setIsAll] = useState(false);
   const [spike, setSpike] = useState<SpikeDeletion>();
@@ -67,7 +69,7 @@ export function HistoryCard({ name, row, values, roles, units, labels }: Props) 
         <div class="columns">
           {(isAll ? metrics : first).map(({ metric, kind }) => (
             <MetricChart
-              key={metric}
+              key={`${metric} ${unitOf(kinds, metric)}`}
               device={name}
               metric={metric}
               kind={kind}

@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
+import { statedKindOf } from '../../../../../core/protocol/number-kinds.ts';
 import { ApiError, gateway, queryString } from '../../api.ts';
-import { Card, FormDialog, Loaded, Table, TextField, Time } from '../../components/index.ts';
+import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time } from '../../components/index.ts';
 import { count, metricLabel } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
@@ -17,16 +18,44 @@ const FIELDS = [
   ['max', 'Maximum', undefined],
   ['unit', 'Unit', undefined],
 ] as const;
+const KINDS = [
+  ['', 'Automatic'],
+  ['total', 'Meter reading that only rises'],
+  ['daily', 'Total that restarts each day'],
+  ['net', 'Meter that also runs backwards'],
+  ['amount', 'Amount used in each interval'],
+  ['measurement', 'Measurement, without consumption'],
+] as const;
 const ACTIONS = ['Adjust', 'Edit', 'Remove'] as const;
 type Option = (typeof FIELDS)[number][0];
 
-export function MetricsCard({ route, name, onSaved }: { route: string; name: string; onSaved: () => void }) {
+export function useMetricViews(route: string, name: string) {
   const load = (signal: AbortSignal): Promise<MetricView[]> =>
     gateway<MetricView[]>(`/device-metrics${queryString({ device: name })}`, { signal }).catch((error: unknown) => {
       if (error instanceof ApiError && error.code === 'ACCOUNT_NOT_FOUND') return [];
       throw error;
     });
-  const metrics = useResource(route, load, REFRESH_MS);
+  return useResource(route, load, REFRESH_MS);
+}
+
+interface MetricsCardProps {
+  route: string;
+  name: string;
+  metrics: ReturnType<typeof useMetricViews>;
+  /** The last values of a device that has only imported history. Their kinds can be set. */
+  imported: Readonly<Record<string, MetricView['value']>> | undefined;
+  onSaved: () => void;
+}
+
+export function MetricsCard({ route, name, metrics, imported, onSaved }: MetricsCardProps) {
+  const importedRows =
+    imported &&
+    Object.entries(imported)
+      .filter(([, value]) => typeof value === 'number')
+      .map(([metric, value]): MetricView => {
+        const known = metrics.data?.find((view) => view.metric === metric);
+        return { device: name, metric, settings: {}, outOfRange: 0, ...known, value, raw: value };
+      });
   const [open, setOpen] = useState<{ action: (typeof ACTIONS)[number]; view?: MetricView }>();
   const [warnings, setWarnings] = useState<string[]>([]);
   const isOperator = useIsOperator();
@@ -38,13 +67,14 @@ export function MetricsCard({ route, name, onSaved }: { route: string; name: str
   const dialog = { route, onSaved: saved, onClose: () => setOpen(undefined) };
   const remove = async (): Promise<void> =>
     saved(await gateway(`${route}/metrics/remove`, { body: { metric: open?.view?.metric } }));
-  if (metrics.data?.length === 0) return null;
+  if ((importedRows ?? metrics.data)?.length === 0) return null;
   return (
     <Card
       title="Metrics"
       id="metrics"
       actions={
-        isOperator && (
+        isOperator &&
+        !imported && (
           <button type="button" class="quiet" onClick={() => setOpen({ action: 'Edit' })}>
             Add a formula
           </button>
@@ -60,7 +90,7 @@ export function MetricsCard({ route, name, onSaved }: { route: string; name: str
         {(rows) => (
           <Table
             label="Metrics"
-            rows={rows}
+            rows={importedRows ?? rows}
             rowKey={({ metric }) => metric}
             pageSize={PAGE_SIZE}
             columns={[
@@ -104,7 +134,9 @@ export function MetricsCard({ route, name, onSaved }: { route: string; name: str
           />
         )}
       </Loaded>
-      {open?.action === 'Adjust' && open.view && <AdjustDialog {...dialog} view={open.view} />}
+      {open?.action === 'Adjust' && open.view && (
+        <AdjustDialog {...dialog} isImported={imported !== undefined} view={open.view} />
+      )}
       {open?.action === 'Edit' && <FormulaDialog {...dialog} device={name} view={open.view} />}
       {open?.action === 'Remove' && (
         <FormDialog
@@ -130,30 +162,36 @@ function settingsText({ settings }: MetricView): string {
 function AdjustDialog(props: {
   route: string;
   view: MetricView;
+  isImported: boolean;
   onSaved: (changed: MetricChanged) => void;
   onClose: () => void;
 }) {
   const { metric, value, unit, settings } = props.view;
   const [edited, setEdited] = useState<Partial<Record<Option, string>>>({});
+  const [kind, setKind] = useState<(typeof KINDS)[number][0]>();
   const isShown = (option: Option): boolean => {
+    if (props.isImported) return false;
     if (option === 'label' || settings[option] !== undefined) return true;
     return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
   };
   const save = async (): Promise<void> => {
     // Sends only the edited options, so that a concurrent change to another one is kept.
-    const changes = FIELDS.flatMap(([option, label]): [Option, string | number | null][] => {
+    const changes = FIELDS.flatMap(([option, label]): [Option | 'kind', string | number | null][] => {
       const text = edited[option]?.trim();
       if (text === undefined) return [];
       if (text === '' || option === 'label' || option === 'unit') return [[option, text || null]];
       if (!Number.isFinite(Number(text))) throw new Error(`${label} must be a number, such as -0.7.`);
       return [[option, Number(text)]];
     });
+    if (kind !== undefined) changes.push(['kind', kind || null]);
     if (changes.length > 0)
       props.onSaved(await gateway(`${props.route}/metrics`, { body: { metric, ...Object.fromEntries(changes) } }));
   };
   return (
     <FormDialog title={`Adjust ${metric}`} submitLabel="Save" onSubmit={save} onClose={props.onClose}>
-      <p class="hint">Changes apply from the next reading. Empty a field to remove its setting.</p>
+      {!props.isImported && (
+        <p class="hint">Changes apply from the next reading. Empty a field to remove its setting.</p>
+      )}
       {FIELDS.filter(([option]) => isShown(option)).map(([option, label, hint]) => (
         <TextField
           key={option}
@@ -163,6 +201,15 @@ function AdjustDialog(props: {
           onInput={(text) => setEdited((old) => ({ ...old, [option]: text }))}
         />
       ))}
+      {typeof (value ?? 0) === 'number' && (
+        <SelectField
+          label="Kind of number"
+          hint="Decides how consumption is worked out, also for past readings."
+          options={KINDS}
+          value={kind ?? statedKindOf(metric, settings) ?? ''}
+          onChange={setKind}
+        />
+      )}
     </FormDialog>
   );
 }

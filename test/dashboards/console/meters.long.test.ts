@@ -1,0 +1,103 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import mqtt, { type MqttClient } from 'mqtt';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { meshTopic } from '../../../core/protocol/index.ts';
+import { eventually } from '../../support/eventually.ts';
+import { lattice, TestMesh } from '../../support/mesh.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { type Browser, launchBrowser } from '../support/browser.ts';
+import { auditPage } from '../support/page-audit.ts';
+
+const HOUR_MS = 3_600_000;
+
+describeWithPeers('kinds of meter, on the command line and in the console', ['chromium'], () => {
+  let mesh: TestMesh;
+  let client: MqttClient;
+  let browser: Browser;
+  let page: Page;
+  const startMs = Date.now() - 100 * HOUR_MS;
+
+  const run = async (...args: string[]): Promise<string> => {
+    const { stdout, stderr } = await lattice(...args, '--data', mesh.dataDir);
+    return stdout + stderr;
+  };
+  const table = (device: string): Promise<string> => run('data', 'consumption', '--device', device);
+  const publish = (device: string, hour: number, values: object) =>
+    client.publishAsync(
+      meshTopic(mesh.endpoints.site, device, 'state'),
+      JSON.stringify({ ts: startMs + hour * HOUR_MS, ...values }),
+      { qos: 1 },
+    );
+  const chart = (metric: string) => page.locator(`section[data-metric=${metric}]`);
+  const visit = (device: string) => page.goto(new URL(`/devices/${device}`, mesh.endpoints.console).href);
+
+  beforeAll(async () => {
+    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '1');
+    const { username, password } = mesh.endpoints;
+    client = await mqtt.connectAsync({ host: mesh.broker(0).host, port: mesh.broker(0).port, username, password });
+    browser = await launchBrowser();
+    page = await browser.context.newPage();
+    await page.goto(mesh.endpoints.console);
+  });
+
+  afterAll(async () => {
+    await browser?.close();
+    await client?.endAsync(true);
+    await mesh?.destroy();
+  });
+
+  it('shows a declared net meter, a glitch, and no figure for a wrong guess', async () => {
+    for (let [hour, grid] = [0, 900]; hour <= 96; grid += hour++ % 24 < 16 ? 1 : -0.5) {
+      const energy = hour === 40 || hour === 41 ? 9_999 : 110 + hour;
+      await publish('house', hour, {
+        grid,
+        energy,
+        rain: (hour % 2) / 5,
+        $declare: { roles: { grid: 'net' }, units: { grid: 'kWh' } },
+      });
+    }
+    await eventually(async () =>
+      expect(await table('house')).toMatch(
+        /glitch.*Total +96\n.*IMPORT +EXPORT +NET.*Total +64 +16 +48\n.*\? +unknown-kind.*metric set house rain --kind/s,
+      ),
+    );
+    await visit('house');
+    await chart('grid').getByText('Imported 64 kWh, exported 16 kWh').waitFor();
+    await chart('energy').getByText('wrong readings were skipped').waitFor();
+    await chart('rain').getByText('choose their kind of number').waitFor();
+    await chart('rain').scrollIntoViewIfNeeded();
+    await auditPage(page, 'meters');
+    await run('metric', 'set', 'house', 'rain', '--kind', 'amount');
+    await chart('rain').getByText('total 9.6 mm').waitFor();
+  });
+
+  it('does not count a backfill across a new offset', async () => {
+    for (const hour of [0, 1, 2]) await publish('well', hour, { energy: 500 + hour });
+    await eventually(async () =>
+      expect(await run('metric', 'set', 'well', 'energy', '--offset', '3')).toContain('offset 3'),
+    );
+    for (const hour of [3, 4, 5]) await publish('well', hour, { energy: 500 + hour });
+    await eventually(async () => expect(await table('well')).toMatch(/Total +5\n/));
+  });
+
+  it('takes the kind of an imported metric from the console', async () => {
+    const file = join(mesh.dataDir, 'utility.csv');
+    const rows = Array.from(
+      { length: 48 },
+      (_, hour) => `${new Date(startMs + hour * HOUR_MS).toISOString()},${[0.1, 0.9, 0.5][hour % 3]}`,
+    );
+    writeFileSync(file, ['Time,Energy (kWh)', ...rows].join('\n'));
+    await run('store', 'import', file, '--device', 'utility');
+    await eventually(async () => {
+      await visit('utility');
+      await page.getByRole('button', { name: 'Adjust energy' }).click({ timeout: 5_000 });
+    });
+    await page.getByLabel('Kind of number').selectOption('amount');
+    await auditPage(page, 'kind');
+    await page.getByRole('button', { name: 'Save' }).click();
+    await chart('energy').getByText('total 24 kWh').waitFor();
+    expect(await table('utility')).toMatch(/Total +24\n/);
+  });
+});
