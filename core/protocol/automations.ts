@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { alertNameSchema } from './alert-rules.ts';
 
 export const AUTOMATIONS_MAX = 100;
+export const STALE_MS_DEFAULT = 900_000;
 
 const DAY_MS = 86_400_000;
 const span = (minMs: number, days: number): z.ZodInt =>
@@ -30,7 +31,7 @@ export const automationRequestSchema = z.strictObject({
   minOnMs: span(0, 1).default(0),
   minOffMs: span(0, 1).default(0),
   maxRunMs: span(1_000, 30).optional(),
-  staleMs: span(1_000, 30).default(900_000),
+  staleMs: span(1_000, 30).default(STALE_MS_DEFAULT),
   staleMsByInput: z
     .record(z.string().max(200), span(1_000, 30))
     .optional()

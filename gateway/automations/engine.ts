@@ -10,6 +10,7 @@ import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
 import { Inputs } from './core/inputs.ts';
 import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
 import { type Output, type Snapshot, Table } from './core/table.ts';
+import { fromStored } from './rule-book.ts';
 
 const CHANNEL = 'automations';
 const STOPPED = 'Lattice was stopped';
@@ -22,11 +23,12 @@ const ACTION_MS_MAX = 10_000;
 const INPUTS_MS_MAX = 1_500;
 /** How long the switches get to confirm their safe state. It allows for one retry. */
 const SAFE_MS_MAX = 3_000;
-/**
- * After a start, saved rules wait `alone` for the KV store, or `connected` if a peer is reachable. Rules that were last read
- * `cutOff` ago may be outdated, which is reported after `reported`, so that an election does not raise an alarm.
- */
-const CONFIRM_MS = { alone: 5_000, connected: 15_000, cutOff: 8_000, reported: 60_000 };
+/** How long saved rules wait for the KV store after a start, without and with a reachable peer. */
+const START_WAIT_MS = { alone: 5_000, connected: 15_000 };
+/** Rules that were last read this long ago may be outdated. */
+const CUT_OFF_MS = 8_000;
+/** Outdated rules, and the lack of an acting gateway, are reported after this long, so that an election raises no alarm. */
+const REPORT_MS = 60_000;
 
 export interface Saved extends Snapshot {
   wallMs: number;
@@ -86,6 +88,8 @@ export class Engine {
   #confirmedMs: number | undefined;
   #suspension: string | undefined;
   #addedMs = Number.NEGATIVE_INFINITY;
+  /** When any gateway was last seen acting. */
+  #attendedMs = Number.NEGATIVE_INFINITY;
   #isStopping = false;
   #actionsInFlight = 0;
   #savedMs = 0;
@@ -118,9 +122,16 @@ export class Engine {
 
   /** Whether this gateway has rules that may have been changed or removed without its knowledge. */
   get isUnconfirmed(): boolean {
-    const { alone, connected, reported } = CONFIRM_MS;
+    const { alone, connected } = START_WAIT_MS;
     const start = this.election.isActing || !this.#peers().some(({ isUp }) => isUp) ? alone : connected;
-    return this.nowMs() >= (this.#confirmedMs === undefined ? this.#startedMs + start : this.#confirmedMs + reported);
+    return this.nowMs() >= (this.#confirmedMs === undefined ? this.#startedMs + start : this.#confirmedMs + REPORT_MS);
+  }
+
+  /** Why no automation can follow its condition, if so. */
+  get obstacle(): string | undefined {
+    const isUnattended = this.nowMs() - Math.max(this.#attendedMs, this.election.wokenMs) >= REPORT_MS;
+    if (isUnattended) return 'no gateway can send commands';
+    return this.election.isActing && !this.#isStopping ? this.#suspension : undefined;
   }
 
   get offlinePeers(): string[] {
@@ -144,18 +155,21 @@ export class Engine {
       isKnown ? saved : { ...saved, samples: [] },
       this.nowMs() - (isKnown ? Math.max(0, downMs) : SAVE_MS_MAX),
     );
-    this.#applyRules(saved.rules);
+    this.#applyRules(saved.rules.map(fromStored));
   }
 
   /**
-   * Puts each switch that has no timer of its own in its safe state, until `resume`. Only an acting gateway sends anything.
-   * Resolves when the switches have confirmed, or after SAFE_MS_MAX.
+   * Puts the switches in their safe state until `resume`, except those that `mayRunUnattended`.
+   * Only an acting gateway sends anything. Resolves when the switches have confirmed, or after SAFE_MS_MAX.
    */
   async suspend(cause: string): Promise<void> {
     this.#suspension = cause;
     // A peer that is also stopping may need this node's broker for its own last commands.
-    const isDone = (): boolean => this.#actor?.isSettled ?? this.election.hasReadyPeer(this.nowMs());
+    const isDone = (): boolean =>
+      this.#actor ? this.#actor.unsettled.length === 0 : this.election.hasReadyPeer(this.nowMs());
     await this.#tickUntil(() => isDone() && this.#actionsInFlight === 0, SAFE_MS_MAX);
+    for (const { device, output } of this.#actor?.unsettled ?? [])
+      this.#options.log.warn({ device, output }, 'a switch has not confirmed its safe state; check it');
   }
 
   resume(): void {
@@ -165,6 +179,9 @@ export class Engine {
 
   /** Hands the switches to another gateway, or else sends their safe state. Call it while the broker still delivers. */
   async stop(): Promise<void> {
+    // Just after a start, a peer that acts may not have been heard yet.
+    const hasHeard = (): boolean => this.#peers().every(({ id, isUp }) => !isUp || this.election.hasHeard(id));
+    if (!hasHeard()) await this.#tickUntil(hasHeard, READY_MS);
     this.#isStopping = true;
     // The wait shows whether the peers are alive, and are not being stopped at the same time.
     const isLast = (): boolean => !this.election.hasReadyPeer(this.nowMs());
@@ -314,7 +331,7 @@ export class Engine {
     // An actor that starts during a stop must not send `on` before the safe state.
     if (this.#isStopping && !election.hasReadyPeer(nowMs)) this.#suspension = STOPPED;
     const isAwaitingInputs = nowMs - this.#addedMs < INPUTS_MS_MAX && this.#peers().length > 0;
-    const isCutOff = nowMs - (this.#confirmedMs ?? Number.NEGATIVE_INFINITY) >= CONFIRM_MS.cutOff;
+    const isCutOff = nowMs - (this.#confirmedMs ?? Number.NEGATIVE_INFINITY) >= CUT_OFF_MS;
     this.#actor = election.isActing ? (this.#actor ?? new Actor(table, timeZone)) : undefined;
     try {
       if (this.#actor !== undefined)
@@ -327,6 +344,7 @@ export class Engine {
     this.#send({ nowMs });
     const saveMs = Math.min(SAVE_MS_MAX, ...[...this.rules.values()].map(({ staleMs }) => staleMs / 4));
     if (nowMs - this.#savedMs >= saveMs) void this.#save();
+    if (election.actor(nowMs) !== undefined) this.#attendedMs = nowMs;
     const isStarting = election.actor(nowMs) === undefined && nowMs - election.wokenMs < SILENCE_MS;
     if (this.isInUse) this.#wake(isStarting ? 100 : TICK_MS.regular);
     else this.#sleep();

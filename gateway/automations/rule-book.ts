@@ -67,7 +67,7 @@ export class RuleBook {
         {
           compare: [{ key: HEAD_KEY, target: 'modRevision', op: '=', value: head?.modRevision ?? 0 }],
           operations: [
-            rule === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: encode(rule) },
+            rule === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: toStored(rule) },
             { op: 'put', key: HEAD_KEY, value: name },
           ],
         },
@@ -82,7 +82,7 @@ export class RuleBook {
 
   async #load(signal?: AbortSignal): Promise<{ rules: Rule[]; revision: number }> {
     const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, signal && { signal });
-    const rules = keyValues.map(({ value }) => decode(value));
+    const rules = keyValues.map(({ value }) => fromStored(JSON.parse(value)));
     if (revision >= this.#revision) {
       const version = keyValues.map(({ modRevision }) => modRevision).join();
       this.#options.onRules(version === this.#version ? undefined : rules);
@@ -93,13 +93,12 @@ export class RuleBook {
 }
 
 /** A 0.3.0 gateway would misread the newer conditions. It gets one on a metric that no device has, and so keeps the safe state. */
-function encode(rule: Rule): string {
+function toStored(rule: Rule): string {
   const isNewer =
     rule.until ?? rule.staleMsByInput ?? thresholdOf(rule)?.inputs.some(({ metric }) => metric === 'battery low');
   return JSON.stringify(isNewer ? { ...rule, when: '"needs a newer Lattice" > 0', newerWhen: rule.when } : rule);
 }
 
-function decode(value: string): Rule {
-  const { newerWhen, ...rule } = JSON.parse(value) as Rule & { newerWhen?: string };
+export function fromStored({ newerWhen, ...rule }: Rule & { newerWhen?: string }): Rule {
   return newerWhen === undefined ? rule : { ...rule, when: newerWhen };
 }

@@ -26,7 +26,8 @@ import { problemOf, ruleView, switchView } from './views.ts';
 const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
 /** How long a request waits for its effect. */
 const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
-const UNCONFIRMED = 'This node has no quorum, and acts on its saved copy, which may have been changed or removed.';
+const FORMER_NAMES_MAX = 50;
+const UNCONFIRMED = 'This node has no quorum, and uses its saved copy, which may have been changed or removed.';
 
 export interface AutomationServiceOptions {
   engine: Engine;
@@ -72,14 +73,19 @@ export class AutomationService {
       .slice(0, limit);
   }
 
-  /** Faults are reported by the acting gateway only. */
+  /** Faults are reported by the acting gateway, or by all if none acts. */
   problems(): NonNullable<GatewayStatus['problems']> {
     const { engine } = this.#options;
     const { election, table, rules } = engine;
-    const faults = [...(election.isActing ? table.outputs : [])].flatMap(([key, { rule, target }]) => {
-      const reason = problemOf(engine, key);
-      return reason ? { code: 'AUTOMATION_FAULT', reason: `${reason}.`, automation: rule?.name ?? target?.device } : [];
-    });
+    const now = engine.now();
+    const faults = [...(election.isActing || engine.obstacle ? table.outputs : [])].flatMap(
+      ([key, { rule, target }]) => {
+        const reason = problemOf(engine, key, now);
+        return reason
+          ? { code: 'AUTOMATION_FAULT', reason: `${reason}.`, automation: rule?.name ?? target?.device }
+          : [];
+      },
+    );
     const unconfirmed = [...(engine.isUnconfirmed ? rules.values() : [])].map(({ name }) => ({
       code: 'AUTOMATION_UNCONFIRMED',
       reason: `The automation ${name} is unconfirmed. ${UNCONFIRMED}`,
@@ -98,7 +104,16 @@ export class AutomationService {
       device === undefined
         ? undefined
         : this.#targetOf(device, output.join(':') || undefined, by, request.deviceTimerMs);
-    const rule: Rule = { ...request, id: randomUUID(), target, onEnter, onLeave, isPaused: false, createdBy: by };
+    const rule: Rule = {
+      ...request,
+      id: randomUUID(),
+      target,
+      onEnter,
+      onLeave,
+      isPaused: false,
+      holdsStates: true,
+      createdBy: by,
+    };
     const isReported = (metric: string): boolean => [...directory.entries()].some(({ metrics }) => metric in metrics);
     for (const part of ['when', 'until'] as const)
       rule[part] &&= clarifiedWhen(rule[part].replace(/\p{Cc}/gu, ' ').trim(), isReported);
@@ -219,7 +234,8 @@ export class AutomationService {
       if (isSame && inputsFrom(rule, from, directory).length === 0) continue;
       await book.change(rule.name, { act: 'automation.move', details: { from, to } }, (rules) => {
         const known = rules.find(({ name }) => name === rule.name);
-        return known && { ...movedRule(known, rules, move), moved: { from, to } };
+        const formerNames = [...new Set([...(known?.formerNames ?? []), from])].slice(-FORMER_NAMES_MAX);
+        return known && { ...movedRule(known, rules, move), moved: { from, to }, formerNames };
       });
     }
   }

@@ -30,7 +30,7 @@ export interface TapOptions {
   directory: Directory & { entries(): Iterable<DeviceEntry> };
   engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'nowMs' | 'note'>;
   /** What this gateway has ingested from a device. */
-  liveOf: (device: string) => Pick<LiveDevice, 'shard' | 'tsMs' | 'lastSeenMs' | 'get' | 'forEachArrival'> | undefined;
+  liveOf: (device: string) => Pick<LiveDevice, 'shard' | 'lateMs' | 'get' | 'forEachArrival'> | undefined;
 }
 
 /** Passes the live readings that automations use from this gateway's ingestion to the engine. */
@@ -76,16 +76,16 @@ export class Tap {
       const used = rules.flatMap((rule) => inputsFrom(rule, device, directory));
       if (used.length === 0 || !inputs.hasRoomFor(device)) continue;
       const fields = Object.keys(metrics).filter((field) => used.some((input) => readsField(input, field, entry)));
-      // A sample from an earlier rule is outdated if the sensor has failed since.
       for (const metric of fields) {
-        const value = metrics[metric] ?? null;
-        inputs.note({ device, metric, value, atMs: engine.nowMs() - (value === null ? 0 : UNKNOWN_AGE_MS) });
+        const [value, known] = [metrics[metric] ?? null, inputs.get(device, metric)];
+        if (known === undefined) inputs.note({ device, metric, value, atMs: engine.nowMs() - UNKNOWN_AGE_MS });
+        // A sample from an earlier rule is outdated if the sensor has failed since. The stored state may lag a recent one.
+        else if (value === null && engine.nowMs() - known.atMs > AGE_MS_MAX) inputs.note({ ...known, value });
       }
       const live = liveOf(device);
-      if (live?.lastSeenMs === undefined || live.lastSeenMs - live.tsMs > AGE_MS_MAX) continue;
-      live.forEachArrival((metric, seenMs) => {
+      live?.forEachArrival((metric, seenMs) => {
         const ageMs = clock.wallMs() - seenMs;
-        if (fields.includes(metric) && metrics[metric] !== null && ageMs > -LATE.afterMs)
+        if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -LATE.afterMs)
           timed.push({ device, metric, value: live.get(metric) ?? null, atMs: engine.nowMs() - Math.max(0, ageMs) });
       });
     }

@@ -6,16 +6,20 @@ import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './c
 import type { Engine } from './engine.ts';
 
 /** Why the output under `key` needs attention. */
-export function problemOf(engine: Engine, key: string): string | undefined {
+export function problemOf(engine: Engine, key: string, now = engine.now()): string | undefined {
   const { outputs, inputs } = engine.table;
   const { fault, isStopped, isLockedOut } = outputs.get(key) ?? {};
   const rule = engine.rules.get(key);
   if (rule === undefined || rule.isPaused) return fault;
   const { name, maxRunMs = 0 } = rule;
-  const missing = inputs.missing(rule, engine.now());
+  const missing = inputs.missing(rule, now);
   const resume = `then run \`lattice automation resume ${name}\``;
   const problems = [
     fault,
+    engine.obstacle && `${name} is not running: ${engine.obstacle}`,
+    !now.isTimeKnown &&
+      (rule.cron ?? rule.between[0]) &&
+      `${name} cannot follow its schedule, since the time is not known`,
     missing.length > 0 && `${name} has ${unknownText(missing)}`,
     isStopped &&
       `${name} was stopped, because it switched too often, perhaps in a loop with another. Fix that, ${resume}`,
@@ -45,7 +49,7 @@ export function switchView(engine: Engine, target: Target): SwitchView {
 }
 
 export function ruleView(engine: Engine, rule: Rule, warnings: string[]): Automation {
-  const { id, moved, target, onEnter, onLeave, ...settings } = rule;
+  const { id, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
   return {
     ...settings,
     switch: target && switchName(target),

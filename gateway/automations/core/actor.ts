@@ -60,9 +60,11 @@ export class Actor {
     this.#timeZone = timeZone;
   }
 
-  /** Whether every switch has taken its last command. */
-  get isSettled(): boolean {
-    return [...this.#relays.values()].every(({ relay }) => relay.isSettled);
+  /** The switches that have not taken their last command. */
+  get unsettled(): Target[] {
+    return [...this.#relays].flatMap(
+      ([key, { relay }]) => (!relay.isSettled && this.#table.outputs.get(key)?.target) || [],
+    );
   }
 
   round(rules: ReadonlyMap<string, Rule>, now: Now, { isCutOff, isAwaitingInputs, suspension }: Context): Round {
@@ -89,7 +91,7 @@ export class Actor {
         time: rule && this.timeOf(rule, now),
         reported: report?.isOn,
         isSettled: this.#relays.get(key)?.relay.isSettled ?? false,
-        suspension: isProtected(target) && !before.fault && !rule?.onLeave.length ? undefined : suspension,
+        suspension: rule && mayRunUnattended(rule, before) ? undefined : suspension,
       });
       let output: Output = { ...before, ...control, target };
       const { isOn, reason, mode } = output;
@@ -148,6 +150,17 @@ export class Actor {
       return logged({ ...output, fault: undefined }, 'recovered', 'the switch obeys again', wallMs);
     return output;
   }
+}
+
+/** Whether a rule needs no safe state: it has nothing to undo, or the device's timer ends its run without breaking a limit. */
+function mayRunUnattended(
+  { target, onLeave, maxRunMs, minOffMs, cron, between }: Rule,
+  { mode, fault }: Output,
+): boolean {
+  const hasLimits = maxRunMs !== undefined || minOffMs > 0 || cron !== undefined || between.length > 0;
+  return (
+    onLeave.length === 0 && (target === undefined || (isProtected(target) && mode === 'rule' && !fault && !hasLimits))
+  );
 }
 
 export function logged(output: Output, event: AutomationEvent['event'], reason: string, wallMs: number): Output {

@@ -92,7 +92,7 @@ export function step(before: Control, situation: Situation): { control: Control;
   const active = rule?.isPaused === false ? rule : undefined;
   if (rule?.id !== before.rule?.id) Object.assign(control, { isLockedOut: false, isStopped: false, changesMs: [] });
   if (active === undefined) control.ranMs = undefined;
-  if (active === undefined || active.when !== before.rule?.when) control.breaches = [];
+  control.breaches = keptBreaches(before, active);
   const demand = active && demandOf(control, active, situation);
   const command = (isOn: boolean, reason: string): void => {
     // The first `off` starts no minimum off time, unless it stops something.
@@ -132,6 +132,14 @@ export function step(before: Control, situation: Situation): { control: Control;
   control.isEntered = active !== undefined && (control.mode === 'rule' ? control.isOn === true : before.isEntered);
   if (control.isEntered === before.isEntered) return { control, actions: [] };
   return { control, actions: (control.isEntered ? control.rule?.onEnter : control.rule?.onLeave) ?? [] };
+}
+
+/** A new condition starts afresh. A device's rename, which leaves the rule's id as it is, changes only the names. */
+function keptBreaches({ rule: old, breaches }: Control, rule: Rule | undefined): Control['breaches'] {
+  if (rule === undefined || (rule.id !== old?.id && rule.when !== old?.when)) return [];
+  const { moved } = rule;
+  if (moved === undefined || (moved.from === old?.moved?.from && moved.to === old.moved.to)) return breaches;
+  return breaches.map((each) => (each.device === moved.from ? { ...each, device: moved.to } : each));
 }
 
 const isWithinLoop = (nowMs: number) => (atMs: number) => nowMs - atMs < LOOP.withinMs;

@@ -56,6 +56,10 @@ export class Election implements Beat {
     return [...this.#beats].find(([, { isActing, atMs }]) => isActing && nowMs - atMs < SILENCE_MS)?.[0];
   }
 
+  hasHeard(peer: string): boolean {
+    return this.#beats.has(peer);
+  }
+
   /** Whether a peer could take over. */
   hasReadyPeer(nowMs: number): boolean {
     return [...this.#beats.values()].some(({ isReady, atMs }) => isReady && nowMs - atMs < READY_MS);

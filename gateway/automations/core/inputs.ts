@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
-import { type Input, isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
+import { STALE_MS_DEFAULT } from '../../../core/protocol/automations.ts';
+import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { type Directory, type Evaluation, evaluate, inputName, inputsFrom, type Samples } from './condition.ts';
 import type { Report } from './relay.ts';
@@ -15,6 +16,8 @@ export class Inputs {
   evicted = 0;
   readonly #devices = new Map<string, Map<string, Sample>>();
   readonly #directory: Directory;
+  /** Shared by the rules that are evaluated together. */
+  readonly #entries = new WeakMap<Now, Map<string, DeviceEntry | undefined>>();
 
   constructor(directory: Directory) {
     this.#directory = directory;
@@ -47,19 +50,27 @@ export class Inputs {
 
   samplesFor(rule: Rule, now: Now): Samples {
     const samples: Samples = { fresh: [], stale: [] };
+    const entries = this.#entries.get(now) ?? new Map<string, DeviceEntry | undefined>();
+    this.#entries.set(now, entries);
+    const holdsStates = rule.holdsStates ?? rule.staleMs === STALE_MS_DEFAULT;
     for (const [device, metrics] of this.#devices) {
       const inputs = inputsFrom(rule, device, this.#directory);
       if (inputs.length === 0) continue;
-      const entry = this.#directory.entry(device);
-      const staleMsOf = (input: Input): number => own(rule.staleMsByInput, inputName(input)) ?? rule.staleMs;
-      if (entry === undefined && device === rule.moved?.from) continue;
+      const entry = (): DeviceEntry | undefined => getOrCreate(entries, device, () => this.#directory.entry(device));
+      if (rule.formerNames?.includes(device) && entry() === undefined) continue;
       for (const sample of metrics.values()) {
-        const limits = inputs.filter((input) => readsField(input, sample.metric, entry ?? {})).map(staleMsOf);
+        const limits = inputs
+          .filter((input) => readsField(input, sample.metric, (input.isQuantity && entry()) || {}))
+          .map((input) => own(rule.staleMsByInput, inputName(input)));
         if (limits.length === 0) continue;
-        const value = presentValue(sample, Math.min(...limits), entry, now);
+        const staleMs = Math.min(...limits.map((ms) => ms ?? rule.staleMs));
+        // Spares the usual case the cost of building the entry.
+        const isFreshNumber = typeof sample.value === 'number' && sample.value > 1 && now.nowMs - sample.atMs < staleMs;
+        const mayHold = holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
+        const value = presentValue(sample, staleMs, mayHold ? entry() : undefined, now);
         if (value !== null) samples.fresh.push({ ...sample, value });
         // A device or a metric that was deleted is not missed.
-        else if (own(entry?.metrics, sample.metric) !== undefined) samples.stale.push(sample);
+        else if (own(entry()?.metrics, sample.metric) !== undefined) samples.stale.push(sample);
       }
     }
     return samples;

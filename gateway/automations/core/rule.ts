@@ -21,9 +21,9 @@ export interface Target {
   timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string } | undefined;
 }
 
-/** Whether the switch is known to go off without Lattice. One that also gets the plain `on` may have ignored its timer. */
-export function isProtected({ timer, commands }: Partial<Target> = {}): boolean {
-  return timer?.on.every(({ payload }) => payload !== commands?.on.payload) ?? false;
+/** Whether the switch is known to go off without Lattice. If arming takes a second command, it may have ignored that one. */
+export function isProtected(target: Target | undefined): boolean {
+  return target?.timer?.on.length === 1;
 }
 
 export type Action =
@@ -44,6 +44,10 @@ export interface Rule extends Omit<Request, 'replace' | 'switch' | 'onEnter' | '
   createdBy: string;
   /** The last rename or merge of one of its devices. */
   moved?: { from: string; to: string };
+  /** The names that its devices had before their latest renames. */
+  formerNames?: string[];
+  /** Absent in a rule of 0.3.0, whose author may have chosen `staleMs` in order to end a state. */
+  holdsStates?: true;
 }
 
 /** A metric's latest live value; null while its sensor is unavailable. `atMs` is monotonic. */

@@ -48,6 +48,7 @@ export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
 
 /** A hard limit on a device's metrics. It bounds memory when MetricBudget's lower limits fail because the CRDT state is unwritable. */
 const METRICS_MAX = 1_024;
+const LATE_MS = 30_000;
 
 // Flags for each metric's slot. An unavailable metric keeps its last value, from which Home Assistant discovery infers its type.
 const NUMBER = 1;
@@ -76,6 +77,8 @@ export class LiveDevice {
   /** Whether this process has written when its numbers go stale. */
   hasSavedFreshness = false;
   tsMs = Number.NaN;
+  /** The receive time of the last reading that was over LATE_MS old on arrival. */
+  lateMs = Number.NEGATIVE_INFINITY;
   // Uses -Infinity instead of undefined, since V8 updates a field that is always a number without allocating.
   #seenMs = Number.NEGATIVE_INFINITY;
   // These grow by `concat`, since `push` would reserve 16 more elements in each device.
@@ -101,6 +104,7 @@ export class LiveDevice {
   set lastSeenMs(seenMs: number | undefined) {
     const byMs = (seenMs ?? Number.NaN) - this.#seenMs;
     this.#arrivals = this.#arrivals.map((each, at) => (at % 2 === 0 ? each + byMs : each));
+    this.lateMs += Number.isFinite(byMs) ? byMs : 0;
     this.#seenMs = seenMs ?? Number.NEGATIVE_INFINITY;
   }
 
@@ -122,6 +126,7 @@ export class LiveDevice {
     let change = 0;
     this.#seenMs = seenMs;
     this.tsMs = batch.tsMs[index] as number;
+    if (seenMs - this.tsMs > LATE_MS) this.lateMs = seenMs;
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
       arrivals[2 * slot + 1] = nextIntervalMs(arrivals[2 * slot + 1]!, seenMs - arrivals[2 * slot]!);

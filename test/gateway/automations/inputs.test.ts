@@ -50,6 +50,14 @@ describe('until', () => {
     expect(states).toEqual([false, true, true, true, false, false]);
   });
 
+  test('stays on through a rename between its limits', async () => {
+    await start({ until: 'temperature < 20' });
+    for (const temperature of [35, 28]) await site.hold(temperature);
+    await site.settle(site.service.moveDevice('greenhouse', 'tunnel'));
+    await site.pass(2_000);
+    expect(site.toggles).toEqual([true]);
+  });
+
   test('follows a rename, with the age limit of its input', async () => {
     await start({ until: 'level@tank < 10', staleMsByInput: { 'level@tank': 5_000 } });
     await site.settle(site.service.moveDevice('tank', 'butt'));
@@ -125,6 +133,8 @@ describe('a dead sensor', () => {
     site.devices.delete('bed-1');
     site.send('bed-2', { temperature: 20 });
     await site.pass(500);
+    await site.settle(site.service.moveDevice('bed-2', 'bed-3'));
+    await site.pass(500);
     expect(site.toggles).toEqual([true, false]);
   });
 });
@@ -146,6 +156,18 @@ describe('a contact', () => {
     site.update('door', { availability: 'offline' });
     await site.hold(35);
     expect([site.toggles.length, fan()?.reason]).toEqual([4, 'no fresh reading of contact@door: safe state']);
+  });
+
+  test.each([
+    ['its own age limit', { staleMsByInput: { 'contact@door': 10_000 } }],
+    ['the age limit that a rule of 0.3.0 chose', { holdsStates: undefined as never }],
+  ])('ends at %s', async (_, change) => {
+    await startClosed('online');
+    await site.settle(
+      site.book.change('fan', { act: 'edit', details: {} }, ([rule]) => rule && { ...rule, ...change }),
+    );
+    await site.hold(35, 12_000);
+    expect(site.toggles).toEqual([true, false]);
   });
 
   test('without availability holds while its device sends anything', async () => {
@@ -192,7 +214,14 @@ describe('a new automation', () => {
 
   test.each([
     ['is stale although its device reports', () => site.pass(61_000).then(() => site.send('greenhouse', { rssi: 1 }))],
-    ['was old on arrival', () => site.send('greenhouse', { temperature: 36 }, { ageMs: 3_600_000 })],
+    [
+      'was old on arrival',
+      async () => {
+        site.send('greenhouse', { temperature: 36 }, { ageMs: 3_600_000 });
+        await site.pass(1_000);
+        site.send('greenhouse', { humidity: 50 });
+      },
+    ],
     ['has become unavailable', () => site.sendUnavailable('greenhouse', 'temperature')],
   ])('ignores a value that %s', async (_, spoil) => {
     await start();

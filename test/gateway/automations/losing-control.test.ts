@@ -26,6 +26,23 @@ describe('a clean stop', () => {
     expect(site.toggles).toEqual([true, false, true]);
   });
 
+  test('does not repeat an action that it cannot undo', async () => {
+    await running({ switch: undefined, onEnter: ['publish feeder/dose 1'] });
+    await site.shutDown(A);
+    site.boot(A);
+    await site.hold(35, 8_000);
+    expect(site.actions).toEqual(['publish feeder/dose 1']);
+  });
+
+  test('just after a start leaves the switch to the node that acts', async () => {
+    await running({}, 2);
+    const idle = site.actors[0] === A ? B : A;
+    site.kill(idle);
+    site.boot(idle);
+    await site.shutDown(idle);
+    expect(site.toggles).toEqual([true]);
+  });
+
   test('sends a safe state of on', async () => {
     await running({ safe: 'on' });
     await site.hold(20);
@@ -102,6 +119,16 @@ describe("the device's timer", () => {
     await site.pass(20_000);
     expect(site.isOn).toBe(false);
   });
+
+  test.each([{ maxRunMs: 30_000 }, { minOffMs: 1_000 }, { between: ['12:00-14:00'] }, {}])(
+    'does not outlast a stop with %j, or else an override',
+    async (limit) => {
+      await running({ deviceTimerMs: 300_000, ...limit });
+      if (Object.keys(limit).length === 0) await byHand({ state: 'on', forMs: 10_000 });
+      await site.shutDown(A);
+      expect(site.toggles).toEqual([true, false]);
+    },
+  );
 
   test('is armed and cancelled at once by an edit', async () => {
     await running({});
@@ -203,6 +230,17 @@ describe.each(['remove', 'pause'] as const)('a node that missed a %s', (verb) =>
     await site.hold(35, 8_000);
     expect(site.isOn).toBe(false);
   });
+});
+
+test.each([
+  [/not running: the disk is full/, () => void site.nodes.get(A)?.engine.suspend('the disk is full')],
+  [/not running: no gateway can send/, () => Object.assign(site, { hasBroker: false })],
+  [/the time is not known/, () => Object.assign(site, { isTimeKnown: false })],
+])('an automation that cannot act is a problem: %s', async (reason, fail) => {
+  await running({ between: ['12:00-14:00'] });
+  fail();
+  await site.hold(35, 61_000);
+  expect(site.service.problems()).toMatchObject([{ reason: expect.stringMatching(reason) }]);
 });
 
 test('a node that has never read the rules still switches by hand', async () => {

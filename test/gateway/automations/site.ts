@@ -51,6 +51,7 @@ export class Site {
   hasQuorum: (gateway: string) => boolean = () => true;
   isLost: () => boolean = () => false;
   isTimeKnown = true;
+  hasBroker = true;
   /** During a partition, the gateways on whose sides the sensor and the plug are. */
   partition: { sensor: string; plug: string } | undefined;
   readonly #disks = new Map<string, string>();
@@ -257,7 +258,7 @@ export class Site {
       if (isOn !== undefined) this.setRelay(isOn);
     };
     const effects: ConstructorParameters<typeof Engine>[0]['effects'] = {
-      use: (isNeeded) => isNeeded,
+      use: (isNeeded) => isNeeded && this.hasBroker,
       switch: async ({ ownName, commands }, isOn) => {
         if (ownName === 'plug') command(isOn);
         else this.others.set(commands?.on.topic, isOn);
