@@ -74,6 +74,11 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     return isTaken;
   }
 
+  isDeviceList(topic: string): boolean {
+    const isList = topic.endsWith('/bridge/devices') && !topic.startsWith('mesh/');
+    return isList && this.#mayPublish(topic) && this.#fastPath.recorder.shardOf(topic) !== NO_SHARD;
+  }
+
   chunkDone(): boolean {
     this.#fastPath.chunkDone();
     if (this.#hasTaken) this.connection.client._keepaliveTimer?.refresh();

@@ -1,4 +1,6 @@
+import { asBuffer } from '../../../core/bytes/index.ts';
 import { type ConnectSummary, checkConnect, isMqtt5Connect } from './connect.ts';
+import { DEVICE_LIST_FACTOR, shortenDeviceList, topicAt } from './device-list.ts';
 import type { PacketInterceptor } from './packet-interceptor.ts';
 import { CONNECT, checkBody, checkFirstByte, DISCONNECT } from './packets.ts';
 import { malformed, tooLarge, type Violation } from './violation.ts';
@@ -20,6 +22,7 @@ export interface ScanResult {
 }
 
 const PARTIAL_BYTES_MIN = 256;
+const PUBLISH = 3;
 
 /**
  * Splits a client's byte stream into MQTT packets and validates them. Does no I/O, and the result is independent of chunk
@@ -71,8 +74,9 @@ export class PacketScanner {
     if (this.#partialBytes > 0) {
       at = this.#completePartial(chunk);
       if (this.#partialBytes > 0 || this.#violation !== undefined) return at;
-      const packet = this.#partial as Buffer;
+      const packet = this.#fitted(this.#partial as Buffer);
       this.#partial = undefined;
+      if (packet === undefined) return at;
       if (!this.#isTaken(packet, 0)) {
         if (!this.#checkPacket(packet, 0)) return at;
         runs.push(packet.subarray(0, this.#packetBytes));
@@ -85,6 +89,12 @@ export class PacketScanner {
     while (at < chunk.length) {
       const header = this.#readHeader(chunk, at, chunk.length);
       if (header !== 'whole' || at + this.#packetBytes > chunk.length) break;
+      if (this.#isOversized) {
+        if (at > runStart) runs.push(chunk.subarray(runStart, at));
+        // Continues as with a split packet.
+        this.#keep(chunk, at, ++at);
+        return at + this.#scan(chunk.subarray(at), runs);
+      }
       if (this.#isTaken(chunk, at)) {
         if (at > runStart) runs.push(chunk.subarray(runStart, at));
         at += this.#packetBytes;
@@ -124,7 +134,10 @@ export class PacketScanner {
   #keep(chunk: Uint8Array, start: number, end: number): void {
     const needed = this.#partialBytes + (end - start);
     if (this.#partial === undefined || this.#partial.length < needed) {
-      const doubled = Math.min(2 * (this.#partial?.length ?? 0), this.#limits.packetBytesMax);
+      const doubled = Math.min(
+        2 * (this.#partial?.length ?? 0),
+        Math.max(this.#limits.packetBytesMax, this.#packetBytes),
+      );
       const grown = Buffer.allocUnsafeSlow(Math.max(PARTIAL_BYTES_MIN, doubled, needed));
       this.#partial?.copy(grown, 0, 0, this.#partialBytes);
       this.#partial = grown;
@@ -151,13 +164,40 @@ export class PacketScanner {
         else if (byte === 0 && digit > 0 && this.isMqtt5)
           return this.#violate(malformed('MQTT-1.5.5-1', 'The remaining length is not minimally encoded'));
         const bytesMax = connected ? this.#limits.packetBytesMax : this.#limits.connectPacketBytesMax;
-        if (this.#packetBytes <= bytesMax) return 'whole';
+        if (this.#packetBytes <= bytesMax || (connected && this.#mayBeDeviceList(bytes, start, end))) return 'whole';
         return this.#violate(
           tooLarge(this.#packetBytes, connected ? 'packetBytesMax' : 'connectPacketBytesMax', bytesMax),
         );
       }
     }
     return this.#violate(malformed('MQTT-4.8.0-1, section 2.2.3', 'The remaining length has more than four bytes'));
+  }
+
+  get #isOversized(): boolean {
+    return this.#packetBytes > this.#limits.packetBytesMax && this.#phase === 'open';
+  }
+
+  #mayBeDeviceList(bytes: Uint8Array, start: number, end: number): boolean {
+    if ((bytes[start] as number) >> 4 !== PUBLISH || this.interceptor?.isDeviceList === undefined) return false;
+    if (this.#packetBytes > DEVICE_LIST_FACTOR * this.#limits.packetBytesMax) return false;
+    const topic = topicAt(asBuffer(bytes).subarray(start, end), this.#headerBytes);
+    return topic === undefined || this.interceptor.isDeviceList(topic);
+  }
+
+  /** A reassembled packet within the limit; undefined after a violation. */
+  #fitted(bytes: Buffer): Buffer | undefined {
+    if (!this.#isOversized) return bytes;
+    if (this.#readHeader(bytes, 0, this.#packetBytes) !== 'whole' || !this.#checkPacket(bytes, 0)) return undefined;
+    const { packetBytesMax } = this.#limits;
+    const packet = shortenDeviceList(
+      bytes.subarray(0, this.#packetBytes),
+      this.#headerBytes,
+      this.isMqtt5,
+      packetBytesMax,
+    );
+    if (packet === undefined) this.#violate(tooLarge(this.#packetBytes, 'packetBytesMax', packetBytesMax));
+    else this.#readHeader(packet, 0, packet.length);
+    return packet;
   }
 
   #isTaken(bytes: Uint8Array, start: number): boolean {

@@ -1,0 +1,71 @@
+import { propertiesEnd } from '../../properties/index.ts';
+
+/*
+ * zigbee2mqtt publishes its devices as one message of several kB each, mostly help texts, and disconnecting it for that would stop
+ * all its readings. Journals and links cannot carry more than the packet limit, so a longer list is cut to the keys that matter.
+ */
+
+/** How many times the packet limit a list may have as it arrives. */
+export const DEVICE_LIST_FACTOR = 8;
+// biome-ignore format: a table
+const KEYS = [
+  'friendly_name', 'ieee_address', 'software_build_id', 'definition', 'vendor', 'model', 'exposes', 'features', 'type', 'property',
+  'unit', 'category', 'access', 'values', 'value_on',
+];
+const [QUOTE, BACKSLASH, OPEN, CLOSE, LIST] = Buffer.from('"\\{}[');
+
+/** The topic of a PUBLISH whose body starts at `at`; undefined until `bytes` has all of it. */
+export function topicAt(bytes: Buffer, at: number): string | undefined {
+  const end = at + 2 + (at + 2 <= bytes.length ? bytes.readUInt16BE(at) : 0);
+  return end <= bytes.length ? bytes.toString('utf8', at + 2, end) : undefined;
+}
+
+/** Shortens a valid PUBLISH packet. Undefined if it holds no list of devices, or still exceeds `bytesMax`. */
+export function shortenDeviceList(
+  packet: Buffer,
+  bodyStart: number,
+  isMqtt5: boolean,
+  bytesMax: number,
+): Buffer | undefined {
+  const first = packet[0] as number;
+  const idEnd = bodyStart + 2 + packet.readUInt16BE(bodyStart) + (first & 0b110 ? 2 : 0);
+  const payloadStart = isMqtt5 ? propertiesEnd(packet, idEnd) : idEnd;
+  const list = shortened(packet.subarray(payloadStart), bytesMax - payloadStart);
+  if (list === undefined) return undefined;
+  const header = [first];
+  for (let rest = payloadStart - bodyStart + list.length; rest > 0; rest >>= 7)
+    header.push(rest > 0x7f ? (rest & 0x7f) | 0x80 : rest);
+  return Buffer.concat([Buffer.from(header), packet.subarray(bodyStart, payloadStart), list]);
+}
+
+/** Parses one device at a time, since the whole list would take many times its size in memory. */
+function shortened(list: Buffer, bytesMax: number): Buffer | undefined {
+  const devices: string[] = [];
+  let [depth, start, bytes] = [0, 0, 1];
+  for (let at = 0; at < list.length; at++) {
+    const byte = list[at];
+    if (byte === QUOTE) at = stringEnd(list, at);
+    else if (byte === OPEN && depth++ === 0) start = at;
+    else if (byte === CLOSE && --depth === 0) {
+      const device = at - start < bytesMax && shortenedDevice(list.toString('utf8', start, at + 1));
+      bytes += Buffer.byteLength(device || '') + 1;
+      if (!device || bytes > bytesMax) return undefined;
+      devices.push(device);
+    }
+  }
+  return list[0] === LIST && depth === 0 && devices.length > 0 ? Buffer.from(`[${devices}]`) : undefined;
+}
+
+function stringEnd(bytes: Buffer, start: number): number {
+  let at = start + 1;
+  while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1;
+  return at;
+}
+
+function shortenedDevice(text: string): string | undefined {
+  try {
+    return JSON.stringify(JSON.parse(text), KEYS);
+  } catch {
+    return undefined;
+  }
+}

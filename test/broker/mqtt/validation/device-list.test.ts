@@ -1,0 +1,52 @@
+import fc from 'fast-check';
+import { generate } from 'mqtt-packet';
+import { expect, test } from 'vitest';
+import { PacketScanner } from '../../../../broker/mqtt/validation/scanner.ts';
+
+const TOPIC = 'zigbee2mqtt/bridge/devices';
+const PING = generate({ cmd: 'pingreq' });
+const listOf = (names: string[], description?: string) =>
+  JSON.stringify(names.map((name) => ({ friendly_name: name, description })));
+const publish = (payload: string, protocolVersion = 4, qos: 0 | 1 = 0, topic = TOPIC) =>
+  generate({ cmd: 'publish', topic, payload, qos, messageId: 1, retain: true, dup: false }, { protocolVersion });
+
+function scan(bytes: Buffer, chunkBytes: number, protocolVersion: 4 | 5 = 4): Buffer | string {
+  const scanner = new PacketScanner({ packetBytesMax: 1_000, connectPacketBytesMax: 100 });
+  scanner.feed(generate({ cmd: 'connect', clientId: 'a', protocolVersion }));
+  scanner.interceptor = { take: () => false, chunkDone: () => true, isDeviceList: (topic) => topic === TOPIC };
+  const all: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += chunkBytes) {
+    const { runs, violation } = scanner.feed(bytes.subarray(at, at + chunkBytes));
+    if (violation !== undefined) return violation.error.code;
+    all.push(...runs);
+  }
+  return Buffer.concat(all);
+}
+
+test('shortens a list over the limit and no other, however it is split', () => {
+  const names = fc.array(fc.string({ unit: fc.constantFrom(...'ü"\\{}[,') }), { minLength: 2, maxLength: 10 });
+  fc.assert(
+    fc.property(
+      names,
+      fc.integer({ min: 1, max: 9_000 }),
+      fc.constantFrom(4, 5),
+      fc.constantFrom(0, 1),
+      (list, chunkBytes, version, qos) => {
+        const around = (payload: string) =>
+          Buffer.concat([PING, publish(payload, version, qos), publish(listOf(list, 'x'), version)]);
+        expect(scan(around(listOf(list, 'x'.repeat(600))), chunkBytes, version)).toEqual(around(listOf(list)));
+      },
+    ),
+    { seed: 1 },
+  );
+});
+
+test.each([
+  ['another topic', publish(listOf(['a', 'b'], 'x'.repeat(600)), 4, 0, 'other')],
+  ['no list', publish('x'.repeat(2_000))],
+  ['a truncated list', publish(listOf(['a', 'b'], 'x'.repeat(600)).slice(0, -9))],
+  ['a list that stays too long', publish(listOf(Array(99).fill('a')))],
+  ['a list of over eight times the limit', publish(listOf(Array(20).fill('a'), 'x'.repeat(600)))],
+])('refuses %s', (_, packet) => {
+  for (const chunkBytes of [1, 100, 99_999]) expect(scan(packet, chunkBytes)).toBe('PACKET_TOO_LARGE');
+});
