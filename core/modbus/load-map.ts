@@ -1,5 +1,5 @@
-import { isUtf8 } from 'node:buffer';
 import { readFileSync, statSync } from 'node:fs';
+import { decodeText } from '../bytes/index.ts';
 import { parseConfig } from '../config/index.ts';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import { type RegisterMap, registerMapSchema } from './map.ts';
@@ -21,14 +21,6 @@ export function loadMap(nameOrFile: string): RegisterMap {
       remedy: `Give a YAML file, or a shipped map: ${Object.keys(SHIPPED_MAPS).join(', ')}.`,
     });
   }
-  const text = textOf(bytes).replace(/\r\n?/g, '\n');
+  const text = decodeText(bytes);
   return parseConfig(text, registerMapSchema, nameOrFile, 'CONFIG_INVALID', { withLines: true });
-}
-
-/** Windows editors also save UTF-16, or Latin-1 for a unit such as °C. */
-function textOf(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2);
-  if (mark === 'fffe' || mark === 'feff')
-    return new TextDecoder(mark === 'fffe' ? 'utf-16le' : 'utf-16be').decode(bytes);
-  return bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1');
 }
