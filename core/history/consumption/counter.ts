@@ -41,6 +41,8 @@ export interface CounterOptions {
 const OVERNIGHT_MS = 6 * 3_600_000;
 /** The kind is checked once in each such period. */
 const CHECK_MS = 6 * 3_600_000;
+const REACH_PER_READING = 32;
+const SLICE = 1_000;
 
 export class Counter {
   readonly #emit: (usage: Usage) => void;
@@ -55,6 +57,8 @@ export class Counter {
   /** The last of a row of equal readings, which is queued when the row ends. */
   #repeat: Sample | undefined;
   #descent = 0;
+  /** The last fall that no glitch explained, and the readings since. */
+  #unexplained = { depth: 0, age: 0 };
   /** The days that were last looked up, since time zone rules are slow. */
   #days: TimeRange[] = [];
   /** Whether a daily total has passed midnight without restarting, as when the device's clock is behind. */
@@ -78,15 +82,19 @@ export class Counter {
     this.#advance(false);
   }
 
-  end(): void {
+  /** Counts the readings that are held back. Yields between slices of that work, so that the caller can do something else. */
+  *end(): Generator<void> {
     if (this.#repeat !== undefined) this.#ahead.push(this.#repeat);
-    this.#advance(true);
-    while (this.#settled < this.#kept.length - 1) this.#count();
+    while (this.#next < this.#ahead.length) yield this.#advance(true);
+    while (this.#settled < this.#kept.length - 1) {
+      this.#count();
+      if (this.#settled % SLICE === 0) yield;
+    }
   }
 
   #advance(isEnd: boolean): void {
     const [ahead, kept] = [this.#ahead, this.#kept];
-    while (this.#next < ahead.length) {
+    for (let left = SLICE; left > 0 && this.#next < ahead.length; left--) {
       const sample = ahead[this.#next] as Sample;
       const last = kept.at(-1);
       const canJudge = isEnd || !isInWindow(ahead, this.#next, ahead.length - 1);
@@ -124,6 +132,7 @@ export class Counter {
       doubt: doubt && (wrong ?? []).reduce(mergeDoubts, doubt),
     };
     this.#kept.push(point);
+    this.#unexplained.age++;
     return point;
   }
 
@@ -137,7 +146,7 @@ export class Counter {
     const isRestart = this.#isRestartDue && low.value < top.value / 2;
     const size = (this.#ahead[this.#next - 1] as Sample).value - low.value;
     const isSlight = depth <= jitterMax(top.value, pace.step / 8);
-    const glitch = isSlight ? undefined : glitchAtFall(this.#around(), pace);
+    const glitch = isSlight ? undefined : this.#search(depth, pace);
     const following = this.#ahead.slice(this.#next, this.#next + 3).find(({ value }) => value !== low.value)?.value;
     const fall = { kept: this.#kept, low, following, size, glitch, step: (glitch ?? pace).step };
     const point = this.#accept(
@@ -148,6 +157,18 @@ export class Counter {
     if (depth <= jitterMax(top.value, pace.step)) point.note = 'jitter';
     else Object.assign(point, { value: low.value, run: point.run + 1 }, isRestart && { isRestart, note: 'reset' });
     if (isRestart) this.#isRestartDue = false;
+  }
+
+  /** Soon after a failed search, a similar fall gets a short one, so that a metric that keeps falling takes linear time. */
+  #search(depth: number, pace: Pace): Glitch | undefined {
+    const { depth: lastDepth, age } = this.#unexplained;
+    const glitch = glitchAtFall(
+      this.#around(),
+      pace,
+      Math.min(WINDOW.readingsMax, REACH_PER_READING * age * Math.max(1, depth / lastDepth / 4)),
+    );
+    if (glitch === undefined) this.#unexplained = { depth: Math.max(depth, lastDepth * 0.99 ** age), age: 0 };
+    return glitch;
   }
 
   /** Restarts a daily total at midnight, unless the device is still counting yesterday. */

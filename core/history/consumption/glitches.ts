@@ -38,6 +38,7 @@ export interface Glitch {
 /** A step of this many usual ones is a leap, whatever else happens. */
 const LEAP = 5;
 const HUGE = 100;
+const LONG = 64;
 /** A search ends after this many further breaks, which limits the time that noise takes. */
 const BREAKS_MAX = 500;
 /** The same for the stretches that it examines. */
@@ -49,8 +50,8 @@ export const jitterMax = (total: number, step: number): number => Math.min(2 * s
 const isMirrored = (one: number, other: number): boolean =>
   Math.abs(one + other) <= Math.min(Math.abs(one), Math.abs(other)) / 2;
 
-/** The shortest glitch that explains a fall of a rising total. */
-export function glitchAtFall(around: Surroundings, pace: Pace): Glitch | undefined {
+/** The shortest glitch that explains a fall of a rising total, looking at most `reach` readings away. */
+export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): Glitch | undefined {
   const { kept, ahead, next, untilMs = Number.POSITIVE_INFINITY } = around;
   const last = kept.length - 1;
   const top = (kept[last] as Point).value;
@@ -74,15 +75,18 @@ export function glitchAtFall(around: Surroundings, pace: Pace): Glitch | undefin
     )
       return;
     candidates++;
-    const glitch = checked(around, from, to);
+    let glitch = checked(around, from, to);
+    // Many readings are dropped only for leaps that stand out from the whole window, not just from a quiet hour.
+    if (last - from + to - next > LONG) glitch &&= checked(around, from, to, WINDOW.readingsMax);
     if (glitch !== undefined) [best, lengthMin] = [glitch, last - from + to - next];
   };
   consider(lastAtMost(around, low), next);
   // The meter may come back a little lower.
   if (best === undefined)
     consider(lastAtMost(around, low + Math.min(2 * pace.step, Math.abs(low) / 100, fall / 10)), next);
-  if (best === undefined) consider(lastMirror(around, fall), next);
-  for (let to = next + 1; to - next <= lengthMin && isInWindow(ahead, next, to); to++) {
+  if (best === undefined)
+    consider(lastMirror({ ...around, settled: Math.max(around.settled, last - reach) }, fall), next);
+  for (let to = next + 1; to - next <= Math.min(lengthMin, reach) && isInWindow(ahead, next, to); to++) {
     const { value, timeMs } = ahead[to] as Sample;
     const before = (ahead[to - 1] as Sample).value;
     if (timeMs >= untilMs || breaks > BREAKS_MAX) break;
@@ -94,7 +98,7 @@ export function glitchAtFall(around: Surroundings, pace: Pace): Glitch | undefin
     lowest = Math.min(lowest, value);
     // Only the likeliest ends of a long stretch of noise are examined.
     const isLikely = isLowest || (isBack && (before < top || isMirrored(-fall, value - before)));
-    if (candidates >= (isLikely ? 4 : 1) * CANDIDATES_MAX) continue;
+    if (candidates >= Math.min(reach / CANDIDATES_MAX, (isLikely ? 4 : 1) * CANDIDATES_MAX)) continue;
     const from = isBack ? last : lastAtMost(around, value);
     if (from !== undefined && (isLikely || value < before || before < (kept[from] as Point).value)) consider(from, to);
   }
@@ -124,10 +128,15 @@ function lastMirror(around: Surroundings, fall: number): number | undefined {
 }
 
 /** The stretch as a glitch, if both its edges are falls or leaps, and the meter carries on from where it was. */
-function checked({ kept, ahead, next, untilMs }: Surroundings, from: number, to: number): Glitch | undefined {
+function checked(
+  { kept, ahead, next, untilMs }: Surroundings,
+  from: number,
+  to: number,
+  stepsMax?: number,
+): Glitch | undefined {
   const [before, top, low, after] = [kept[from], kept.at(-1), ahead[next], ahead[to]] as [Point, Point, Sample, Sample];
   const [firstWrong, lastWrong] = [kept[from + 1] ?? low, to > next ? (ahead[to - 1] as Sample) : top];
-  const pace = paceOf(kept, from, -1, false);
+  const pace = paceOf(kept, from, -1, false, stepsMax);
   pace.step = Math.max(pace.step, stepAhead(ahead, to, false));
   const isLong = kept.length - 1 - from + to - next > 3 || top.note === 'glitch';
   const rise = after.value - before.value;
@@ -135,8 +144,8 @@ function checked({ kept, ahead, next, untilMs }: Surroundings, from: number, to:
   /** `height` is how far the wrong readings are from the true ones on that side. */
   const isEdge = (one: Sample, other: Sample, height: number, leapMin: number): boolean => {
     const [leap, usual] = [other.value - one.value, usualChange(pace, one, other)];
-    if (leap < 0 || (usual > 0 && leap > leapMin * usual)) return true;
-    if (one.value > before.value || other.value < after.value) return leap > 3 * usual;
+    if (leap < 0 || (usual > 0 && leap > Math.max(leapMin, leap < height / 10 ? HUGE : 0) * usual)) return true;
+    if (one.value > before.value || other.value < after.value) return leap > 3 * usual && leap >= height / 2;
     if (isLong && leap <= 2 * usual) return false;
     // A daily total has no reason to restart within its day.
     const isUnusual = leap > 2 * usual || (untilMs !== undefined && other === after);

@@ -1,4 +1,5 @@
 /* Reads what a metric's consumption depends on from a store. The other files of this folder do no I/O. */
+import { setImmediate as pause } from 'node:timers/promises';
 import { isRescaled, type NumberKind, ROLLUP_LEVELS, rawFieldOf, rollupField } from '../../protocol/index.ts';
 import { type Periods, periodsOf } from '../periods.ts';
 import { ALL_TIME } from '../selection.ts';
@@ -32,6 +33,7 @@ export async function* consumptionOf(source: Source, query: ConsumptionQuery): A
     isNet: kind === 'net',
     calibrations,
     isGuess,
+    pause,
   });
 }
 

@@ -30,7 +30,8 @@ export interface Fall {
 export function doubtOf({ kept, low, following, size, descent, step, glitch }: Fall): Doubt | undefined {
   const top = kept.at(-1) as Point;
   const weighing = (weight: number): Doubt => ({ weight, size: Math.min(size, 5 * step || size), descent });
-  const isNoise = size <= NOISE * Math.abs(top.value) && (step === 0 || size <= step / 2 || following === top.value);
+  const isCorrected = (following ?? low.value) >= top.value || (glitch !== undefined && descent === 1);
+  const isNoise = size <= NOISE * Math.abs(top.value) && (step === 0 || size <= step / 2 || isCorrected);
   if (isNoise && descent < 3) return { weight: 0, size: 0, descent };
   if (glitch !== undefined) {
     const level = (kept[glitch.from] as Point).value;

@@ -23,6 +23,8 @@ export interface TotalOptions extends Omit<CounterOptions, 'scale'> {
   calibrations?: readonly Calibration[] | undefined;
   /** Whether only its name makes the metric a total. */
   isGuess?: boolean | undefined;
+  /** Awaited during long computations, to keep the event loop responsive. */
+  pause?: () => Promise<void>;
 }
 
 /** `raw` is a single reading's value before calibration, if that is stored. */
@@ -82,7 +84,7 @@ function calibrationOf(all: readonly Calibration[], raw: number, value: number):
 /** Counts the meter's own register at the present scale, so that a change of calibration is not taken for consumption. */
 async function* usagesOf(
   pages: TotalPages,
-  { calibrations: all = [], days, isNet }: TotalOptions,
+  { calibrations: all = [], days, isNet, pause }: TotalOptions,
 ): AsyncGenerator<Usage[]> {
   const usages: Usage[] = [];
   const present = all.at(-1)?.scale ?? 1;
@@ -98,7 +100,7 @@ async function* usagesOf(
       const { scale = 1, offset = 0 } =
         (raw === undefined ? undefined : calibrationOf(all, raw, last)) ?? calibration ?? {};
       if ((calibrationAt(all, lastMs)?.formula ?? calibration?.formula) !== calibration?.formula) {
-        counter.end();
+        for (const _ of counter.end()) await pause?.();
         counter = start();
         usages.push({ fromMs: lastMs, toMs: summary.timeMs, amount: 0, note: 'jump' });
       }
@@ -115,7 +117,7 @@ async function* usagesOf(
     }
     yield usages.splice(0);
   }
-  counter.end();
+  for (const _ of counter.end()) await pause?.();
   yield usages;
 }
 

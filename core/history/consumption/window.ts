@@ -63,6 +63,7 @@ export function paceOf(
 ): Pace {
   let [first, second, third, count, sum, spanMs] = [0, 0, 0, 0, 0, 0];
   for (let at = start + side; count < stepsMax && isInWindow(points, start, at); at += side) {
+    if (Math.abs(at - start) > 2 * stepsMax) break;
     const from = points[Math.min(at, at - side)] as Point;
     const to = points[Math.max(at, at - side)] as Point;
     if (to.note !== undefined && to.note !== 'estimated') continue;

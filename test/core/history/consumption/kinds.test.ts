@@ -3,6 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { Counter } from '../../../../core/history/consumption/counter.ts';
 import { WINDOW } from '../../../../core/history/consumption/window.ts';
 import { eventLine, readEvents } from '../../../../core/history/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { SEED } from '../../../support/seed.ts';
 import { collect } from '../collect.ts';
 import { consumption, DAY_MS, HOUR_MS, type Reading, START_MS } from './site.ts';
 
@@ -61,6 +63,12 @@ describe('a total whose kind is guessed', () => {
     ['different low values', [110, 110.05, 110.1, 11, 90, 0, 45, 110.3, 110.35], 0.35, 'outage'],
     ['a glitch that ends a little lower', [110, 110.05, 110.1, 151, 151, 110.09, 110.15], 0.15, 'glitch'],
     ['a huge glitch at night', [2_702.1, 2_702.7, 2_702.7, 705_389.44, 10_733_178.44, 2_702.7], 0.6, 'glitch'],
+    [
+      'frequent slips in the last digits',
+      series(61, (at) => 300 + at / 100 + ([0, 0, 0.03, 0, 0, -0.03][at % 6] ?? 0)),
+      0.6,
+      'glitch',
+    ],
     ['high, then low', [110, 110.05, 110.1, 9_999, 9_999, 0, 0, 110.3, 110.35], 0.35, 'glitch'],
     ['low, then high', [110, 110.05, 110.1, 0, 0, 9_999, 9_999, 110.3, 110.35], 0.35, 'outage'],
     ['a glitch in every third reading', series(62, (at) => (at % 3 === 2 ? 151.2 : 110 + at / 20)), 3.05, 'glitch'],
@@ -158,6 +166,34 @@ describe('a backfill across a new calibration is no consumption', () => {
   it.each([500, -500])('from rollups, with an offset of %d', async (offset) =>
     expect(await backfill(101, 1, offset, true)).toEqual([100]),
   );
+});
+
+it('keeps the days between resets of a meter whose load comes in bursts', async () => {
+  const random = seededRandom(SEED);
+  let [total, sum, isOn] = [0, 0, false];
+  const readings = Array.from({ length: 20_000 }, (_, at): Reading => {
+    if (random.next() < (isOn ? 0.2 : 0.003)) isOn = !isOn;
+    const step = at % 1_440 === 0 ? 0 : isOn ? 50 : 2;
+    [total, sum] = [step && total + step, sum + step];
+    return [START_MS + at * 60_000, total];
+  });
+  expect((await consumption(readings, { request: { every: '1mo' } })).amounts).toEqual([sum]);
+});
+
+it('looks at each reading of a falling metric a limited number of times', () => {
+  let looks = 0;
+  const counter = new Counter(() => {});
+  for (let at = 0; at < 5_000; at++) {
+    counter.add({
+      timeMs: at * 1_000,
+      get value() {
+        looks++;
+        return 1e6 - at;
+      },
+    });
+  }
+  Array.from(counter.end());
+  expect(looks / 5_000).toBeLessThan(500);
 });
 
 it('holds back a limited number of readings', () => {
