@@ -38,7 +38,8 @@ export function setMetric(device: string, metric: string, options: Options): Pro
 
 export function clearMetric(device: string, metric: string, options: Options): Promise<number> {
   const named = SETTABLE.filter((name) => options[name] === true);
-  const cleared = (named.length > 0 ? named : SETTABLE).map((name) => [name, null]);
+  // Clearing `counter` clears the kind too, and a gateway of 0.3.0 rejects `kind`.
+  const cleared = (named.length > 0 ? named : SETTABLE.filter((name) => name !== 'kind')).map((name) => [name, null]);
   return change(device, { metric, ...Object.fromEntries(cleared) }, options);
 }
 
