@@ -152,10 +152,11 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByLabel('Quantity or metric').selectOption('any temperature');
     await page.getByLabel('Operator').selectOption('>=');
     await page.getByLabel('Add a device').selectOption('freezer');
+    await type('Until', 'any temperature < -18');
     await audit('edit-rule');
     await press(button('Save rule'));
     await page
-      .locator('table[aria-label="Rules"] tr', { hasText: /any temperature >= -15.*1 firing.*freezer/ })
+      .locator('table[aria-label="Rules"] tr', { hasText: /any temperature >= -15 until .* < -18.*1 firing.*freezer/ })
       .waitFor();
     await eventually(() => expect(notifications[2]).toMatchObject({ when: 'any temperature >= -15', state: 'firing' }));
   });
