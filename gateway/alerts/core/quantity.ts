@@ -58,6 +58,10 @@ const NOT_PERCENT =
 const VOLTAGE = /_(?:m_?v|volts?|voltage)(?:_?\d+)?$/;
 /** The LoRaWAN decoders, which pass on whatever a device's codec calls `battery`. */
 export const LORAWAN = /^(?:ttn|chirpstack)$/;
+/** An event, such as a button's press, never reports its end. */
+const EVENT = word(
+  '(?:actions?|clicks?|events?|button|btn|pressed|(?:long)?push|gesture|scene|trigger|cmd|command|code|(?:rf|ir)_?received)\\d*',
+);
 const TWO_STATES =
   /(?:^|_)(?:contact|door|window|reed|float|switch|relay|input|open|closed|leak|flood|motion|occupancy|presence|state|mode|full|empty|low)(?:_?\d+)?$/;
 /** Ecowitt's battery levels, from 0 to 5. */
@@ -146,6 +150,7 @@ export function isOptional(entry: Pick<DeviceEntry, 'metrics' | 'settings'> | un
 export function isHeldState(field: string, value: MetricValue | null, notes: FieldNotes = {}): boolean {
   // A formula's result is as old as the measurements that it was computed from.
   if (value === null || own(notes.settings, field)?.formula !== undefined) return false;
+  if (EVENT.test(wordsOf(field))) return false;
   if (typeof value === 'boolean') return true;
   if (quantityOf(field, notes) !== undefined || own(notes.units, field) !== undefined) return false;
   if (typeof value === 'string' || own(notes.roles, field) === 'state') return true;

@@ -104,3 +104,11 @@ it('distinguishes states from measurements', () => {
   const held = Object.entries(fields).filter(([field, value]) => isHeldState(field, value, notes));
   expect(held.map(([field]) => field)).toEqual(['contact', 'mode', 'float_switch']);
 });
+
+it.each(['action', 'click', 'Button1.Action', 'input_event.0.event', 'longpush_0', 'RfReceived.Data'])(
+  'does not hold the event %s',
+  (field) => {
+    for (const value of ['single', true])
+      expect(isHeldState(field, value, { roles: { [field]: 'state' } })).toBe(false);
+  },
+);
