@@ -112,3 +112,13 @@ test.each<[string, (fields: object) => object]>([
     { seed: 1 },
   );
 });
+
+test.each([
+  [0, true, undefined],
+  [0, false, 0],
+  [15, true, 15],
+])("reads a Shelly's battery level %i with external power %s as %s", (percent, present, stored) => {
+  const status = { id: 0, battery: { V: 0.43, percent }, external: { present } };
+  const [update] = decoder()('shellyplusht/status/devicepower:0', status);
+  expect(update?.reading?.metrics['battery']).toBe(stored);
+});

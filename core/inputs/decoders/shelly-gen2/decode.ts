@@ -97,7 +97,11 @@ function notificationReports(device: string, { method, params }: JsonObject, isM
 /** Converts a component's status to fields. Components without an id are services, such as `sys`, `cloud` and `mqtt`. */
 function componentFields(component: string, status: unknown, isMeter: boolean): Field[] {
   const [type, id] = component.split(':');
+  const { battery, external } = asObject(status);
+  // A sensor on USB power reports an empty battery compartment as 0%.
+  const lacksBattery = asObject(external)['present'] === true && asObject(battery)['percent'] === 0;
   return leavesOf(status).flatMap(({ source: field, value }): Field[] => {
+    if (lacksBattery && field.startsWith('battery.')) return [];
     const phase = /^[abcn]_/.test(field) ? `${field[0]}.` : '';
     const [name, unit] = QUANTITIES.get(field.slice(phase.length)) ?? QUANTITIES.get(`${type}.${field}`) ?? [];
     const source = `${component}.${field}`;
