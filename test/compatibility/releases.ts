@@ -6,10 +6,11 @@ import { join } from 'node:path';
 export const RELEASES: Record<string, string> = {
   '0.1.0': '2870be8',
   '0.2.0': 'ed01b6fe',
+  '0.3.0': 'dbc86dfd',
 };
 
-type Archive = 'data.tar.gz' | 'serve.tar.gz' | 'serve-encrypted.tar.gz';
-type Fixture = Archive | 'surface.json' | 'outputs.json' | 'site.backup';
+export type Archive = `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies'}.tar.gz`;
+type Fixture = Archive | 'surface.json' | 'outputs.json' | 'site.backup' | 'features.backup' | 'library.d.ts';
 
 /** Files left out of the archive, because they are rewritten at each start or specific to the recording machine. */
 const EXCLUDED = ['./cache', './logs', './config', './mesh.json', './shim.sock', './firmware.bin', 'lock-*'];

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
-import { archiveData, extractData, fixturePath } from './releases.ts';
+import { type Archive, archiveData, extractData, fixturePath } from './releases.ts';
 import { command, connectTo } from './scenario.ts';
 
 /* A `lattice serve` site as an owner would set it up. Recorded fixtures depend on these values: add, but do not change. */
@@ -43,7 +43,7 @@ export async function startNode(node: TestMesh, isEncrypted: boolean): Promise<s
   return folder;
 }
 
-export function recordedSite(release: string, file: 'serve.tar.gz' | 'serve-encrypted.tar.gz'): RecordedSite {
+export function recordedSite<Site = RecordedSite>(release: string, file: Archive): Site {
   const folder = mkdtempSync(join(tmpdir(), 'lattice-recorded-'));
   try {
     extractData(release, folder, file);
@@ -133,7 +133,7 @@ async function addReadings(node: TestMesh, site: RecordedSite, scratch: string):
 }
 
 /** Kills the node right after a PUBACK, so that the last readings exist only in the broker's journal. */
-async function killUnderLoad(node: TestMesh, site: RecordedSite): Promise<void> {
+export async function killUnderLoad(node: TestMesh, site: RecordedSite): Promise<void> {
   const { client } = await connectTo(node, { username: 'meter', password: site.passwords['meter']! });
   const publish = (): Promise<unknown> =>
     client.publishAsync('mesh/v1/home/meter/state', JSON.stringify({ v: site.acknowledged++ }), { qos: 1 });

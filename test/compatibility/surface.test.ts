@@ -9,6 +9,7 @@ import { fillMetrics } from '../../device-sim/summary/metrics.ts';
 import * as shim from '../../firmware-shim/index.ts';
 import { fillRepairMetrics } from '../../gateway/api/store-metrics.ts';
 import * as gateway from '../../gateway/index.ts';
+import * as library from '../../library/index.ts';
 import * as store from '../../store/index.ts';
 import { SOURCE_ENTRY } from '../support/mesh.ts';
 import { fixturePath, releases } from './releases.ts';
@@ -17,7 +18,7 @@ import { breaks, type Surface, surfaceOf } from './surface.ts';
 let current: Surface;
 
 beforeAll(async () => {
-  const parts = { broker, gateway, dashboards, 'device-sim': sim, 'firmware-shim': shim, store };
+  const parts = { broker, gateway, dashboards, 'device-sim': sim, 'firmware-shim': shim, library, store };
   current = await surfaceOf(SOURCE_ENTRY, {
     parts,
     storeConfigSchema: store.storeConfigSchema,

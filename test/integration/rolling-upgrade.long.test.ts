@@ -11,6 +11,7 @@ import { prepareNode } from '../compatibility/serve-scenario.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, ROOT, type TestMesh } from '../support/mesh.ts';
+import { TasmotaPlug } from '../support/tasmota-plug.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 
 const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
@@ -19,10 +20,12 @@ const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
 function checkOut(folder: string): string {
   execFileSync('sh', ['-c', `git archive ${COMMIT} | tar -x --exclude=test -C "$0"`, folder], { cwd: ROOT });
   const manifest = (root: string) => JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const installed = { ...manifest(ROOT).dependencies, ...manifest(ROOT).devDependencies };
-  if (Object.entries(manifest(folder).dependencies).every(([name, version]) => installed[name] === version)) {
+  // A checkout runs from source, so it also needs the packages that a build would bundle.
+  const packagesOf = (root: string) => ({ ...manifest(root).dependencies, ...manifest(root).devDependencies });
+  const installed = packagesOf(ROOT);
+  if (Object.entries(packagesOf(folder)).every(([name, version]) => installed[name] === version)) {
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-  } else execFileSync('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: folder });
+  } else execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: folder });
   return join(folder, 'lattice.ts');
 }
 
@@ -62,13 +65,30 @@ it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`,
   for (const index of [0, 1, 2]) {
     const node = await prepareNode(released);
     nodes.push(node);
-    await node.up(...(index === 0 ? [] : ['--join', (await json(nodes[0]!, 'token create')).token]));
+    await node.up(
+      ...(index === 0 ? ['--ack', 'replicated'] : ['--join', (await json(nodes[0]!, 'token create')).token]),
+    );
   }
   const [first, , last] = nodes as [TestMesh, TestMesh, TestMesh];
   const versions = nodes.map(() => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version);
   await untilWhole(last, versions);
   await json(first, `alert add thaw --when temperature>-15 --device freezer --webhook ${webhook.url}`);
   const { password } = await json(first, 'device add freezer');
+  const plugLogin = { username: 'plug', password: (await json(first, 'device add plug --kind tasmota')).password };
+  const bedLogin = { username: 'bed', password: (await json(first, 'device add bed')).password };
+  await json(first, 'automation add heat --when temperature<5 --device bed --switch plug');
+  await json(first, 'metric set bed temperature --offset -10');
+  /** Only the calibrated value turns the heater on. */
+  const expectControl = async (sensorNode: TestMesh, plugNode: TestMesh) => {
+    const { client: bed } = await eventually(() => connectTo(sensorNode, bedLogin));
+    const { client } = await eventually(() => connectTo(plugNode, plugLogin));
+    const plug = await TasmotaPlug.attach(client, 'plug');
+    for (const [state, temperature] of Object.entries({ ON: 12, OFF: 20 })) {
+      await bed.publishAsync('mesh/v1/home/bed/state', JSON.stringify({ temperature }), { qos: 1 });
+      await expect.poll(() => plug.toggles.at(-1)).toBe(state);
+    }
+    await Promise.all([bed.endAsync(), client.endAsync()]);
+  };
   const fleets = [new CountingDevices(last, 'plain'), new CountingDevices(last, 'numbered', { isNumbered: true })];
   const stops = fleets.map((fleet) => fleet.flow(100, 2));
 
@@ -83,6 +103,7 @@ it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`,
     expect(await json(nodes[(index + 1) % 3]!, 'kv get upgraded')).toMatchObject({
       keyValues: [{ value: `${index}` }],
     });
+    await expectControl(node, nodes[(index + 1) % 3]!);
   }
   await Promise.all(stops.map((stop) => stop()));
 

@@ -1,0 +1,28 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../support/eventually.ts';
+import { TestMesh } from '../support/mesh.ts';
+import { SESSION } from './copies-scenario.ts';
+import { extractData, releases } from './releases.ts';
+import { command, connectTo } from './scenario.ts';
+import { HISTORY, rows } from './serve-scenario.ts';
+
+it.each(releases('copies.tar.gz'))(
+  "recovers a lost broker's readings and session from journal copies of %s",
+  async (release) => {
+    const mesh = await TestMesh.prepare();
+    onTestFinished(() => mesh.destroy());
+    extractData(release, mesh.dataDir, 'copies.tar.gz');
+    await mesh.up('--no-demo');
+    await expect
+      .poll(() => rows(mesh, `SELECT temperature FROM reading WHERE device = 'freezer'`), { timeout: 60_000 })
+      .toEqual(HISTORY.map(({ ts, temperature }) => [ts, temperature]));
+    await eventually(() => command(mesh, 'status'), 60_000, 500);
+
+    const { username, password } = mesh.endpoints;
+    const { clientId, ...message } = SESSION;
+    const { client, sessionPresent, messages } = await connectTo(mesh, { username, password, clientId, clean: false });
+    expect(sessionPresent).toBe(true);
+    await expect.poll(() => messages).toMatchObject([message]);
+    await client.endAsync();
+  },
+);
