@@ -251,6 +251,11 @@ class Gateway {
     const missed = (): number => replicator.status().reduce((sum, store) => sum + store.missed, 0);
     await this.#site.open(this.#store, this.#topics, { touched: recovered.touched, missed, edits: this.#fleet.edits });
     await this.#fleet.open();
+    if (this.#fleet.edits.edits.length > 0) {
+      // The buffer may still hold readings that were deleted or renamed in the stores.
+      replicator.skipDelivered();
+      await this.#readings.saveProgress();
+    }
     if (this.#fleet.shared !== undefined) this.#declarations.open(this.#fleet.shared);
     this.#fleet.followClockSteps(this.#readings.registry);
     await this.#openShards();

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../core/errors/index.ts';
 import { matchesPattern } from '../../core/history/index.ts';
 import { deviceKey, type MetricChange, meshTopic, shardOf } from '../../core/protocol/index.ts';
@@ -162,6 +163,8 @@ export class EditParts {
       if (nowMs - seen.atMs >= FETCHED_MS[config.buffer.wear]) seen.position ??= readings.buffer.end;
       if (seen.position !== undefined) report[edit.id] = readings.replicator.lacking(seen.position);
     }
+    // Without a checkpoint, a restart would write the readings again after the edit has finished.
+    if (!isDeepStrictEqual(report, log.reportOf(config.id))) await readings.saveProgress();
     log.setReport(config.id, report);
     const leading = this.#leading;
     if (leading !== undefined && this.#round === undefined && nowMs >= leading.dueMs) {

@@ -198,6 +198,13 @@ export class Replicator {
     }
   }
 
+  /** Makes a new store, or one at a new URL, skip the records that all stores had at the last checkpoint. Call it before `start`. */
+  skipDelivered(): void {
+    const { settled, targets } = this.#options.start;
+    const position = Math.min(settled.floor, ...Object.values(targets).map(({ floor }) => floor));
+    for (const target of this.#targets) target.skipBelow(position);
+  }
+
   /** Skips all records below the position for every store, including retries. The caller has declared the unstored ones as gaps. */
   dropBelow(position: number): void {
     for (const target of this.#targets) target.dropBelow(position);

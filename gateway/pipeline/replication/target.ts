@@ -180,11 +180,15 @@ export class Target {
   dropBelow(position: number): number {
     const missed = this.coverage.missingBelow(position);
     this.counters.missed += missed;
+    this.skipBelow(position);
+    return missed;
+  }
+
+  skipBelow(position: number): void {
     const span = { from: 0, to: position };
     this.coverage.add(span);
     this.#claimed.add(span);
     this.#livePosition = Math.max(this.#livePosition, position);
-    return missed;
   }
 
   async #followLive(): Promise<void> {

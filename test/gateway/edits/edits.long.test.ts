@@ -255,4 +255,16 @@ describe('a node', () => {
     expect(JSON.parse(removed.stdout).devices).toEqual(['cold', 'cold-replaced']);
     await expect.poll(listed, POLL).toEqual(['spare']);
   });
+
+  it('does not write a deleted reading again after a crash', async () => {
+    await publish('shed', 'shed', 1);
+    await publish('shed', 'shed', 85);
+    await edit('/data/delete', { device: ['shed'], metric: ['temperature'], above: 80 });
+    process.kill(node.pid, 'SIGKILL');
+    await Promise.all([client.endAsync(true), node.interrupt()]);
+    await node.up();
+    client = await connectToBroker(node.endpoints, node.broker(0));
+    await client.publishAsync('mesh/v1/home/shed/state', '{"temperature":2}', { qos: 1 });
+    await expect.poll(() => stored('shed'), POLL).toEqual([1, 2]);
+  });
 });
