@@ -114,14 +114,13 @@ async function writeState(mesh: TestMesh, { passwords }: Recorded, run: Run): Pr
   await operator.endAsync();
 }
 
-/** Causes a dead letter by publishing a number for a field that holds strings, which the store rejects. */
+/** Causes a dead letter by publishing truncated JSON. */
 async function writeDeadLetter(mesh: TestMesh, { passwords }: Recorded): Promise<void> {
-  const { store, username: u, password: p } = mesh.endpoints;
-  const url = `${store.url}/write?${new URLSearchParams({ db: store.db, u, p })}`;
-  assert.equal((await fetch(url, { method: 'POST', body: 'reading,device=pump,site=home level="full"' })).status, 204);
-  await publish(mesh, 'pump', passwords['pump']!, [{ level: 7 }]);
+  const { client } = await connectTo(mesh, { username: 'pump', password: passwords['pump']! });
+  await client.publishAsync('mesh/v1/home/pump/state', '{"level":', { qos: 1 });
+  await client.endAsync();
   await eventually(
-    async () => assert.match(JSON.stringify(await command(mesh, 'dead-letter', 'list')), /level/),
+    async () => assert.match(JSON.stringify(await command(mesh, 'dead-letter', 'list')), /pump/),
     TIMEOUT_MS,
   );
 }

@@ -7,7 +7,7 @@ import { fullStatus } from '../../cli/commands/status/status.ts';
 import { VERSION } from '../../core/version.ts';
 import { RELEASES } from '../compatibility/releases.ts';
 import { command, connectTo } from '../compatibility/scenario.ts';
-import { prepareNode } from '../compatibility/serve-scenario.ts';
+import { prepareNode, publishAs } from '../compatibility/serve-scenario.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, ROOT, type TestMesh } from '../support/mesh.ts';
@@ -76,6 +76,9 @@ it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`,
   const { password } = await json(first, 'device add freezer');
   const plugLogin = { username: 'plug', password: (await json(first, 'device add plug --kind tasmota')).password };
   const bedLogin = { username: 'bed', password: (await json(first, 'device add bed')).password };
+  const site = { passwords: { plug: plugLogin.password, bed: bedLogin.password } };
+  await eventually(() => publishAs(first, site, 'plug', [['stat/plug/POWER', 'OFF']]));
+  await eventually(() => publishAs(first, site, 'bed', [['mesh/v1/home/bed/state', '{"temperature":20}']]));
   await json(first, 'automation add heat --when temperature<5 --device bed --switch plug');
   await json(first, 'metric set bed temperature --offset -10');
   /** Only the calibrated value turns the heater on. */
