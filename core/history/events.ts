@@ -3,7 +3,8 @@
 export const RAW_COLUMNS = ['device', 'metric', 'value', 'unit'];
 /** The cells of a row in a response. A client of 0.3.0 cannot read more, so further columns travel in the event's `more`. */
 const ROW_COLUMNS = ['device', 'metric', 'min', 'mean', 'max', 'count', 'consumption', 'unit', 'note'];
-export const AGGREGATE_COLUMNS = [...ROW_COLUMNS, 'import', 'export'];
+export const MORE_COLUMNS = ['import', 'export', 'coverage'];
+export const AGGREGATE_COLUMNS = [...ROW_COLUMNS, ...MORE_COLUMNS];
 
 /** The time in epoch ms, then RAW_COLUMNS or AGGREGATE_COLUMNS. */
 export type ExportRow = [timeMs: number, device: string, metric: string, ...cells: (number | string | null)[]];
@@ -35,7 +36,7 @@ function parseEvent(line: string): ExportEvent {
   const { more, ...event } = JSON.parse(line) as ExportEvent & { more?: (number | null)[][] };
   if (event.type !== 'rows' || event.rows[0]?.length !== 1 + ROW_COLUMNS.length) return event;
   for (const [at, row] of event.rows.entries())
-    row.push(...AGGREGATE_COLUMNS.slice(ROW_COLUMNS.length).map((_, column) => more?.[at]?.[column] ?? null));
+    row.push(...MORE_COLUMNS.map((_, column) => more?.[at]?.[column] ?? null));
   return event;
 }
 

@@ -1,12 +1,12 @@
 import { LatticeError } from '../errors/index.ts';
 import { counterKindOf, deviceId, guessedKindOf, isRawField, metricOf, type NumberKind } from '../protocol/index.ts';
-import { gaugeAggregates } from './aggregate.ts';
 import { type Calibration, consumptionOf } from './consumption/index.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
+import { exportMeans } from './means/index.ts';
 import { type Periods, periodsOf } from './periods.ts';
 import { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 import type { Source } from './source.ts';
-import { type FieldRange, hasExpired, summariesOf } from './summaries.ts';
+import { type FieldRange, hasExpired } from './summaries.ts';
 
 export interface ExportRequest extends Selection {
   every?: string | undefined;
@@ -145,7 +145,7 @@ function columnsOf(request: ExportRequest, site: ExportSite, device: string, fie
 }
 
 async function* aggregated(
-  { source, timeZone, calibrations }: ExportSite,
+  { source, timeZone, nowMs, calibrations }: ExportSite,
   series: Column & FieldRange & Pick<ExportRequest, 'approximate'>,
   periods: Periods,
   warnings: string[],
@@ -154,27 +154,8 @@ async function* aggregated(
   // Rounding hides the floating-point error of sums and differences.
   const rounded = (amount: number): number => Number(amount.toFixed(8)) + 0;
   if (kind === 'measurement') {
-    for await (const { fromMs, gauge, notes } of gaugeAggregates(
-      summariesOf(source, series, periods.stepMs),
-      periods,
-      series,
-    )) {
-      const mean = Number((gauge.sum / gauge.count).toPrecision(12));
-      yield [
-        fromMs,
-        device,
-        metric,
-        gauge.min,
-        mean,
-        gauge.max,
-        gauge.count,
-        null,
-        unit,
-        [...notes].join(' '),
-        null,
-        null,
-      ];
-    }
+    for await (const { fromMs, min, mean, max, count, coverage, notes } of exportMeans(source, series, periods, nowMs))
+      yield [fromMs, device, metric, min, mean, max, count, null, unit, notes.join(' '), null, null, coverage];
     return;
   }
   const query = { ...series, kind, periods, timeZone, calibrations: calibrations?.(device, field) };
@@ -194,6 +175,7 @@ async function* aggregated(
       unit,
       [...notes].join(' '),
       ...flows,
+      null,
     ];
   }
   if (isContradicted && warnings.length < WARNINGS_MAX) warnings.push(kindWarning(series));

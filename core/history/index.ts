@@ -15,6 +15,7 @@ export {
 export { type ExportEvent, type ExportRow, type ExportStart, eventLine, readEvents } from './events.ts';
 export { type ExportRequest, type ExportSite, exportEvents } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
+export { chartMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 export type { Source } from './source.ts';

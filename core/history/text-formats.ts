@@ -1,5 +1,5 @@
 import { utcOffsetMs } from '../protocol/payload/timestamps.ts';
-import { AGGREGATE_COLUMNS, type ExportRow, type ExportStart, RAW_COLUMNS } from './events.ts';
+import { AGGREGATE_COLUMNS, type ExportRow, type ExportStart, MORE_COLUMNS, RAW_COLUMNS } from './events.ts';
 
 /** Encodes an export piece by piece. */
 export interface Encoder<Piece = string> {
@@ -62,10 +62,14 @@ export function csvCell(value: string | number | null, { separator, decimalMark 
 
 /** `time_utc` has the milliseconds, and disambiguates the hour that daylight saving repeats. */
 export function csvEncoder(start: ExportStart, columns = columnsOf(start), dialect: CsvDialect = RFC_4180): Encoder {
-  const { separator } = dialect;
+  const names = ['time', ...columns, 'time_utc'];
+  // Columns that 0.3.0 lacks come last, so that the others keep their positions.
+  const rank = (at: number): number => Number(MORE_COLUMNS.includes(names[at] as string));
+  const order = [...names.keys()].sort((one, other) => rank(one) - rank(other));
+  const joined = (texts: string[]): string => `${order.map((at) => texts[at]).join(dialect.separator)}\n`;
   const line = ([timeMs, ...cells]: ExportRow): string =>
-    `${localTime(timeMs, start.timeZone)}${separator}${cells.map((cell) => csvCell(cell, dialect)).join(separator)}${separator}${isoOf(timeMs)}\n`;
-  return { head: `${['time', ...columns, 'time_utc'].join(separator)}\n`, rows: (rows) => rows.map(line).join('') };
+    joined([localTime(timeMs, start.timeZone), ...cells.map((cell) => csvCell(cell, dialect)), isoOf(timeMs)]);
+  return { head: joined(names), rows: (rows) => rows.map(line).join('') };
 }
 
 export function ndjsonEncoder(start: ExportStart): Encoder {

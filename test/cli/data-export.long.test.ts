@@ -10,6 +10,7 @@ import { MetricsQlReader, storeTargetSchema } from '../../core/store-client/inde
 import { InfluxQlReader } from '../../core/store-client/influxql-reader.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
 import { collect } from '../core/history/collect.ts';
+import { dayWithBurst, steady } from '../core/history/means/memory-series.ts';
 import * as servers from '../store/servers.ts';
 import { eventually } from '../support/eventually.ts';
 import { Laptop } from '../support/laptop.ts';
@@ -214,5 +215,21 @@ Total              58.2
         type: 'TIMESTAMP WITH TIME ZONE',
       },
     ]);
+  });
+
+  it('weights a mean by time, and shows how much of the day it covers', async () => {
+    const { store, username, password } = node.endpoints;
+    const power = [...dayWithBurst(START_MS), ...steady(START_MS + 1_440 * MINUTE_MS, 360 * MINUTE_MS, MINUTE_MS, 5)];
+    const lines = power.map(([timeMs, value]) => line('plug', `power=${value}`, timeMs));
+    await servers.sendLines(store.url, store.db, lines.join('\n'), {
+      authorization: basicAuthHeader(username, password),
+    });
+    expect(
+      await laptop.output('data export --device plug --every 1d --format table'),
+    ).toBe(`plug power (W), Europe/Berlin
+FROM                MIN         MEAN          MAX     READINGS      COVERED
+2025-10-24           10           11          298          587         100%
+2025-10-25            5            5            5          360          25%  partial
+`);
   });
 });

@@ -23,7 +23,8 @@ export function addExportCommands(data: Command): void {
       'after',
       `
 Writes one row for each value, device by device. --every gives each period's min, mean and max, or a counter's
-consumption, also where only rollups are left. It widens the range to whole periods.
+consumption, also where only rollups are left. It widens the range to whole periods. The mean is weighted by time,
+and coverage is the share of the period without gaps in the readings.
 
 ${TIMES_HELP}
 

@@ -20,7 +20,7 @@ export function tableEncoder({ timeZone, everyMs = 0 }: ExportStart): Encoder {
   const row = ([timeMs, device, metric, ...cells]: ExportRow): string => {
     const time = localTime(timeMs, timeZone).slice(0, timeLength);
     if (everyMs === 0) return `${escapeField([time, device, metric, ...cells].join('  '))}\n`;
-    const [min, mean, max, count, consumption, unit, note, imported, exported] = cells;
+    const [min, mean, max, count, consumption, unit, note, imported, exported, coverage] = cells;
     const isCounter = count === null;
     const isNet = typeof imported === 'number';
     const amounts = (isNet ? [imported, exported, consumption] : [consumption ?? Number.NaN]).map(Number);
@@ -31,12 +31,13 @@ export function tableEncoder({ timeZone, everyMs = 0 }: ExportStart): Encoder {
         ? ['IMPORT', 'EXPORT', 'NET']
         : isCounter
           ? ['CONSUMPTION']
-          : ['MIN', 'MEAN', 'MAX', 'READINGS'];
+          : ['MIN', 'MEAN', 'MAX', 'READINGS', 'COVERED'];
       head = `${end()}${title && '\n'}${name}, ${timeZone}\n${line('FROM', headings)}`;
       [title, totals] = [name, []];
     }
     if (isCounter) totals = amounts.map((amount, at) => amount + (totals[at] ?? 0));
-    return head + line(time, (isCounter ? amounts : [min, mean, max, count]).map(number), note);
+    const covered = typeof coverage === 'number' ? `${Number((coverage * 100).toFixed(1))}%` : '';
+    return head + line(time, isCounter ? amounts.map(number) : [...[min, mean, max, count].map(number), covered], note);
   };
   return { head: '', rows: (rows) => rows.map(row).join(''), end };
 }

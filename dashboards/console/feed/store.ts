@@ -1,3 +1,4 @@
+import { chartMeans } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import {
   type Bucket,
@@ -8,7 +9,6 @@ import {
   type MetricRange,
   outputOf,
   type ReadTarget,
-  readBuckets,
   readStoreDamage,
   readTexts,
   TEXTS_MAX,
@@ -60,7 +60,7 @@ export class StoreReader {
     const reader = createReader(this.#stores[this.#current]!.target, { clock });
     try {
       const range = { ...wanted, measurement: MEASUREMENTS.reading };
-      const buckets = isText ? [] : await readBuckets(reader, range, bucketMs);
+      const { buckets, overall } = isText ? { buckets: [] } : await chartMeans(reader, range, bucketMs, clock.wallMs());
       const texts = isText ? await readTexts(reader, range, bucketMs) : undefined;
       const rollup = buckets.findLast(({ level }) => level);
       const warnings = [...(reader.warnings ?? [])];
@@ -70,6 +70,7 @@ export class StoreReader {
       return {
         points: buckets.map(({ startMs, mean }) => [startMs, mean]),
         stats: buckets.map(({ min, max, count, last }) => [min, max, count, last]),
+        ...(overall && { overall: { mean: overall.mean, coverage: overall.coverage, notes: overall.notes } }),
         ...(rollup && { rollupsUntilMs: rollup.startMs + bucketMs }),
         ...(texts && { texts }),
         ...(warnings.length > 0 && { warnings }),

@@ -7,6 +7,8 @@ export interface History {
   points: [number, number][];
   /** The readings behind each of `points`. */
   stats: [min: number, max: number, count: number, last: number][];
+  /** The time-weighted mean of the range, and the share of it that readings cover. The notes are those of an export. */
+  overall?: { mean: number; coverage: number; notes: string[] };
   /** The points before this time come from rollups. */
   rollupsUntilMs?: number;
   /** With `values=text`: each bucket's start, and its distinct values with the latest last. */

@@ -98,6 +98,14 @@ it('tells apart the hour that daylight saving repeats', () => {
   expect(objects[0]).toMatchObject({ ts: rows[0]?.[0], device: 'a', metric: 't', value: -1, unit: '°C' });
 });
 
+it('keeps the positions of the columns that 0.3.0 wrote', () => {
+  const { head, rows } = csvEncoder({ type: 'start', timeZone: 'UTC', everyMs: 1_000, devices: 1 });
+  expect(head).toBe('time,device,metric,min,mean,max,count,consumption,unit,note,time_utc,import,export,coverage\n');
+  expect(rows([[0, 'a', 't', 1, 2, 3, 4, null, 'W', 'partial', null, null, 0.5]])).toBe(
+    '1970-01-01 00:00:00,a,t,1,2,3,4,,W,partial,1970-01-01T00:00:00.000Z,,,0.5\n',
+  );
+});
+
 it('reads events across any chunks, and takes a response that is cut short for an error', async () => {
   const events = [
     { type: 'rows', done: 0, rows: [[1, 'a', 't', 2, '°C']] },

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { chartMeans } from '../../../core/history/index.ts';
 import {
   createReader,
   type EngineReader,
@@ -20,6 +21,7 @@ import {
   USERNAME,
 } from '../../store/servers.ts';
 import { describeWithPeers, type Peer } from '../../support/peers.ts';
+import { dayWithBurst } from '../history/means/memory-series.ts';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 const ENGINES: [string, Peer[], () => Promise<TestServer>, number][] = [
@@ -112,6 +114,18 @@ for (const [driver, peers, start, retentionMs] of ENGINES) {
         [today - 10 * DAY, 10],
         [today - 10 * DAY + MINUTE, 30],
       ]);
+    });
+
+    it('weights the means of a chart by time, in a day and in a year', async () => {
+      const starts = [today - 200 * DAY, today - 2 * DAY];
+      const lines = starts.flatMap(dayWithBurst).map(([ms, value]) => `reading,site=home,device=plug w=${value} ${ms}`);
+      await sendLines(server.url, 'lattice', lines.join('\n'), {}, { precision: 'ms' });
+      const range = { measurement: 'reading', site: 'home', device: 'plug', metric: 'w', toMs: today - DAY };
+      const chart = (days: number) => chartMeans(reader, { ...range, fromMs: range.toMs - days * DAY }, DAY, nowMs);
+      await expect.poll(() => chart(1)).toMatchObject({ overall: { mean: 11, coverage: 1 } });
+      await expect
+        .poll(() => chart(400))
+        .toMatchObject({ buckets: [{ mean: 11 }, { mean: 11 }], overall: { mean: 11, coverage: 0.005 } });
     });
 
     it('lists every text of a bucket, with the latest last', async () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { History } from '../../../dashboards/console/model/history.ts';
 import { deletionOf, findSpike } from '../../../dashboards/console/web/chart/spike.ts';
 import { stateSpans } from '../../../dashboards/console/web/chart/states.ts';
-import { summaryOf } from '../../../dashboards/console/web/chart/summary.ts';
+import { meanCaveat, summaryOf } from '../../../dashboards/console/web/chart/summary.ts';
 import { firstRange } from '../../../dashboards/console/web/pages/explore/view.ts';
 
 const MINUTE_MS = 60_000;
@@ -47,6 +47,15 @@ describe('deleting a spike', () => {
     const spike = { timeMs: 0, value: 85, excess: 65 };
     expect(() => deletionOf(spike, historyOf([20, 20]), { fromMs: 0, toMs: MINUTE_MS })).toThrow('not in the store');
   });
+});
+
+it.each([
+  [1, [], ''],
+  [0.5, ['partial'], ' (readings cover 50% of the time)'],
+  [0.001, ['partial', 'estimated'], ' (estimated; readings cover under 1% of the time)'],
+])('shows the mean over time, with a coverage of %d', (coverage, notes, caveat) => {
+  const line = { ...historyOf([1, 9, 2, 8], 3), overall: { mean: 3, coverage, notes } };
+  expect([summaryOf(line).mean, meanCaveat(line)]).toEqual([3, caveat]);
 });
 
 it('summarises the readings, not the means of their buckets', () => {

@@ -290,7 +290,9 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const chart = page.locator('[data-metric=temperature]');
     await eventually(async () =>
       expect(await chart.locator('.legend li').allTextContents()).toEqual([
-        expect.stringMatching(/^Kitchen 1 min .*°C \(\d\d:\d\d\) · mean .*°C · max .*°C \(\d\d:\d\d\)$/),
+        expect.stringMatching(
+          /^Kitchen 1 min .*°C \(\d\d:\d\d\) · mean .*°C( \(readings cover \d+% of the time\))? · max .*°C \(\d\d:\d\d\)$/,
+        ),
         expect.stringMatching(/^Cellar 1 min/),
         'Means of 2 s, in a band from min to max',
       ]),

@@ -183,7 +183,7 @@ const CONSOLE: Api = {
     },
     'GET /api/history': {
       summary:
-        'One metric from `fromMs` to `toMs`, or over the last `sinceMs`, as pairs of Unix ms and mean, with min, max, count and last in `stats`.',
+        'One metric from `fromMs` to `toMs`, or over the last `sinceMs`, as pairs of Unix ms and time-weighted mean, with min, max, count and last in `stats`. `overall` has the mean and coverage of the range.',
       query: historyQuery,
       response: outline<History>({
         device: 'string',
@@ -191,6 +191,7 @@ const CONSOLE: Api = {
         bucketMs: 'number',
         points: 'array',
         stats: 'array',
+        overall: 'object',
         rollupsUntilMs: 'number',
         texts: 'array',
         warnings: 'array',

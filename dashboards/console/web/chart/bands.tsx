@@ -35,9 +35,9 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
   const { fromMs = 0, toMs = 0, bucketMs = 0, histories = [], previous = [] } = data ?? {};
   const format = (value: number): string => withUnit(metric, value, props.unit);
   const lines = devices.flatMap(({ label }, color): Line[] => {
-    const { points = [], stats = [] } = histories[color] ?? {};
+    const { points = [], stats = [], overall } = histories[color] ?? {};
     const isNew = data && latest && 'spanMs' in range && latest[0] >= (points.at(-1)?.[0] ?? fromMs) + bucketMs;
-    const own = { label, color, points: isNew ? [...points, latest] : points, stats };
+    const own = { label, color, points: isNew ? [...points, latest] : points, stats, overall };
     if (previous[color] === undefined) return [own];
     const before = devices.length > 1 ? `${label}, previous period` : 'Previous period';
     return [own, { ...previous[color], label: before, color: devices.length > 1 ? color : 7, shiftMs: toMs - fromMs }];

@@ -7,7 +7,7 @@ import { Store, useStore } from '../store.ts';
 import { type Point, withGaps } from './gaps.ts';
 import { COLORS, plotOptions } from './options.ts';
 import type { Overlay } from './overlay.ts';
-import { type Buckets, extremesOf, summaryOf } from './summary.ts';
+import { type Buckets, extremesOf, meanCaveat, summaryOf } from './summary.ts';
 
 export interface Line extends Buckets {
   label: string;
@@ -128,5 +128,5 @@ function summary(line: Line, cursorMs: number | undefined, { format, bucketMs, f
   };
   const timed = ([timeMs, value]: Point): string =>
     `${format(value)} (${new Date(timeMs).toLocaleString('en-GB', style)})`;
-  return `min ${timed(min)} · mean ${format(mean)} · max ${timed(max)}`;
+  return `min ${timed(min)} · mean ${format(mean)}${meanCaveat(line)} · max ${timed(max)}`;
 }

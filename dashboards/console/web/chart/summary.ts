@@ -5,18 +5,30 @@ import type { Point } from './gaps.ts';
 export interface Buckets {
   points: readonly Point[];
   stats?: History['stats'];
+  overall?: History['overall'];
 }
 
 export const extremesOf = ({ points, stats }: Buckets, part: 0 | 1): Point[] =>
   points.map(([timeMs, mean], at) => [timeMs, stats?.[at]?.[part] ?? mean]);
 
-/** The lowest and highest reading, each with its bucket's time, and the mean of all readings. Needs a point. */
+/** The lowest and highest reading, each with its bucket's time, and the mean: `overall`, or else that of all readings. Needs a point. */
 export function summaryOf(buckets: Buckets): { min: Point; mean: number; max: Point } {
   const counts = buckets.points.map((_, at) => buckets.stats?.[at]?.[2] ?? 1);
   const sum = buckets.points.reduce((total, [, mean], at) => total + mean * counts[at]!, 0);
   return {
     min: extremesOf(buckets, 0).reduce((a, b) => (b[1] < a[1] ? b : a)),
-    mean: sum / counts.reduce((total, count) => total + count),
+    mean: buckets.overall?.mean ?? sum / counts.reduce((total, count) => total + count),
     max: extremesOf(buckets, 1).reduce((a, b) => (b[1] > a[1] ? b : a)),
   };
+}
+
+/** Why the mean is doubtful, in parentheses after a space; empty if it is not. */
+export function meanCaveat({ overall }: Buckets): string {
+  const { coverage = 1, notes = [] } = overall ?? {};
+  const percent = coverage < 0.01 ? 'under 1' : Math.round(coverage * 100);
+  const caveats = [
+    ...(notes.includes('estimated') ? ['estimated'] : []),
+    ...(notes.includes('partial') ? [`readings cover ${percent}% of the time`] : []),
+  ];
+  return caveats.length === 0 ? '' : ` (${caveats.join('; ')})`;
 }

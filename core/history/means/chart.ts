@@ -1,0 +1,63 @@
+import { ROLLUP_BUCKET_MS } from '../../protocol/index.ts';
+import { type Bucket, type EngineReader, type MetricRange, readBuckets } from '../../store-client/index.ts';
+import type { Summary } from '../aggregate.ts';
+import type { TimeRange } from '../selection.ts';
+import { aligned, type ReadSummaries, timelineOf } from './timeline.ts';
+import { type PeriodMean, weightedMeans } from './weighted.ts';
+
+const STEPS_MS = [1, 5, 15, 60, 300, 900, 1_800, 3_600, 21_600].map((seconds) => seconds * 1_000);
+/** These limit the rows that one chart reads. A day has steps of 5 s, a week of a minute, and a year of half an hour. */
+const STEPS_MAX = 18_000;
+const MINUTES_MAX = 100_000;
+
+export interface ChartMeans {
+  buckets: Bucket[];
+  /** Of the whole range up to now; absent without readings. */
+  overall?: PeriodMean;
+}
+
+/** Like `readBuckets`, with means that are weighted by time. */
+export async function chartMeans(
+  reader: Pick<EngineReader, 'buckets'>,
+  range: MetricRange,
+  bucketMs: number,
+  nowMs: number,
+): Promise<ChartMeans> {
+  const buckets = await readBuckets(reader, range, bucketMs);
+  const [first, last] = [buckets[0], buckets.at(-1)];
+  if (first === undefined || last === undefined) return { buckets };
+  const filled = {
+    fromMs: Math.max(range.fromMs, first.startMs),
+    toMs: Math.min(range.toMs + 1, last.startMs + widthMsOf(last, bucketMs)),
+  };
+  const stepMs = STEPS_MS.find((ms) => ms * STEPS_MAX >= filled.toMs - filled.fromMs) ?? bucketMs;
+  const pages: Summary[][] = [];
+  for await (const page of timelineOf(summariesFrom(reader, range), filled, { stepMs, minutesMax: MINUTES_MAX }))
+    pages.push(page);
+
+  const whole = aligned(
+    { fromMs: range.fromMs, toMs: Math.min(range.toMs, Math.max(nowMs, last.startMs + 1)) },
+    stepMs,
+  );
+  const at = (timeMs: number): TimeRange => aligned({ fromMs: timeMs, toMs: timeMs + 1 }, bucketMs);
+  const byStart = new Map(buckets.map((bucket) => [bucket.startMs, bucket]));
+  for await (const { fromMs, mean } of weightedMeans(pages, { at }, whole, nowMs)) {
+    const bucket = byStart.get(fromMs);
+    // A point stays within its band, so that a single reading is drawn as it was measured.
+    if (bucket !== undefined) bucket.mean = Math.max(bucket.min, Math.min(bucket.max, mean));
+  }
+  for await (const overall of weightedMeans(pages, { at: () => whole }, whole, nowMs)) return { buckets, overall };
+  return { buckets };
+}
+
+const widthMsOf = ({ level }: Bucket, stepMs: number): number => Math.max(stepMs, level ? ROLLUP_BUCKET_MS[level] : 0);
+
+function summariesFrom(reader: Pick<EngineReader, 'buckets'>, series: MetricRange): ReadSummaries {
+  return async function* ({ fromMs, toMs }, stepMs = 1) {
+    if (toMs <= 0) return;
+    yield (await readBuckets(reader, { ...series, fromMs, toMs: toMs - 1 }, stepMs)).map((bucket) => {
+      const { startMs, min, max, mean, count, last } = bucket;
+      return { timeMs: startMs, widthMs: widthMsOf(bucket, stepMs), min, max, sum: mean * count, count, last };
+    });
+  };
+}

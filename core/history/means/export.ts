@@ -1,0 +1,34 @@
+import type { Periods } from '../periods.ts';
+import type { Source } from '../source.ts';
+import { type FieldRange, summariesOf } from '../summaries.ts';
+import { COARSE_STEP_MS, type ReadSummaries, timelineOf } from './timeline.ts';
+import { MINUTE_MS, type PeriodMean, weightedMeans } from './weighted.ts';
+
+/** Up to this many readings are weighted one by one. The store summarizes more. */
+const EXACT_READINGS_MAX = 100_000;
+
+/** A measurement's mean in each period that has readings. */
+export async function* exportMeans(
+  source: Source,
+  series: FieldRange,
+  periods: Periods,
+  nowMs: number,
+): AsyncGenerator<PeriodMean> {
+  const read: ReadSummaries = (range, stepMs) => summariesOf(source, { ...series, ...range }, stepMs);
+  const stepMs = (await isLarge(source, series)) ? Math.min(periods.stepMs, COARSE_STEP_MS) : undefined;
+  yield* weightedMeans(
+    timelineOf(read, series, { stepMs, minutesMax: Number.POSITIVE_INFINITY }),
+    periods,
+    series,
+    nowMs,
+  );
+}
+
+async function isLarge(source: Source, series: FieldRange): Promise<boolean> {
+  let readings = 0;
+  for await (const rows of source.steps?.({ ...series, fields: [series.field] }, 60 * MINUTE_MS) ?? []) {
+    for (const [, , , , count] of rows) readings += Number(count);
+    if (readings > EXACT_READINGS_MAX) return true;
+  }
+  return false;
+}

@@ -1,0 +1,86 @@
+import type { Summary } from '../aggregate.ts';
+
+/*
+ * How long a reading counts. It holds until the next one (last observation carried forward), unless the pause between them is a
+ * gap: far longer than the sensor's usual pause. The usual pause is the second longest of those nearby, so that neither a burst of
+ * readings nor one other outage defines it.
+ */
+
+const GAP_MS_MIN = 5 * 60_000;
+const GAP_PAUSES = 3.5;
+/** Nearby pauses are those within this time, and two more on each side. */
+const NEAR_MS = 30 * 60_000;
+const NEAR_EXTRA = 2;
+
+export interface Hold {
+  summary: Summary;
+  /** When its last value stops counting. */
+  untilMs: number;
+  isUneven: boolean;
+}
+
+/** Whether the rate of readings changes around a summary, so that its own are probably not evenly spaced. */
+export function isUneven(all: readonly Summary[], at: number): boolean {
+  const { timeMs, widthMs, count } = all[at] as Summary;
+  return [all[at - 1], all[at + 1]].some(
+    (other) =>
+      other?.widthMs === widthMs &&
+      (Math.abs(other.timeMs - timeMs) > widthMs || Math.abs(other.count - count) > Math.max(1, count / 10)),
+  );
+}
+
+/** Pages must be in order of time. Memory is limited to a page and the summaries near it. */
+export async function* holdsOf(pages: AsyncIterable<Summary[]> | Summary[][], nowMs: number): AsyncGenerator<Hold[]> {
+  let all: Summary[] = [];
+  let done = 0;
+  const take = (end: number): Hold[] => {
+    const holds: Hold[] = [];
+    for (; done < end; done++)
+      holds.push({
+        summary: all[done] as Summary,
+        untilMs: holdEndMs(all, done, nowMs),
+        isUneven: isUneven(all, done),
+      });
+    return holds;
+  };
+  for await (const page of pages) {
+    if (page.length === 0) continue;
+    all = all.concat(page);
+    const knownMs = all.at(-1 - NEAR_EXTRA)?.timeMs ?? Number.NEGATIVE_INFINITY;
+    yield take(all.findLastIndex(({ timeMs }) => timeMs + NEAR_MS < knownMs));
+    done -= all.splice(0, firstNear(all, done)).length;
+  }
+  yield take(all.length);
+}
+
+/** The time of a summary's last reading, if its readings are evenly spaced. */
+const lastMsOf = ({ timeMs, widthMs, count }: Summary): number => timeMs + widthMs - widthMs / count;
+const pauseMsAfter = (all: Summary[], at: number): number => all[at + 1]!.timeMs - lastMsOf(all[at]!);
+
+function holdEndMs(all: Summary[], at: number, nowMs: number): number {
+  const summary = all[at] as Summary;
+  const lastMs = lastMsOf(summary);
+  const nextMs = all[at + 1]?.timeMs ?? Math.max(nowMs, lastMs);
+  if (nextMs - lastMs <= GAP_MS_MIN) return nextMs;
+  const usualMs = usualPauseMs(all, at);
+  if (nextMs - lastMs <= GAP_PAUSES * usualMs) return nextMs;
+  // Before a gap, a reading counts until the next one was due.
+  if (summary.count > 1) return summary.timeMs + summary.widthMs;
+  return lastMs + Math.min(usualMs, at > 0 ? pauseMsAfter(all, at - 1) : usualMs);
+}
+
+function firstNear(all: Summary[], at: number): number {
+  let first = at;
+  while (first > 0 && all[first]!.timeMs >= all[at]!.timeMs - NEAR_MS) first--;
+  return Math.max(0, first - NEAR_EXTRA);
+}
+
+function usualPauseMs(all: Summary[], at: number): number {
+  let end = at + 1;
+  while (end < all.length && all[end]!.timeMs <= all[at + 1]!.timeMs + NEAR_MS) end++;
+  const pauses: number[] = [];
+  for (let other = firstNear(all, at); other < Math.min(end + NEAR_EXTRA, all.length - 1); other++)
+    if (other !== at) pauses.push(pauseMsAfter(all, other));
+  const [longest = GAP_MS_MIN, second = longest] = pauses.sort((a, b) => b - a);
+  return second;
+}

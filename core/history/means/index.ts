@@ -1,0 +1,2 @@
+export { chartMeans } from './chart.ts';
+export { exportMeans } from './export.ts';

@@ -1,0 +1,78 @@
+import { bucketStart } from '../../time/index.ts';
+import type { Summary } from '../aggregate.ts';
+import { ALL_TIME, type TimeRange } from '../selection.ts';
+import { isUneven } from './holds.ts';
+import { MINUTE_MS } from './weighted.ts';
+
+/** Pages of one metric's summaries, oldest first. Without `stepMs`, each reading is one. */
+export type ReadSummaries = (range: TimeRange, stepMs: number | undefined) => AsyncIterable<Summary[]>;
+
+export const COARSE_STEP_MS = 5 * MINUTE_MS;
+const DAY_MS = 86_400_000;
+/** How far to look beyond a range. The longer span is for slow sensors, which have too few readings in the shorter. */
+const CONTEXTS = [
+  { spanMs: 120 * MINUTE_MS, stepMs: MINUTE_MS },
+  { spanMs: 4 * DAY_MS, stepMs: COARSE_STEP_MS },
+];
+const CONTEXT_SUMMARIES_MIN = 4;
+/** Limits the minutes in one query. */
+const REREAD_SPAN_MS = 6 * DAY_MS;
+
+interface Resolution {
+  stepMs: number | undefined;
+  /** Once this many minutes were read again, the remaining steps stay coarse. */
+  minutesMax: number;
+}
+
+/**
+ * The summaries that a time-weighted mean of the range needs: its own, and enough on both sides to judge the pauses at its ends.
+ * Steps in which the rate of readings changes are read again by the minute.
+ */
+export async function* timelineOf(
+  read: ReadSummaries,
+  range: TimeRange,
+  { stepMs, minutesMax }: Resolution,
+): AsyncGenerator<Summary[]> {
+  const { fromMs, toMs } = storable(aligned(range, Math.max(stepMs ?? 0, COARSE_STEP_MS)));
+  yield await contextOf(read, (spanMs) => ({ fromMs: fromMs - spanMs, toMs: fromMs }));
+  let minutesLeft = minutesMax;
+  for await (const page of read({ fromMs, toMs }, stepMs)) {
+    const uneven = page.filter(
+      ({ widthMs }, at) => widthMs > MINUTE_MS && widthMs === stepMs && (page.length === 1 || isUneven(page, at)),
+    );
+    let done = 0;
+    for (const group of Map.groupBy(uneven, ({ timeMs }) => bucketStart(timeMs, REREAD_SPAN_MS)).values()) {
+      if (minutesLeft <= 0) break;
+      const [first, last] = [group[0], group.at(-1)] as [Summary, Summary];
+      const minutes = await readWithin(read, { fromMs: first.timeMs, toMs: last.timeMs + last.widthMs }, MINUTE_MS);
+      minutesLeft -= minutes.length;
+      yield page.slice(done, page.indexOf(first)).concat(minutes);
+      done = page.indexOf(last) + 1;
+    }
+    yield page.slice(done);
+  }
+  yield await contextOf(read, (spanMs) => ({ fromMs: toMs, toMs: toMs + spanMs }));
+}
+
+/** Widens a range to whole steps. */
+export function aligned({ fromMs, toMs }: TimeRange, stepMs: number): TimeRange {
+  return { fromMs: bucketStart(fromMs, stepMs), toMs: bucketStart(toMs - 1, stepMs) + stepMs };
+}
+
+function storable({ fromMs, toMs }: TimeRange): TimeRange {
+  return { fromMs: Math.max(fromMs, ALL_TIME.fromMs), toMs: Math.min(toMs, ALL_TIME.toMs) };
+}
+
+async function contextOf(read: ReadSummaries, rangeOf: (spanMs: number) => TimeRange): Promise<Summary[]> {
+  let found: Summary[] = [];
+  for (const { spanMs, stepMs } of CONTEXTS)
+    if (found.length < CONTEXT_SUMMARIES_MIN) found = await readWithin(read, storable(rangeOf(spanMs)), stepMs);
+  return found;
+}
+
+/** Omits a rollup that extends beyond the range, since it would overlap the summaries there. */
+async function readWithin(read: ReadSummaries, range: TimeRange, stepMs: number): Promise<Summary[]> {
+  const pages: Summary[][] = [];
+  if (range.fromMs < range.toMs) for await (const page of read(range, stepMs)) pages.push(page);
+  return pages.flat().filter(({ timeMs, widthMs }) => timeMs >= range.fromMs && timeMs + widthMs <= range.toMs);
+}

@@ -1,0 +1,89 @@
+import type { Summary } from '../aggregate.ts';
+import type { Periods } from '../periods.ts';
+import type { TimeRange } from '../selection.ts';
+import { type Hold, holdsOf } from './holds.ts';
+
+export const MINUTE_MS = 60_000;
+const PARTIAL_BELOW = 0.99;
+
+/** A measurement in one period. `min`, `max` and `count` are those of the period's own readings. */
+export interface PeriodMean extends TimeRange, Pick<Summary, 'min' | 'max' | 'count'> {
+  /** Weighted by time, over the covered part. */
+  mean: number;
+  /** The share of the period in which the value is known, from 0 to 1. */
+  coverage: number;
+  notes: ('partial' | 'estimated' | 'carried')[];
+}
+
+interface Totals extends TimeRange, Pick<Summary, 'min' | 'max' | 'sum' | 'count'> {
+  /** Of the difference from `base`, which keeps the mean of a constant exact. */
+  integral: number;
+  base: number;
+  coveredMs: number;
+  isEstimated: boolean;
+}
+
+/** The periods that have readings in the range. `pages` should extend beyond it. A rollup that straddles periods is counted in the first. */
+export async function* weightedMeans(
+  pages: AsyncIterable<Summary[]> | Summary[][],
+  periods: Pick<Periods, 'at'>,
+  range: TimeRange,
+  nowMs: number,
+): AsyncGenerator<PeriodMean> {
+  let open: Totals | undefined;
+  let previous: Hold | undefined;
+  for await (const holds of holdsOf(pages, nowMs)) {
+    for (const hold of holds) {
+      const { timeMs, min, max, sum, count } = hold.summary;
+      if (timeMs >= range.fromMs && timeMs < range.toMs) {
+        if (open === undefined || timeMs >= open.toMs) {
+          if (open !== undefined) yield meanOf(open);
+          open = {
+            ...periods.at(timeMs),
+            min,
+            max,
+            sum: 0,
+            count: 0,
+            integral: 0,
+            base: min,
+            coveredMs: 0,
+            isEstimated: false,
+          };
+          if (previous !== undefined) integrate(open, previous);
+        }
+        open.min = Math.min(open.min, min);
+        open.max = Math.max(open.max, max);
+        open.sum += sum;
+        open.count += count;
+        integrate(open, hold);
+      }
+      previous = hold;
+    }
+  }
+  if (open !== undefined) yield meanOf(open);
+}
+
+/** A summary counts with its mean for its width, and then with its last value. */
+function integrate(totals: Totals, { summary, untilMs, isUneven }: Hold): void {
+  const { timeMs, widthMs, min, max, sum, count, last } = summary;
+  const overlapMs = (fromMs: number, toMs: number): number =>
+    Math.max(0, Math.min(toMs, untilMs, totals.toMs) - Math.max(fromMs, totals.fromMs));
+  const endMs = timeMs + widthMs;
+  const [ownMs, heldMs] = [overlapMs(timeMs, endMs), overlapMs(endMs, untilMs)];
+  totals.integral += (sum / count - totals.base) * ownMs + (last - totals.base) * heldMs;
+  totals.coveredMs += ownMs + heldMs;
+  if (endMs > totals.toMs || (ownMs > MINUTE_MS && isUneven && min < max)) totals.isEstimated = true;
+}
+
+/** Hides the floating-point error of sums. */
+const rounded = (value: number): number => Number(value.toPrecision(12));
+
+function meanOf({ sum, integral, base, coveredMs, isEstimated, ...period }: Totals): PeriodMean {
+  const mean = rounded(coveredMs > 0 ? base + integral / coveredMs : sum / period.count);
+  const coverage = Number((coveredMs / (period.toMs - period.fromMs)).toFixed(4));
+  const notes: PeriodMean['notes'] = [];
+  if (coverage < PARTIAL_BELOW) notes.push('partial');
+  if (isEstimated) notes.push('estimated');
+  if (mean < rounded(period.min) || mean > rounded(period.max)) notes.push('carried');
+  return { ...period, mean, coverage, notes };
+}
