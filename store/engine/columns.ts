@@ -28,8 +28,8 @@ export function valueAt(column: Column | undefined, row: number, type: FieldType
   const value = column.values[row] as number;
   if (Number.isNaN(value)) return null;
   switch (type) {
+    // A float field may have held integers before, which keep their digits.
     case 'float':
-      return value;
     case 'integer':
       return column.wide?.get(row) ?? value;
     case 'boolean':

@@ -2,6 +2,7 @@ export type { BodyRows, RowLayout, RowShape } from './body-rows.ts';
 export { type Column, ColumnBuilder, type Run, valueAt } from './columns.ts';
 export { eraStartNs, offsetIn, toEraTime, toTimeNs } from './era.ts';
 export { exportDatabase, linesOf } from './export.ts';
+export { displacedName } from './ingest/index.ts';
 export { type EngineLimits, type EngineOptions, openEngine } from './open.ts';
 export { between, mergeRuns } from './read/index.ts';
 export { addRun, type Buckets, isSameSummary, rolledUpMetrics, runsIn } from './rollups/index.ts';

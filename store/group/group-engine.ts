@@ -7,8 +7,6 @@ import {
   DEFAULT_POLICY,
   type Engine,
   type EngineStats,
-  type Field,
-  type FieldType,
   type Maintenance,
   type PolicyChange,
   type RetentionPolicy,
@@ -17,16 +15,14 @@ import {
   type WriteOutcome,
   type WriteRequest,
 } from '../engine/index.ts';
-import type { GroupChange, MeasurementSchema, Place, PolicySchema, Schema } from './member.ts';
+import { mergeFields } from './fields.ts';
+import type { GroupChange, Place, PolicySchema, Schema } from './member.ts';
 import { type Reading, SharedMeasurement } from './shared-measurement.ts';
 
 export interface FanOut {
   change(change: GroupChange): Promise<void>;
   write(request: WriteRequest): Promise<WriteOutcome>;
 }
-
-/** If members disagree on a field's type, the wider type wins. */
-const WIDTH: Record<FieldType, number> = { float: 0, integer: 1, string: 2, boolean: 3 };
 
 /** Presents a group's data as one store, for one statement. File operations and counters apply only to the local store. */
 export class GroupEngine implements Engine {
@@ -146,7 +142,7 @@ export class GroupEngine implements Engine {
     const [first] = members.values() as Iterable<PolicySchema> as [PolicySchema];
     const found = [...grouped(members, ({ measurements }) => measurements)].map(([measurement, schemas]) => {
       const whole = { ...place, measurement };
-      const shared = new SharedMeasurement(whole, fieldsOf([...schemas.values()]), reading);
+      const shared = new SharedMeasurement(whole, mergeFields(schemas), reading);
       const versions = new Map([...schemas].map(([member, { version }]) => [member, version]));
       this.measurements.push({ place: whole, shared, versions });
       return shared;
@@ -188,13 +184,4 @@ function grouped<T, C extends { name: string }>(
     }
   }
   return found;
-}
-
-function fieldsOf(schemas: readonly MeasurementSchema[]): Map<string, Field> {
-  const types = new Map<string, FieldType>();
-  for (const [name, type] of schemas.flatMap(({ fields }) => fields)) {
-    const known = types.get(name);
-    if (known === undefined || WIDTH[type] < WIDTH[known]) types.set(name, type);
-  }
-  return new Map([...types].map(([name, type], id) => [name, { id, name, type }]));
 }

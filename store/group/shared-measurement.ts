@@ -1,6 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { type Field, pageOf, type Run, type ScanRange, type ScanRow, type Series } from '../engine/index.ts';
 import type { EndPoint, FoldRange, Grid, RemoteMeasurement, VectorCall, VectorWindow } from '../influxql/index.ts';
+import type { GroupFields } from './fields.ts';
 import { HeldPoints } from './held-points.ts';
 import { joinWindows, partsOf } from './join.ts';
 import type { FoldCall, Member, Place, SeriesPoints, Warn } from './member.ts';
@@ -29,6 +30,7 @@ type ByMember = ReadonlyMap<number, { places: number[]; ids: number[] }>;
 export class SharedMeasurement implements RemoteMeasurement {
   readonly name: string;
   readonly fields: ReadonlyMap<string, Field>;
+  readonly #nameAt: GroupFields['nameAt'];
   readonly #place: Place;
   readonly #reading: Reading;
   #shared: SharedSeries | undefined;
@@ -36,9 +38,10 @@ export class SharedMeasurement implements RemoteMeasurement {
   readonly #warnings = new Set<string>();
   readonly #warn: Warn = (text) => this.#warnings.add(text);
 
-  constructor(place: Place, fields: ReadonlyMap<string, Field>, reading: Reading) {
+  constructor(place: Place, { fields, nameAt }: GroupFields, reading: Reading) {
     this.name = place.measurement;
     this.fields = fields;
+    this.#nameAt = nameAt;
     this.#place = place;
     this.#reading = reading;
   }
@@ -80,7 +83,7 @@ export class SharedMeasurement implements RemoteMeasurement {
     const { bytesMax } = this.#reading;
     const found = new Map<number, SeriesPoints[]>();
     await this.#each(wanted, async (member, ids, places) => {
-      const answer = await member.columns(
+      const answer = await this.#member(member).columns(
         {
           ...this.#place,
           fromNs,
@@ -88,7 +91,7 @@ export class SharedMeasurement implements RemoteMeasurement {
           isDescending,
           bytesMax,
           series: ids,
-          fields: fields.map(({ name }) => name),
+          fields: fields.map((field) => this.#nameAt(member, field)),
           ...(Number.isFinite(rowsMax) ? { rowsMax } : {}),
         },
         this.#warn,
@@ -121,16 +124,25 @@ export class SharedMeasurement implements RemoteMeasurement {
     const isWhole = spread.every((members) => members.size <= 1);
     const parts = calls.map((call) => (isWhole ? [call.name] : partsOf(call.name)));
     if (parts.some((names) => names === undefined)) return undefined;
-    const asked = calls.flatMap(({ field, size }, at): FoldCall[] =>
-      (parts[at] as readonly string[]).map((name) => ({ name, field: field.name, type: field.type, size })),
-    );
+    const asked = (member: number): FoldCall[] =>
+      calls.flatMap(({ field, size }, at): FoldCall[] =>
+        (parts[at] as readonly string[]).map((name) => ({
+          name,
+          field: this.#nameAt(member, field),
+          type: field.type,
+          size,
+        })),
+      );
     const members = [...new Set(spread.flatMap((one) => [...one.keys()]))];
     const range = { ...this.#place, fromNs, toNs, ...(grid === undefined ? {} : { grid }) };
     const answers = await Promise.all(
       members.map(async (member) => {
         const own = [...spread.entries()].filter(([, one]) => one.has(member));
         const ids = own.map(([, one]) => one.get(member)?.ids as number[]);
-        const { rows, windows } = await this.#member(member).folds({ ...range, calls: asked, lists: ids }, this.#warn);
+        const { rows, windows } = await this.#member(member).folds(
+          { ...range, calls: asked(member), lists: ids },
+          this.#warn,
+        );
         return { rows, windows: windows && new Map(own.map(([list], at) => [list, windows[at] as VectorWindow[][]])) };
       }),
     );
@@ -160,8 +172,8 @@ export class SharedMeasurement implements RemoteMeasurement {
   ): Promise<(EndPoint | undefined)[]> {
     const ends: (EndPoint | undefined)[] = series.map(() => undefined);
     await this.#each(series, async (member, ids, places) => {
-      const answer = await member.ends(
-        { ...this.#place, fromNs, toNs, series: ids, field: field.name, isLast },
+      const answer = await this.#member(member).ends(
+        { ...this.#place, fromNs, toNs, series: ids, field: this.#nameAt(member, field), isLast },
         this.#warn,
       );
       for (const [at, end] of answer.entries()) {
@@ -184,11 +196,9 @@ export class SharedMeasurement implements RemoteMeasurement {
 
   async #each(
     series: readonly Series[],
-    ask: (member: Member, ids: number[], places: number[]) => Promise<void>,
+    ask: (member: number, ids: number[], places: number[]) => Promise<void>,
   ): Promise<void> {
-    await Promise.all(
-      [...this.#byMember(series)].map(([member, { ids, places }]) => ask(this.#member(member), ids, places)),
-    );
+    await Promise.all([...this.#byMember(series)].map(([member, { ids, places }]) => ask(member, ids, places)));
   }
 
   #byMember(series: readonly Series[]): ByMember {

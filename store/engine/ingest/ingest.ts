@@ -172,9 +172,9 @@ class LineApplier implements LineSink {
     for (const [at, name] of line.names.entries()) {
       const type = line.types[at] as FieldType;
       let field = measurement.fields.get(name) ?? catalogue.addField(measurement, name, type);
-      const resolution = field.type === type ? undefined : resolveType(measurement, field, type);
+      const resolution = field.type === type ? undefined : resolveType(measurement, field, type, line);
       if (resolution === 'displace')
-        catalogue.renameField(measurement, field, displacedName(measurement, field, line.names));
+        catalogue.renameField(measurement, field, displacedName(field, [...measurement.fields.keys(), ...line.names]));
       if (resolution === 'divert') field = measurement.fields.get(textField(name)) as Field;
       else if (resolution === 'displace' || (resolution === 'widen' && type === 'float'))
         field = catalogue.addField(measurement, name, type);
@@ -189,7 +189,7 @@ class LineApplier implements LineSink {
     for (const [at, fieldName] of line.names.entries()) {
       const field = measurement?.fields.get(fieldName);
       if (measurement === undefined || field === undefined) added++;
-      else if (field.type !== line.types[at] && !resolveType(measurement, field, line.types[at] as FieldType)) {
+      else if (field.type !== line.types[at] && !resolveType(measurement, field, line.types[at] as FieldType, line)) {
         return `field type conflict: input field "${fieldName}" on measurement "${name}" is type ${line.types[at]}, already exists as type ${field.type}`;
       }
     }

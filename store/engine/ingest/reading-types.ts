@@ -1,3 +1,4 @@
+import type { ParsedLine } from '../../../core/line-protocol/index.ts';
 import { MEASUREMENTS, textField } from '../../../core/protocol/index.ts';
 import type { MeasurementRecord } from '../catalogue/index.ts';
 import type { Field, FieldType } from '../types.ts';
@@ -15,24 +16,32 @@ import type { Field, FieldType } from '../types.ts';
 export type Resolution = 'widen' | 'displace' | 'divert';
 
 /** How to store a value whose type differs from its field's. Undefined if it must be rejected. */
-export function resolveType(measurement: MeasurementRecord, field: Field, type: FieldType): Resolution | undefined {
-  if (measurement.name !== MEASUREMENTS.reading || measurement.rollup !== undefined) return undefined;
+export function resolveType(
+  measurement: MeasurementRecord,
+  field: Field,
+  type: FieldType,
+  line: ParsedLine,
+): Resolution | undefined {
+  if (measurement.name !== MEASUREMENTS.reading) return undefined;
   const [live, types] = [liveTypeOf(field.name), [field.type, type]];
-  if (live === 'float' && types.includes('float') && !types.includes('string')) return 'widen';
-  if (type === live) return 'displace';
-  return type === 'string' && measurement.fields.get(textField(field.name))?.type === type ? 'divert' : undefined;
+  if (types.includes('float') && types.includes('boolean')) return 'widen';
+  // Without a device, this is another program's measurement of the same name.
+  if (measurement.rollup !== undefined || !line.key.includes(',device=')) return undefined;
+  if (live === 'float' && types.includes('float') && types.includes('integer')) return 'widen';
+  // A rename affects the queries of all devices, so only a live reading justifies it. Only gateways write `tq`.
+  if (type === live) return line.names.includes('tq') ? 'displace' : undefined;
+  const text = textField(field.name);
+  return type === 'string' && measurement.fields.get(text)?.type === type && !line.names.includes(text)
+    ? 'divert'
+    : undefined;
 }
 
-/** A name for a displaced field that neither the measurement nor the `incoming` line has. */
-export function displacedName(
-  { fields }: MeasurementRecord,
-  { name, type }: Field,
-  incoming: readonly string[],
-): string {
+/** The new name of a displaced field: `NAME_text` or `NAME_value`, with a number if that is taken. */
+export function displacedName({ name, type }: Omit<Field, 'id'>, taken: readonly string[]): string {
   for (let number = 1; ; number++) {
     const stem = number === 1 ? name : `${name}_${number}`;
     const wanted = type === 'string' ? textField(stem) : `${stem}_value`;
-    if (!fields.has(wanted) && !incoming.includes(wanted)) return wanted;
+    if (!taken.includes(wanted)) return wanted;
   }
 }
 

@@ -76,7 +76,7 @@ class FloatSum implements Accumulator {
   protected count = 0;
 
   add(value: FieldValue): void {
-    this.sum += value as number;
+    this.sum += Number(value);
     this.count++;
   }
 
@@ -127,7 +127,7 @@ class Spread implements Accumulator {
 
   finish(): Outcome[] {
     if (this.#isWhole) return [{ value: addWhole(this.#max, -this.#min) }];
-    return [{ value: (this.#max as number) - (this.#min as number) }];
+    return [{ value: Number(this.#max) - Number(this.#min) }];
   }
 }
 

@@ -1,4 +1,6 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { cpSync } from 'node:fs';
+import { basename } from 'node:path';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { codeOf } from '../../../core/errors/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { type Engine, openEngine } from '../../../store/engine/index.ts';
@@ -88,17 +90,34 @@ describe('the columnar engine', () => {
   ])('keeps the history %s, and accepts the reading %s', async (history, live, expected) => {
     const stored = () => {
       const names = [...engine.database('db')!.defaultPolicy!.measurement('reading')!.fields.keys()];
-      return Object.fromEntries(names.map((name, at) => [name, rows('reading').flatMap((row) => row[at + 2] ?? [])]));
+      const columns = names.map((name, at) => [name, rows('reading').flatMap((row) => row[at + 2] ?? [])]);
+      return Object.fromEntries(columns.filter(([name]) => name !== 'tq'));
     };
     await write(`reading,device=a ${history} 1`);
     await engine.close();
     engine = await open();
-    await write([history, live, history, live].map((fields, at) => `reading,device=a ${fields} ${at + 1}`).join('\n'));
+    const reading = `${live},tq="sync"`;
+    await write([history, reading, history, reading].map((fields, at) => `reading,device=a ${fields} ${at + 1}`).join('\n'));
+    expect(stored()).toEqual(expected);
+    const crashed = tempFolder();
+    onTestFinished(() => crashed.remove());
+    cpSync(folder.path, crashed.path, { recursive: true, filter: (path) => !/lock/.test(basename(path)) });
+    await engine.close();
+    engine = await openEngine({ dataDir: crashed.path, clock, limits: LIMITS });
     expect(stored()).toEqual(expected);
     await engine.close();
     engine = await open();
     expect(stored()).toEqual(expected);
     expect(await write(`m ${history} 1\nm ${live} 2`)).toMatchObject({ stored: 1, dropped: 1 });
+  });
+
+  test.each([
+    ['reading,device=a v="full" 1', 'reading,device=b v=0 2'],
+    ['reading,device=a boot=3i 1', 'reading,device=b boot="x" 2'],
+    ['reading,host=a v=1i 1', 'reading,host=a v=1.5 2'],
+    ['reading,device=a v=1,v_text="a" 1', 'reading,device=a v="b",v_text="c" 2'],
+  ])("after %s, rejects another writer's %s", async (history, stray) => {
+    expect(await write(`${history}\n${stray}`)).toMatchObject({ stored: 1, dropped: 1 });
   });
 
   test('a line without a timestamp gets the wall time', async () => {

@@ -1,0 +1,43 @@
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { displacedName, type Field, type FieldType } from '../engine/index.ts';
+import type { MeasurementSchema } from './member.ts';
+
+/** If members disagree on a field's type, the wider type wins. */
+const WIDTH: Record<FieldType, number> = { float: 0, integer: 1, string: 2, boolean: 3 };
+/** No field has this name, so a member responds with no values. */
+const ABSENT = '';
+
+export interface GroupFields {
+  fields: ReadonlyMap<string, Field>;
+  /** The name under which to request a field from a member. */
+  nameAt(member: number, field: Field): string;
+}
+
+/**
+ * Merges the members' fields. A text column holds indexes into its strings, so it must never be read as numbers. Where other members
+ * have numbers, a member's text is hidden, as InfluxDB does across shards. In `reading` it appears as `NAME_text` instead, as it
+ * will once that member gets a live number too.
+ */
+export function mergeFields(schemas: ReadonlyMap<number, MeasurementSchema>): GroupFields {
+  const fields = new Map<string, Field>();
+  const add = (name: string, type: FieldType): void => {
+    const known = fields.get(name);
+    if (!known || WIDTH[type] < WIDTH[known.type]) fields.set(name, { id: known?.id ?? fields.size, name, type });
+  };
+  for (const schema of schemas.values()) for (const [name, type] of schema.fields) add(name, type);
+  const aliases = new Map<string, string>();
+  for (const [member, schema] of schemas) {
+    for (const [name, type] of schema.fields) {
+      if ((type === 'string') === (fields.get(name)?.type === 'string')) continue;
+      aliases.set(`${member} ${name}`, ABSENT);
+      if (schema.name !== MEASUREMENTS.reading) continue;
+      const moved = displacedName(
+        { name, type },
+        schema.fields.map(([taken]) => taken),
+      );
+      add(moved, type);
+      if (fields.get(moved)?.type === type) aliases.set(`${member} ${moved}`, name);
+    }
+  }
+  return { fields, nameAt: (member, { name }) => aliases.get(`${member} ${name}`) ?? name };
+}
