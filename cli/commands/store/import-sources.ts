@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import {
   epochUnit,
   type FileReport,
@@ -91,6 +92,9 @@ export async function* pointLines(
   { site, report, devices }: { site: string; report: FileReport; devices: Set<string> },
 ): AsyncGenerator<string[]> {
   const timestamps = new RecentTimestamps(RECENT_ROWS);
+  /** Each timestamp plus a short checksum of its row, which keeps most files in order and so needs little memory. */
+  const contents = new RecentTimestamps(RECENT_ROWS);
+  const lastNs = new Map<string, bigint>();
   const starts = new Map<string, ReturnType<typeof encodeSeries>>();
   const startOf = (device: string): ReturnType<typeof encodeSeries> => {
     const measurement = isProbe(device) ? MEASUREMENTS.probe : MEASUREMENTS.reading;
@@ -101,23 +105,30 @@ export async function* pointLines(
   for await (const rows of batches) {
     const lines: string[] = [];
     for (const { line, timeNs, device, series, values } of rows) {
-      const repeats = timestamps.count(series === '' ? device : `${device} ${series}`, timeNs);
-      if (repeats > 0)
-        report.warn(
-          'a repeated timestamp was moved by 1 ns to keep the row; for several devices, set --device-column',
-          line,
-        );
       const start = starts.get(device) ?? startOf(device);
-      const encoded = encodeLine(start, {
-        fields: fieldsOf(values),
-        timeNs: repeats === 0 ? timeNs : timeNs + BigInt(repeats),
-      });
+      const encoded = encodeLine(start, { fields: fieldsOf(values), timeNs });
       if (typeof encoded !== 'string') {
         report.skip('a row that cannot be stored', line, encoded.fault);
         continue;
       }
       devices.add(device);
-      lines.push(encoded);
+      const key = series === '' ? device : `${device} ${series}`;
+      const repeats = timestamps.count(key, timeNs);
+      const isSeen = contents.count(key, timeNs + BigInt(crc32(encoded) >>> 8)) > 0;
+      // Overlapping downloads would count an amount twice. Equal neighbours are kept: a logger may be faster than its timestamps.
+      const isDuplicate = repeats > 0 && isSeen && lastNs.get(key) !== timeNs;
+      if (isDuplicate) {
+        lastNs.delete(key);
+        report.warn('a row that repeats an earlier one was stored once', line);
+        continue;
+      }
+      lastNs.set(key, timeNs);
+      if (repeats > 0)
+        report.warn(
+          'a repeated timestamp was moved by 1 ns to keep the row, so sums count both; for several devices, set --device-column',
+          line,
+        );
+      lines.push(repeats === 0 ? encoded : encoded.replace(/-?\d+(?=\n?$)/, String(timeNs + BigInt(repeats))));
     }
     yield lines;
   }
