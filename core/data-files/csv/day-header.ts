@@ -6,7 +6,7 @@ export const DAY_MINUTES = 1_440;
 const CLOCK_LABEL =
   /^(\D{0,20}?)(\d\d?)[AB]?(?:[:.h]([0-5]\d)(?::00)?|(?= ?[ap]m))(?: ?([ap])m)?( ?(?:[-–_ ]|to|bis|à) ?\d.{0,20}|\D{0,20})$/i;
 const NUMBER_LABEL =
-  /^(?:h[her]?|qh?|s?p|hour(?: ending)?|period|interval|stunde|hora|heure)?[ _]?(\d{1,3})(?:h|\D?-\D?\d\d?h?)?$/i;
+  /^(?:h[her]?|qh?|s?p|k?wh?|hour(?: ending)?|period|interval|stunde|hora|heure)?[ _]?(\d{1,3})(?:h|\D?-\D?\d\d?h?)?$/i;
 /** A day's hours, half hours and quarter hours. */
 const COUNTS = [24, 48, 96];
 
@@ -27,7 +27,9 @@ export interface DayHeader {
 }
 
 export function dayHeaderOf(cells: readonly string[]): DayHeader | undefined {
-  return clockHeader(cells) ?? numberedHeader(cells);
+  // Four digits such as `0030` are times only if they cover a day.
+  const compact = clockHeader(cells.map((cell) => cell.replace(/^(\d\d)(\d\d)$/, '$1:$2')));
+  return clockHeader(cells) ?? (compact?.stepMinutes ? compact : numberedHeader(cells));
 }
 
 /** The columns with a time of day, in order of time. With `wraps`, a time before the first column's is on the next day. */

@@ -11,7 +11,7 @@ import { type CsvRecord, cellAt } from './records.ts';
 
 const NAME_TAG = /^(?:sensor|name|logger|probe|meter|room|location)$/i;
 const NO_TAG = /^(?:_.*|result|table|)$/;
-/** The most series whose tags are compared to choose the device's name. */
+/** The most series whose tags and results are compared. */
 const SERIES_MAX = 10_000;
 
 /** Reads the whole file, and returns its layout as one table with the columns of all. Throws FILE_INVALID. */
@@ -43,6 +43,7 @@ function aligner(headings: string[], report: FileReport): (record: CsvRecord) =>
   let own: string[] = [];
   let places: number[] = [];
   let defaults: string[] = [];
+  const separate = resultSeparator(headings);
   return ({ cells, line }) => {
     if (cells[0] === '#default') defaults = cells.with(0, '');
     if (isAnnotation(cells)) return [];
@@ -58,7 +59,24 @@ function aligner(headings: string[], report: FileReport): (record: CsvRecord) =>
     if (own.length === 0) return [];
     // Surplus cells stay at the end, so that the row is reported as too long.
     const aligned = places.map((at) => cells[at] || defaults[at] || '').concat(cells.slice(own.length));
-    return [{ line, cells: aligned, width: aligned.length }];
+    return [{ line, cells: separate(aligned), width: aligned.length }];
+  };
+}
+
+/**
+ * A query may yield several results for one series, such as `mean` and `max`. Returns a function that appends the name of each result
+ * but the first to a row's field.
+ */
+function resultSeparator(headings: readonly string[]): (cells: string[]) => string[] {
+  const firstResults = new Map<string, string>();
+  const isKey = (heading: string): boolean =>
+    heading === '_field' || heading === '_measurement' || !NO_TAG.test(heading);
+  return (cells) => {
+    const [field, result] = [headings.indexOf('_field'), cellAt(cells, headings.indexOf('result'))];
+    if (!cells[field] || result === '') return cells;
+    const key = cells.filter((cell, at) => cell !== '' && isKey(cellAt(headings, at))).join('\n');
+    if (!firstResults.has(key) && firstResults.size < SERIES_MAX) firstResults.set(key, result);
+    return (firstResults.get(key) ?? result) === result ? cells : cells.with(field, `${cells[field]}_${result}`);
   };
 }
 

@@ -60,7 +60,7 @@ export class Sections {
     const earlier = this.#sections.length > 1 ? this.#remembered.get(time) : undefined;
     if (earlier === undefined && this.#remembered.size < REMEMBERED_MAX) this.#remembered.set(time, value);
     if (earlier === undefined || this.#isRepeatedHour(time)) return;
-    this.#revisits[earlier === value ? 'equal' : 'different']++;
+    this.#revisits[isRounded(earlier, value) || isRounded(value, earlier) ? 'equal' : 'different']++;
     this.#revisits.line ||= section.line;
   }
 
@@ -74,12 +74,24 @@ export class Sections {
     for (const [at, { line, hasHeader, times, values }] of this.#sections.entries()) {
       const before = this.#sections[at - 1];
       if (before === undefined || !(hasHeader || isSorted) || gap(times, before.times) > 0) continue;
-      const tolerance = hasHeader ? 0 : Math.min(values[1] - values[0], before.values[1] - before.values[0]);
+      // A clock that was set back a little makes only the ends overlap.
+      if (!hasHeader && -gap(times, before.times) < Math.min(width(times), width(before.times)) / 4) continue;
+      const tolerance = hasHeader ? 0 : Math.min(width(values), width(before.values));
       const distance = gap(values, before.values);
       if (Number.isFinite(distance) && distance > tolerance) throw report.error(refusal, line);
       report.warn(reason, line);
     }
   }
+}
+
+/** Whether `short` is `exact`, perhaps with fewer decimals, as after a spreadsheet saved it. */
+function isRounded(short: number, exact: number): boolean {
+  const decimals = Math.max(1, String(short).split('.')[1]?.length ?? 0);
+  return Math.abs(short - exact) <= 0.501 * 10 ** -decimals;
+}
+
+function width([min, max]: Range): number {
+  return max - min;
 }
 
 function widen(range: Range, value: number): void {

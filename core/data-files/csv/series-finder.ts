@@ -13,8 +13,8 @@ import { parseCell } from './value-column.ts';
 
 // Decides whether a column of labels identifies series (hall, freezer) or is a state of one series (heat, off). Its heading may
 // say which. Otherwise it identifies series if rows with different labels share a timestamp, or if time restarts with each label.
-// Labels that follow each other, or alternate with their own ranges of values, are suspect: the import fails and the user
-// decides. Any other label that is not a known state gets a warning.
+// Labels that follow each other with a break in time or value, or alternate with their own ranges of values, are suspect: the
+// import fails and the user decides. Any other label that is not a known state gets a warning.
 
 const ID =
   /^(?:(?:sensor|device|logger|probe|node|station|meter|inverter|channel|serial|mac|ean|host|client|ger[aä]te?|z[aä]hler|f[uü]hler|kanal|capteur|sonde?a?|compteur|dispositivo|contador)(?:id|name|no|nr|number|nummer|address|code)?|deveui|mpan|nmi|seriennummer|id|name|nom|nombre|topic|tags)$/;
@@ -28,8 +28,8 @@ const STATE =
 const STATE_WORD =
   /^(?:on|off|true|false|yes|no|open|closed?|ok|error|idle|heat(?:ing)?|cool(?:ing)?|running|stopped|actual|estimated|an|aus|ein)$/i;
 /** Headings of labels that follow each other within one series. */
-const CALENDAR =
-  /day|week|month|year|hour|season|stage|batch|version|firmware|wochentag|woche|monat|jahr|jour|mois|^doy$/;
+const SUCCESSIVE =
+  /batt|setpoint|target|soll|estimat|read(?:ing)?type|^rate|day|week|month|year|hour|season|stage|batch|version|firmware|wochentag|woche|monat|jahr|jour|mois|^doy$/;
 const CODE = /^\d+[A-Z]?$/;
 const CONVERTED = ['temperature', 'pressure', 'wind_speed', 'rain'];
 const LABELS_MAX = 100_000;
@@ -37,6 +37,8 @@ const LABELS_MAX = 100_000;
 const FEW_ROWS = 20;
 /** If values jump this many times more than usual when the label changes, the labels are probably different sensors. */
 const JUMP_FACTOR = 10;
+/** A series carries on across a change of label if its time and value move by at most this many mean steps. */
+const SEAMLESS_FACTOR = 4;
 
 type Steps = [backward: number, tied: number, forward: number];
 
@@ -59,6 +61,8 @@ class Candidate {
   readonly returns = { count: 0, across: 0, within: 0 };
   /** The sum of the absolute changes in value at each change of label. */
   jumps = 0;
+  /** The same for time. */
+  pauses = 0;
 
   constructor(at: number, heading: string, isText: boolean) {
     this.at = at;
@@ -82,6 +86,8 @@ export class SeriesFinder {
   readonly #distance = { tied: 0, apart: 0 };
   /** The sum of the absolute changes in value between successive rows. */
   #travel = 0;
+  /** The same for time. */
+  #elapsed = 0;
   /** The values of title rows above the data, such as `Sensor: fridge`, by key. */
   readonly #titles = new Map<string, Set<string>>();
   #otherTitle: { line: number; text: string } | undefined;
@@ -130,7 +136,9 @@ export class SeriesFinder {
     const step = (Math.sign(time - last.time) + 1) as 0 | 1 | 2;
     this.#steps[step]++;
     const jump = distance(cells[this.#probe], last.cells[this.#probe]);
+    const pause = Math.abs(time - last.time);
     this.#travel += jump;
+    this.#elapsed += pause;
     if (step === 1) this.#distance.tied += jump;
     else {
       if (this.#steps[1] > 0) this.#distance.apart += distance(cells[this.#probe], last.opening[this.#probe]);
@@ -143,6 +151,7 @@ export class SeriesFinder {
       if (from === to || !from || !to || labels.size > labelsMax || values.size > LABELS_MAX) continue;
       switches[step]++;
       candidate.jumps += jump;
+      candidate.pauses += pause;
       labels.add(from).add(to);
       const earlier = values.set(`${series}\n${from}`, last.cells[this.#probe] ?? '').get(`${series}\n${to}`);
       if (earlier === undefined) continue;
@@ -200,7 +209,7 @@ export class SeriesFinder {
   }
 
   #verdict(candidate: Candidate): 'sure' | 'suspect' | 'possible' | undefined {
-    const { at, key, isText, labels, labelsMax, switches, returns, jumps } = candidate;
+    const { at, key, isText, labels, labelsMax, switches, returns, jumps, pauses } = candidate;
     const [backward, tied, forward] = this.#steps;
     const [steps, changes, all] = [
       backward + tied + forward,
@@ -232,18 +241,25 @@ export class SeriesFinder {
     const fallback = isText ? 'possible' : undefined;
     if (isState) return fallback;
     const alternates = changes >= 0.9 * steps && returns.count > 0 && returns.within <= returns.across;
-    const follows = returns.count === 0 && !CALENDAR.test(key);
+    const follows = returns.count === 0 && !SUCCESSIVE.test(key);
     if (isNamed && (isSmooth || (alternates && labels.size <= FEW_ROWS))) return 'sure';
-    if (isNamed) return follows && !isDetail ? 'suspect' : fallback;
-    const usualStep = (this.#travel - jumps) / (steps - changes);
-    const isJumpy = jumps / changes > JUMP_FACTOR * usualStep;
+    const exceeds = (atChanges: number, total: number, factor: number): boolean =>
+      atChanges / changes > (factor * (total - atChanges)) / (steps - changes);
+    const isJumpy = exceeds(jumps, this.#travel, JUMP_FACTOR);
+    const isSeamless =
+      steps >= FEW_ROWS &&
+      !exceeds(jumps, this.#travel, SEAMLESS_FACTOR) &&
+      !exceeds(pauses, this.#elapsed, SEAMLESS_FACTOR);
+    // Integers under a heading such as `meter` or `probe` may be its readings, unless they count from 1.
+    if (isNamed && follows && !isDetail) return isSeamless && !labels.has('1') ? 'possible' : 'suspect';
+    if (isNamed) return fallback;
     // Integers that include 0 are more likely a switch or a stage, which also makes values jump.
     if (!isText)
-      return (alternates && isSmooth) || (follows && isJumpy && usualStep > 0 && !labels.has('0'))
+      return (alternates && isSmooth) || (follows && isJumpy && this.#travel > jumps && !labels.has('0'))
         ? 'suspect'
         : undefined;
     if (!alternates && !(isSmooth && changes * 8 >= steps))
-      return follows && (isJumpy || !isDetail) ? 'suspect' : fallback;
+      return follows && (isJumpy || !(isDetail || isSeamless)) ? 'suspect' : fallback;
     return KIND.test(key) ? 'sure' : 'suspect';
   }
 }

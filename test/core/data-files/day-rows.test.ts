@@ -10,6 +10,8 @@ const clock = (minute: number): string => new Date(minute * 60_000).toISOString(
 const HOURS = counting(24).map((hour) => clock((hour - 1) * 60));
 const LABELS: ((start: number, end: number) => string)[] = [
   (start) => clock(start),
+  (_, end) => clock(end).replace(':', ''),
+  (start, end) => `kWh_${end / (end - start)}`,
   (start) => `${clock(start)}:00 (kWh)`,
   (start) => `${Math.floor(start / 60) % 12 || 12}${clock(start).slice(2)} ${start < 720 ? 'AM' : 'PM'}`,
   (start, end) => `${clock(start)} - ${clock(end)}`,

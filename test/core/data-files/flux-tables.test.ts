@@ -27,6 +27,7 @@ it.each([
 it.each([
   ['a model as the sensor', table('_value,_field,sensor', '1,co2,scd') + table('_value,_field,floor,sensor', '2,co2,1,scd', '3,co2,2,scd'), ['scd co2,1', 'scd.1 co2,2', 'scd.2 co2,3']],
   ['no shared tag', table('_value,_field,box', '1,co2,a') + table('_field,_value,host', 'mode,eco,b'), ['a co2,1', 'b mode,eco']],
+  ['several results', ['mean', 'max'].map((result, at) => `#default,${result}\n${table('_value,_field,box', `${at},level,a`)}`).join(''), ['a level,0', 'a level_max,1']],
   ['pivoted fields', table('device,co2', 'a,1') + table('voc,device', '2,b'), ['a co2,1', 'b voc,2']],
   ['the same tags', table('_value,_field,floor,sensor', '1,co2,1,a') + table('_value,_field,floor,sensor', '2,voc,1,a'), ['1.a co2,1', '1.a voc,2']],
 ])('reads tables with %s', async (_, content, readings) => {

@@ -8,6 +8,7 @@ it.each<[headings: string[], metric: string, written: number, stored: number]>([
   [['temp_f', 'tempf', 'TempF', 'Temp (deg F)', 'Temp Deg F', 'Air Temp [F]', 'Ch: 1 - Temperature (°F )', 'Value (°F)'], 'temperature', 68, 20],
   [['Temperature_Celsius(°C)', 'Temp', 'Temperatur in °C', 'Température (°C)', 'Temperatura ºC', 'Lufttemperatur', 'temp_c'], 'temperature', 20, 20],
   [['Indoor Temperature(℉)', 'indoor_temp_f', 'Temperature (°F) Indoor', 'Indoor (°F)'], 'indoor.temperature', 68, 20],
+  [['Energy (kWh)', 'Energy (K Wh)', 'Energy (kW h)', 'Energy [kW·h]', 'Energy (kW-hr)'], 'energy', 2, 2],
   [['Außentemperatur (°C)'], 'außen.temperature', 5, 5],
   [['Relative_Humidity', 'RH %', 'RH', 'RH, % (LGR S/N: 1)', 'Humidity%', 'Rel. Luftfeuchtigkeit [%rF]', 'Humidité relative (%)', 'Humedad'], 'humidity', 51, 51],
   [['DPT_Celsius(°C)', 'DewPt, °C', 'Taupunkt', 'Point de rosée (°C)', 'Dew Point Temperature (°C)'], 'dew_point', 9, 9],

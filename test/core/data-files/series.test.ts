@@ -181,6 +181,27 @@ describe('series', () => {
     expect((await seriesOf(content))['v']).toHaveLength(6);
   });
 
+  const wave = (n: number): number => Math.round(500 + 100 * Math.sin(n / 9)) / 100;
+  const sixty = (header: string, row: (n: number, half: number) => unknown[]): string =>
+    table(header, Array.from({ length: 60 }, (_, n) => row(n, Math.floor(n / 30))).join(' '));
+
+  it.each([
+    ['a new crop', sixty('crop,v', (n, half) => [n, ['tomato', 'basil'][half], wave(n)])],
+    ['a new setpoint', sixty('setpoint,v', (n, half) => [n, 4 + 4 * half, wave(n) + 4 * half])],
+    ['whole readings under the heading meter', sixty('meter,v', (n) => [n, 1000 + (n >> 3), wave(n)])],
+    ['a clock that was set back', sixty('v', (n, half) => [n - 3 * half, 100.5 + n * half])],
+    ['a second download with fewer decimals', sixty('v', (n, half) => [n % 30, wave(n % 30).toFixed(2 - half)])],
+  ])('stay one across %s', async (_, content) => {
+    expect((await seriesOf(content))['v']).toHaveLength(60);
+  });
+
+  it.each([
+    ['time', sixty('box,v', (n, half) => [n + 10 * half, 'ab'[half], wave(n)])],
+    ['value', sixty('box,v', (n, half) => [n, 'ab'[half], wave(n) + half / 2])],
+  ])('are refused if a label changes at a break in %s', async (_, content) => {
+    await expect(read(content)).rejects.toThrow('--device-column "box"');
+  });
+
   it('get a warning if only an unknown label suggests them', async () => {
     const warnings = async (header: string, options: Options = {}): Promise<string> =>
       (await read(table(header, '0,a,20.5 1,a,20.6 2,b,20.4 3,b,20.6 4,a,20.5'), options)).warnings;
