@@ -125,6 +125,10 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     page = '{"tank":{"level":8}}';
     await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': 8 } });
     page = '{"tank":{"depth":2}}';
+    await becomes(first, 'tank', { meta: { poll: { state: 'failed', error: expect.stringContaining('usual') } } });
+    page = '{"tank":{"level":8,"depth":1}}';
+    await becomes(first, 'tank', { metrics: { 'tank.level': 8, 'tank.depth': 1 } });
+    page = '{"tank":{"depth":2}}';
     await becomes(first, 'tank', { availability: 'online', metrics: { 'tank.level': null, 'tank.depth': 2 } });
     // By now, the nulls that followed the change of settings have been ingested too.
     for (const node of [first, second]) expect((await entry(node, 'probe')).lastSeenMs ?? 0).toBeLessThan(deadMs);
