@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { DeviceLabel } from '../../../core/protocol/index.ts';
+import { type DeviceLabel, guessedKindOf, isRising, statedKindOf } from '../../../core/protocol/index.ts';
 import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { type Family, familyOf } from './names.ts';
@@ -49,14 +49,15 @@ export async function readingsPage({ devices, nowMs, maxAgeMs }: PageSource): Pr
       const [limitMs, seenMs = lastSeenMs] =
         typeof value === 'number' ? ageLimitOf(freshness, metric) : [Math.max(...limits)];
       if (value === null || seenMs === undefined || nowMs - seenMs > (maxAgeMs ?? limitMs)) continue;
-      const numeric = ownValue(entry.roles, metric) === 'counter' ? 'counter' : 'gauge';
-      const kind = typeof value === 'number' ? numeric : typeof value === 'string' ? 'text' : 'boolean';
-      const unit = ownValue(entry.units, metric);
-      const key = JSON.stringify([metric, kind, unit]);
-      const family = families.get(key) ?? familyOf(metric, kind, unit);
-      families.set(key, family);
-      const labels = own + labelsOf({ metric, unit: family.unit, value: kind === 'text' ? String(value) : undefined });
-      add(family, labels, kind === 'text' ? 1 : family.convert(Number(value)));
+      for (const kind of kindsOf(entry, metric)) {
+        const unit = ownValue(entry.units, metric);
+        const key = JSON.stringify([metric, kind, unit]);
+        const family = families.get(key) ?? familyOf(metric, kind, unit);
+        families.set(key, family);
+        const labels =
+          own + labelsOf({ metric, unit: family.unit, value: kind === 'text' ? String(value) : undefined });
+        add(family, labels, kind === 'text' ? 1 : family.convert(Number(value)));
+      }
     }
     if (series < SERIES_PER_TURN) continue;
     series = 0;
@@ -64,6 +65,14 @@ export async function readingsPage({ devices, nowMs, maxAgeMs }: PageSource): Pr
   }
   const sorted = [...page].sort(([one], [other]) => (one < other ? -1 : 1));
   return sorted.flatMap(([, { chunks, text }]) => [...chunks, Buffer.from(text)]);
+}
+
+/** A counter by name that only its device declares otherwise keeps its `_total` series beside the gauge, for queries written against 0.3.0. */
+function kindsOf({ metrics, roles, kinds, settings }: DeviceEntry, metric: string): Parameters<typeof familyOf>[1][] {
+  if (typeof metrics[metric] !== 'number') return [typeof metrics[metric] === 'string' ? 'text' : 'boolean'];
+  if (ownValue(roles, metric) === 'counter') return ['counter'];
+  const isDeclared = ownValue(kinds, metric) !== undefined && !statedKindOf(metric, ownValue(settings, metric));
+  return isDeclared && isRising(guessedKindOf(metric)) ? ['gauge', 'counter'] : ['gauge'];
 }
 
 function ownValue<T>(byMetric: Record<string, T> | undefined, metric: string): T | undefined {

@@ -15,6 +15,15 @@ const pageOf = async (devices: Entry[], more: Partial<PageSource> = {}): Promise
   Buffer.concat(await readingsPage({ devices, nowMs: 2_000, ...more })).toString();
 const samplesIn = (page: string): string[] => page.match(/^lattice_sensor_.*/gm) ?? [];
 
+it('keeps the `_total` series of a declared net meter until the user sets its kind', async () => {
+  const names = async (more: Partial<Entry> = {}) =>
+    (await pageOf([entry({ energy: 1 }, { roles: {}, kinds: { energy: 'net' }, ...more })])).match(
+      /^lattice_sensor_\w+/gm,
+    );
+  expect(await names()).toEqual(['lattice_sensor_energy_joules', 'lattice_sensor_energy_joules_total']);
+  expect(await names({ settings: { energy: { kind: 'net' } } })).toEqual(['lattice_sensor_energy_joules']);
+});
+
 it.each([
   ['temperature', -18.5, undefined, 'temperature_celsius', '', -18.5],
   ['humidity', 57, undefined, 'humidity_ratio', '', 0.57],
