@@ -146,7 +146,9 @@ export class Counter {
     const isRestart = this.#isRestartDue && low.value < top.value / 2;
     const size = (this.#ahead[this.#next - 1] as Sample).value - low.value;
     const isSlight = depth <= jitterMax(top.value, pace.step / 8);
-    const glitch = isSlight ? undefined : this.#search(depth, pace);
+    let glitch = isSlight ? undefined : this.#search(depth, pace);
+    // A late restart may pass yesterday's total in one step, whereas an outage ends near it.
+    if (isRestart && glitch && (this.#ahead[glitch.to] as Sample).value > 1.25 * top.value) glitch = undefined;
     const following = this.#ahead.slice(this.#next, this.#next + 3).find(({ value }) => value !== low.value)?.value;
     const fall = { kept: this.#kept, low, following, size, glitch, step: (glitch ?? pace).step };
     const point = this.#accept(
@@ -189,8 +191,7 @@ export class Counter {
     const lastDayEndMs = this.#dayAt(last.timeMs).toMs;
     const [before, run] = [this.#kept.at(-2) ?? last, last.run + 1];
     const missed = ((last.value - before.value) * (lastDayEndMs - last.timeMs)) / (last.timeMs - before.timeMs);
-    const isCut =
-      last.note !== undefined || (missed > last.value / 50 && lastDayEndMs - last.timeMs > last.timeMs - before.timeMs);
+    const isCut = last.note !== undefined || missed > last.value / 50;
     this.#kept.push({ timeMs: lastDayEndMs, value: 0, run, isRestart: true, note: isCut ? 'gap' : undefined });
     if (lastDayEndMs < fromMs) this.#kept.push({ timeMs: fromMs, value: 0, run, note: 'gap' });
     // A device that wakes up may repeat yesterday's total before it restarts. One that reports once a day may have had an equal day.

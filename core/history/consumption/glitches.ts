@@ -39,6 +39,8 @@ export interface Glitch {
 const LEAP = 5;
 const HUGE = 100;
 const LONG = 64;
+/** A device in another time zone may start its day this much earlier. */
+const CLOCK_AHEAD_MS = 10 * 3_600_000;
 /** A search ends after this many further breaks, which limits the time that noise takes. */
 const BREAKS_MAX = 500;
 /** The same for the stretches that it examines. */
@@ -70,7 +72,7 @@ export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): G
         2 * pace.step,
         (top - (ahead[to] as Sample).value) / 2,
         Math.abs(value),
-        2 * LEAP * (value - (kept[from - 2]?.value ?? 0)),
+        2 * LEAP * (value - (kept[Math.max(0, from - 2)] as Point).value),
       )
     )
       return;
@@ -152,23 +154,20 @@ function checked(
     return mayBeReset ? isUnusual && leap >= 0.9 * height : leap >= height / 2;
   };
   const isFromZero = after.value === 0;
-  // A counter of sessions or showers may rise from 0 in one step, and be reset.
-  if (isFromZero && untilMs === undefined && !isJump(0, firstWrong.value, pace.step)) return undefined;
+  // A counter of sessions or showers may rise from 0 in one step, and be reset. So may a daily total whose clock is ahead.
+  const mayRestart = untilMs === undefined || (untilMs - after.timeMs < CLOCK_AHEAD_MS && top !== firstWrong);
+  if (isFromZero && mayRestart && !isJump(0, firstWrong.value, pace.step)) return undefined;
   const entryMin = isFromZero ? Number.POSITIVE_INFINITY : mayBeReset && to === next ? HUGE : LEAP;
   if (!isEdge(before, firstWrong, top.value - after.value, entryMin)) return undefined;
   if (!isEdge(lastWrong, after, before.value - low.value, LEAP)) return undefined;
   const usual = usualChange(pace, before, after);
   if (isJump(before.value, rise, usual)) return undefined;
+  // Readings that stay far above the total on both sides of the fall cannot be true ones.
+  if (Math.min(firstWrong.value, low.value) - before.value > HUGE * pace.step) return { from, to, step: pace.step };
   // Low readings that keep counting may be true, so they yield only to a total that continues the old one.
   if (to - next > 2 && rise > Math.max(3 * usual, (before.value - low.value) / 10)) return undefined;
-  // A stretch that ends in a further fall may hold true readings between two breaks, unless it starts with a huge leap.
-  const isHuge = firstWrong.value - before.value > HUGE * pace.step && low.value - before.value > HUGE * pace.step;
-  if (
-    to > next &&
-    lastWrong.value > after.value &&
-    !isHuge &&
-    (before.value <= low.value || after.value <= 2 * pace.step)
-  )
+  // A stretch that ends in a further fall may hold true readings between two breaks.
+  if (to > next && lastWrong.value > after.value && (before.value <= low.value || after.value <= 2 * pace.step))
     return undefined;
   return { from, to, step: pace.step };
 }
@@ -187,11 +186,13 @@ export function glitchAtLeap({ kept, ahead, next }: Surroundings, pace: Pace): G
     const leap = Math.min(Math.abs(entry), Math.abs(exit));
     if (leap <= LEAP * wide.step) continue;
     breaks++;
+    // If a meter counts between two zeros, as an inverter does between two nights, the zeros are wrong.
+    if (before.value === 0 && after.value === 0 && lastWrong.value !== entry) return undefined;
     const distance = Math.abs(after.value - before.value);
     const isBack = distance < Math.min(Math.abs(entry), Math.abs(lastWrong.value - before.value)) / 2;
     if (!isBack && !isMirrored(entry, exit)) continue;
     // Loads and clouds come in bursts, so a leap that is a small part of the total must exceed most of the later steps too.
-    const isLarge = leap > Math.abs(before.value) / 10;
+    const isLarge = leap > Math.abs(before.value) / 10 && (to - next <= LONG || leap > HUGE * wide.step);
     const step = Math.max(wide.step, isLarge ? stepAhead(ahead, to, true) : stepAhead(ahead, to, true, 0.9, 256));
     const usual = (one: Sample, other: Sample): number => usualChange({ ...wide, step }, one, other);
     const isLeap = leap > LEAP * Math.min(usual(before, ahead[next] as Sample), usual(lastWrong, after));

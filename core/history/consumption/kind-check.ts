@@ -64,6 +64,10 @@ export function verdictAround(points: readonly Point[], center: number): Verdict
   // One leap may outweigh all the falls, so their number counts too.
   const share = Math.max(fallen / risen, weight / steps / 2);
   if (descent >= DESCENT_MIN && share >= SHARE_MIN / 10) return 'falling';
+  // A meter may be read wrongly often, but its true readings outnumber the ordinary falls.
+  if (weight > Math.max(steps, DESCENT_MIN) && fallen > risen) return 'falling';
+  // A few amounts have few falls, but they vary by much of their size, and fall as far as they rise.
+  if (weight > 1 && fallen >= risen && risen > (points[center] as Point).value / 10) return 'unlikely';
   return weight >= WEIGHT_MIN && share >= SHARE_MIN ? 'unlikely' : undefined;
 }
 

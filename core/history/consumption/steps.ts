@@ -1,5 +1,5 @@
 /* What a step between two accepted readings stands for: consumption, a rollover, a reset or another meter. */
-import { type Note, type Pace, type Point, paceOf, type Sample, usualChange, WINDOW } from './window.ts';
+import { isCollapse, type Note, type Pace, type Point, paceOf, type Sample, usualChange, WINDOW } from './window.ts';
 
 const REGISTERS = [2 ** 16, 2 ** 24, 2 ** 32, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 const DECIMALS_MAX = 6;
@@ -18,7 +18,7 @@ export function readStep(
   const change = to.value - from.value;
   const size = Math.abs(change);
   if (to.isRestart) return [Math.max(0, to.value)];
-  const isFall = change < 0 && !isNet;
+  const isFall = change < 0 && (!isNet || (isCollapse(from, to) && isOnlyFall(points, at)));
   if (change === 0 || (!isFall && isLikePrevious(points, at - 1, to))) return [change];
   const usualAround = (stepsMax?: number): [usual: number, largest: number, past: number] => {
     const paces = [paceOf(points, at - 1, -1, isNet, stepsMax), paceOf(points, at, 1, isNet, stepsMax)];
@@ -29,7 +29,7 @@ export function readStep(
   if (isFall || (isNet && size > 3 * near)) {
     const wrapped = change < 0 ? rolloverOf(points.slice(at - 1, at + WINDOW.readingsMin), near, scale) : undefined;
     if (wrapped !== undefined) return [wrapped, 'rollover'];
-    if (isNet ? Math.abs(to.value) <= near : to.value >= 0 && isNearZero(from.value, to.value, near))
+    if (isFall ? to.value >= 0 && isNearZero(from.value, to.value, near) : Math.abs(to.value) <= near)
       return [to.value, 'reset'];
     if (isFall) return [0, 'jump'];
   }
@@ -43,6 +43,11 @@ export function readStep(
   if (isFirstTotal || isJump(Math.abs(from.value), size, largest) || (usual > 0 && size > 1e6 * usual))
     return [0, 'jump'];
   return (usual > 0 && size > STEEP * usual) || isMultiple(past) ? [change, 'steep'] : [change];
+}
+
+/** Whether the steps around this one do not fall. A net meter that exports its way to 0 has other falls nearby. */
+function isOnlyFall(points: readonly Point[], at: number): boolean {
+  return [-2, -1, 1, 2].every((by) => !(Number(points[at + by]?.value) < Number(points[at + by - 1]?.value)));
 }
 
 /** The fast path: whether the step from `points[at]` to a reading is at most three times the last ordinary one, in size and rate. */

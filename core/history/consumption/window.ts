@@ -53,7 +53,10 @@ export function usualChange({ step, perMs }: Pace, from: Sample, to: Sample): nu
   return Math.max(step, perMs * (to.timeMs - from.timeMs));
 }
 
-/** The pace of the accepted steps before (-1) or after (1) a point. Only a net meter's falls count. */
+/** Whether a total loses nearly all of its value in one step. */
+export const isCollapse = (from: Sample, to: Sample): boolean => to.value >= 0 && to.value < from.value / 10;
+
+/** The pace of the accepted steps before (-1) or after (1) a point. Only a net meter's falls count, apart from its resets. */
 export function paceOf(
   points: readonly Point[],
   start: number,
@@ -69,7 +72,7 @@ export function paceOf(
     if (to.note !== undefined && to.note !== 'estimated') continue;
     spanMs += to.timeMs - from.timeMs;
     const step = isNet ? Math.abs(to.value - from.value) : to.value - from.value;
-    if (step <= 0) continue;
+    if (step <= 0 || (isNet && (isCollapse(from, to) || isCollapse(to, from)))) continue;
     third = Math.max(third, Math.min(second, step));
     second = Math.max(second, Math.min(first, step));
     first = Math.max(first, step);

@@ -6,7 +6,7 @@ import { eventLine, readEvents } from '../../../../core/history/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 import { collect } from '../collect.ts';
-import { consumption, DAY_MS, HOUR_MS, type Reading, START_MS } from './site.ts';
+import { consumption, DAY_MS, HOUR_MS, type Options, type Reading, START_MS } from './site.ts';
 
 type Case = { id: string; metric: string; values: number[]; hours?: number[]; days: unknown[]; orNames?: string };
 const CASES: Case[] = JSON.parse(readFileSync(new URL('counters.json', import.meta.url), 'utf8'));
@@ -60,6 +60,13 @@ describe('a total whose kind is guessed', () => {
     ['a digit that is read too high', series(200, (at) => 37 + at / 50 + Number(at > 9 && at < 150)), 3.98, 'glitch'],
     ['a digit that is read too low', series(200, (at) => 37 + at / 50 - Number(at > 9 && at < 150)), 3.98, 'outage'],
     ['different high values', [110, 110.05, 110.1, 151, 900, 130, 4_000, 110.3, 110.35], 0.35, 'glitch'],
+    ['rising wrong values', [110, 110.05, 120, 130, 140, 150, 110.3, 110.35], 0.35, 'glitch'],
+    [
+      'garbage while the load rises',
+      [1, 1.01, 1.02, 8e5, 19e5, 9e5, 9.1e5, 2e5, 18e5, 16e5, 9e5, 17e5, 8e4, 2, 2.05],
+      1.05,
+      'glitch',
+    ],
     ['different low values', [110, 110.05, 110.1, 11, 90, 0, 45, 110.3, 110.35], 0.35, 'outage'],
     ['a glitch that ends a little lower', [110, 110.05, 110.1, 151, 151, 110.09, 110.15], 0.15, 'glitch'],
     ['a huge glitch at night', [2_702.1, 2_702.7, 2_702.7, 705_389.44, 10_733_178.44, 2_702.7], 0.6, 'glitch'],
@@ -93,6 +100,8 @@ describe('a total whose kind is guessed', () => {
     ['single tips of a rain gauge', repeated(40, 0, 0.2)],
     ['tips from the first reading on', repeated(40, 0.2, 0, 0)],
     ['steady rain', [0, 0, ...repeated(40, 0.2), 0, 0]],
+    ['five amounts', [0.21, 0.18, 0.25, 0.4, 0.31], 0.5],
+    ['six amounts', [120, 340, 90, 410, 220, 150], 0.5],
     ['one shower', [0, 0, 0.2, 0.4, 0.2, 0, 0]],
     ['a smooth load', series(48, (at) => 0.3 + 0.2 * Math.sin(at / 7.6)), 0.5],
     ['a base load with peaks', repeated(6, 0.1, 0.1, 0.1, 0.9, 0.9), 0.5],
@@ -131,6 +140,7 @@ describe('a daily total', () => {
     ['wakes up with an error code', [32, 32.1, 34, 36, 40], [6_553.5, 0, 2, 4, 7], 7],
     ['wakes up late, above yesterday', [38, 39, 40], [13, 14, 15], 15],
     ['restarts after midnight', [23.9, 24.5, 25, 36, 40], [12, 12, 0, 4, 7], 7],
+    ['restarts late, and passes yesterday in one step', [20, 25, 30, 36, 40], [12, 12, 0, 16, 20], 20],
     ['reports 0 from dusk', [32, 34, 36, 40, 42, 44], [0, 2, 4, 7, 0, 0], 7],
     ['drops to 0 at noon', [32, 34, 36, 36.1, 36.2, 40], [0, 2, 4, 0, 4.1, 7], 7],
   ])('is right if it %s', async (_, hours, values, today) => {
@@ -148,6 +158,35 @@ it.each<[string, number[], number, number]>([
   ['a cloud after a quiet night', [900, 900.01, 900.02, 899.02, 900.02, 899.02, 898.02, 899.02], 2.02, 3],
 ])('a net meter is right across %s', async (_, values, imported, exported) => {
   expect((await consumption(timed(values), { kind: 'net' })).days).toMatchObject([{ imported, exported }]);
+});
+
+describe('hourly readings of a stated kind', () => {
+  const days = async (kind: Options['kind'], valueAt: (hour: number, day: number) => number) => {
+    const values = series(120, (at) => valueAt(at % 24, Math.floor(at / 24)));
+    return (await consumption(timed(values, [...values.keys()]), { kind })).days.slice(1, -1);
+  };
+  const each = (note: string, more: object = {}) => Array(3).fill({ note: expect.stringContaining(note), ...more });
+  const sun = (hour: number): number => Math.min(10, Math.max(0, hour - 7));
+
+  it("do not take a net meter's daily reset for export", async () =>
+    expect(await days('net', sun)).toMatchObject(each('reset', { amount: 10, exported: 0 })));
+
+  it("skip a net meter's zeros at night, also if they come first", async () =>
+    expect(await days('net', (hour, day) => (hour < 6 || hour > 19 ? 0 : 500 + 10 * day + sun(hour)))).toMatchObject(
+      each('outage', { amount: 10, exported: 0 }),
+    ));
+
+  it('are doubtful if amounts are declared as a total', async () =>
+    expect(await days('total', (hour) => [0.2, 0.5, 0.3, 0.9, 0.4, 0.6][hour % 6]!)).toMatchObject(each('doubtful')));
+
+  it("note that a daily total's last hour is missing", async () =>
+    expect(await days('daily', (hour) => hour)).toMatchObject(each('gap', { amount: 23 })));
+
+  it("count a daily total's only step if its clock is ahead", async () =>
+    expect(await days('daily', (hour) => (hour > 7 && hour < 22 ? 3 : 0))).toMatchObject(each('reset', { amount: 3 })));
+
+  it('note each error code among amounts', async () =>
+    expect(await days('amount', (hour) => (hour === 9 ? 65_535 : 1))).toMatchObject(each('steep')));
 });
 
 describe('a backfill across a new calibration is no consumption', () => {
