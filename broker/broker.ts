@@ -70,6 +70,8 @@ export interface Broker {
   reachable(): readonly string[];
   /** Why devices should use another broker now; undefined if this one can acknowledge their messages. Cheap to call. */
   unavailableReason(): string | undefined;
+  /** Whether another broker is known to accept devices. */
+  hasAlternative(): boolean;
   /** Replaces `links.peers` without disconnecting clients. Messages that wait for a `removed` broker are discarded. */
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void;
   /** Serves MQTT on a stream from this process, as on a socket. Undefined unless the broker is listening. */
@@ -359,6 +361,7 @@ class RunningBroker implements Broker {
       observer: this.#watch,
       roaming: this.#roaming,
       offline: this.#offline,
+      hasAlternative: () => this.hasAlternative(),
       serverReference: () => this.#balancer.serverReference(),
       counters: this.#counters,
       clock,
@@ -455,6 +458,12 @@ class RunningBroker implements Broker {
 
   reachable(): readonly string[] {
     return this.#federation.reachable();
+  }
+
+  hasAlternative(): boolean {
+    // The links of a broker that is cut off may still seem to be up.
+    const silent = this.#replication?.silentPeers() ?? [];
+    return this.#balancer.isAnyAvailable(this.reachable().filter((id) => !silent.includes(id)));
   }
 
   unavailableReason(): string | undefined {

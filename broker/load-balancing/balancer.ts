@@ -82,6 +82,12 @@ export class Balancer {
       .join(' ');
   }
 
+  /** Whether one of these brokers accepts devices. */
+  isAnyAvailable(ids: readonly string[]): boolean {
+    const brokers = this.#health === undefined ? [] : this.#roster.list(this.#health);
+    return brokers.some(({ id, weight }) => weight > 0 && ids.includes(id));
+  }
+
   publishHealth(): void {
     this.#health = this.#options.publishHealth();
   }

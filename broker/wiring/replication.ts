@@ -26,6 +26,7 @@ interface BrokerParts {
 
 export interface BrokerReplication extends Pick<Replication, 'peers' | 'start' | 'stop'> {
   copies: HeldCopies;
+  silentPeers(): string[];
   /** Call before the start. */
   keepSessions(parts: FailoverParts): SessionFailover;
   state(): NonNullable<BrokerHealth['replication']>;
@@ -96,6 +97,7 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
     return {
       copies: replication.holder,
       peers: replication.peers,
+      silentPeers: () => replication.silentPeers,
       keepSessions: (parts) => new SessionFailover(parts),
       state: () => replication.state(),
       setPeers: (peers, removed) => replication.setPeers(holdersAmong(peers), removed),

@@ -4,15 +4,19 @@ import { pino } from 'pino';
 import { describe, expect, it } from 'vitest';
 import { openCopyFolder } from '../../broker/replication/index.ts';
 import type { BrokerHealth } from '../../core/protocol/index.ts';
+import { SWITCHES_TOPIC } from '../../core/protocol/switch-list.ts';
+import { adminAccount } from '../../gateway/admin/accounts.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { filesWith, newKeyFile } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';
 import { FaultProxy } from '../support/fault-proxy.ts';
 import { freePorts } from '../support/free-port.ts';
 import { Consumer, publishMany, stateTopic } from './feed/consumer.ts';
-import { cleanup, connect, credentials, startBroker, type TestBroker } from './support/harness.ts';
+import { cleanup, connect, credentials, SITE_KEY, startBroker, type TestBroker } from './support/harness.ts';
 import { PacketClient, publishPacket } from './support/packet-client.ts';
 import { addUploader, exchange, getOf } from './support/uploads.ts';
+
+const COMMANDS = 'mesh/v1/home/d1/cmd';
 
 interface Site {
   brokers: TestBroker[];
@@ -65,6 +69,25 @@ async function copyIn({ dataDir }: TestBroker) {
   const copies = found.filter(({ label }) => label.origin === 'b1');
   expect(copies).toHaveLength(1);
   return { log: copies[0]!.log, state: await copies[0]!.replay() };
+}
+
+/** Connects as automations do, and lists the device d1 as a switch. */
+async function listSwitch(port: number) {
+  const automations = await connect(port, { ...adminAccount(SITE_KEY), protocolVersion: 5 });
+  const userProperties = { switch: ['not JSON', JSON.stringify({ topic: COMMANDS })] };
+  await automations.mqtt.subscribeAsync(SWITCHES_TOPIC, { qos: 0, properties: { userProperties } });
+  return automations;
+}
+
+function openSwitch(port: number, clientId: string): Promise<PacketClient> {
+  const { username, password } = credentials('device', 'd1');
+  return PacketClient.open(port, {
+    protocolVersion: 4,
+    clean: false,
+    clientId,
+    username,
+    password: Buffer.from(password),
+  });
 }
 
 describe('ack: replicated', () => {
@@ -146,6 +169,52 @@ describe('ack: replicated', () => {
     const after = await PacketClient.open(b1.port);
     await after.publish(stateTopic(1), 'after');
     await (await after.subscribe('will')).expectIdle();
+  });
+
+  it('a broker that is cut off still carries commands and reports of switches, but acknowledges nothing', async () => {
+    const { brokers, proxies } = await startSite(3);
+    const { port } = brokers[0] as TestBroker;
+    const automations = await listSwitch(port);
+    const topic = 'mesh/v1/home/d1/state';
+    const kinds = [{}, { retain: true }, { qos: 2 }] as const;
+    const plugs = await Promise.all(
+      [0, 1, 2, 3].map(async (at) => (await openSwitch(port, `p${at}`)).subscribe(COMMANDS)),
+    );
+    for (const plug of plugs) await plug.publish(topic, 'before');
+    await plugs.pop()?.disconnect();
+    const sensor = await openSwitch(port, 'sensor');
+    for (const proxy of proxies) proxy.stall();
+    for (const [at, plug] of plugs.entries()) plug.send(publishPacket(topic, 'during', kinds[at]));
+    await sensor.next('closed');
+    await expect(connect(port, credentials('device', 'd2'))).rejects.toThrow('Server unavailable');
+    // It relies on its stored subscription.
+    const returned = await eventually(async () => {
+      const plug = await openSwitch(port, 'p3');
+      expect(plug.connack).toMatchObject({ returnCode: 0, sessionPresent: true });
+      return plug;
+    });
+    plugs.push(returned);
+    for (const plug of plugs) plug.send(publishPacket(topic, 'report', { messageId: 2 }));
+    await eventually(() => expect(automations.payloads().filter(Boolean)).toEqual(plugs.map(() => 'report')));
+    await automations.mqtt.publishAsync(COMMANDS, 'off');
+    for (const plug of plugs) expect(await plug.message()).toMatchObject({ payload: 'off' });
+
+    for (const proxy of proxies) {
+      proxy.mend();
+      proxy.reset();
+    }
+    for (const plug of plugs) await plug.next('closed');
+  });
+
+  it('a draining broker sends a switch to a healthy one, and takes it only if it comes back', async () => {
+    const { port, broker } = (await startSite(2)).brokers[0] as TestBroker;
+    const { mqtt } = await listSwitch(port);
+    await eventually(() => expect(broker.hasAlternative()).toBe(true));
+    const plug = await (await openSwitch(port, 'plug')).subscribe(COMMANDS);
+    await mqtt.publishAsync('mesh/v1/home/b1/cmd', '{"id":"1","method":"drain"}');
+    await plug.next('closed');
+    expect((await openSwitch(port, 'plug')).connack?.returnCode).toBe(3);
+    await (await openSwitch(port, 'plug')).publish('mesh/v1/home/d1/state', 'acknowledged');
   });
 
   it('the last of two brokers carries on with one copy, and says so until the other has caught up', async () => {

@@ -264,7 +264,7 @@ export class FastPath {
     onRefused(error);
     counters.refused += batch.count;
     for (const handler of batch.handlers) handler.connection.pendingPublishes -= 1;
-    const handlers = new Set(batch.handlers);
+    const handlers = new Set(batch.handlers.filter(({ connection }) => !connection.isCommandOnly));
     for (const handler of handlers) handler.isHeld = true;
     for (const { connection } of handlers) this.observer.journalRefused(connection, error);
     clock.setTimer(holdMs, () => {
@@ -298,6 +298,7 @@ function acknowledge(handler: FastPathConnection, packetId: number, nowMs: numbe
   const { outbox } = handler.stream;
   handler.ackedMs = nowMs;
   handler.connection.pendingPublishes -= 1;
+  if (handler.connection.isCommandOnly) return;
   const at = outbox.reserve(2 + PACKET_ID_BYTES);
   const into = outbox.buffer;
   into[at] = PUBACK;

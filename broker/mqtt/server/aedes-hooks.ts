@@ -45,8 +45,10 @@ export function replaceRouting(hooks: AedesHooks): void {
   aedes.authorizePublish = (client, packet, done) => {
     const connection = connections.get(client as object);
     ingress.take(connection, packet as unknown as IncomingPacket, (error) => {
+      // Finish the packet without its acknowledgement.
+      if (connection.isCommandOnly) connection.client._nextBatch();
       // Disconnect the client here on errors: Aedes would report any as Not Authorized, and the client would not retry.
-      if (error === undefined) done(null);
+      else if (error === undefined) done(null);
       else if (codeOf(error) === 'RECEIVE_MAXIMUM_EXCEEDED') {
         throttled.warn(
           { code: codeOf(error), clientId: connection.client.id, address: connection.address },

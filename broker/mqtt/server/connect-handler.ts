@@ -10,6 +10,7 @@ import { ClientAuthenticator, connackCodeOf, Permissions, topicFault } from '../
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
+import type { SwitchConnections } from './switch-connections.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 /** Limited because many journal records contain the client id. */
@@ -26,6 +27,7 @@ export interface ConnectHandlerOptions {
   observer: DeviceObserver;
   isDraining: () => boolean;
   offline: OfflineSessions;
+  switches: SwitchConnections;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
   claim: (connection: Connection, username: string) => Promise<void>;
 }
@@ -58,13 +60,14 @@ export class ConnectHandler {
     const { directory } = this.#options.authenticator;
     const permissions = new Permissions({ site: config.site, acl: config.acl, directory }, identity, clientId);
     connection.permissions = permissions;
-    if (this.#options.isDraining() && !staysWhileDraining(identity.role)) {
+    const isExempt = this.#options.switches.admits(connection);
+    if (this.#options.isDraining() && !isExempt && !staysWhileDraining(identity.role)) {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);
     }
     // The site's own parts and commands may still read from a broker that is cut off.
     const mayRead =
       identity.role === 'operator' ? client.clean : identity.role === 'gateway' || staysWhileDraining(identity.role);
-    if (store.refusal !== undefined && !mayRead) throw store.refusal;
+    if (store.refusal !== undefined && !mayRead && !isExempt) throw store.refusal;
     if (Buffer.byteLength(clientId) > CLIENT_ID_BYTES_MAX) {
       throw new LatticeError('CLIENT_ID_TAKEN', `The client id exceeds ${CLIENT_ID_BYTES_MAX} bytes.`);
     }
@@ -76,6 +79,12 @@ export class ConnectHandler {
       if (!permissions.mayPublish(will.topic) && !permissions.isLenient) {
         throw new LatticeError('TOPIC_FORBIDDEN', `"${identity.username}" may not publish a will to "${will.topic}".`);
       }
+    }
+    if (connection.isCommandOnly) {
+      // The client gets a session in memory. Its stored one, here or on another broker, is left for its next connection.
+      connection.isResumed = !client._cleanStart && store.state.sessions.has(client.id);
+      [client.clean, client._will] = [true, null];
+      return;
     }
     if (!client.clean && !store.state.sessions.has(client.id)) this.#checkSessions(client.id, identity);
     await claim(connection, identity.username);

@@ -33,6 +33,8 @@ export interface Connection {
   refusal: LatticeError | undefined;
   isIdGenerated: boolean;
   hasStoredWill: boolean;
+  /** The client still receives messages, but its own are neither stored nor acknowledged. See SwitchConnections. */
+  isCommandOnly: boolean;
   /** Other brokers that hold a session for the client. */
   holders: readonly string[];
   /** Resolves once the sessions at `holders` have migrated here; undefined if no migration is pending. */
@@ -63,6 +65,7 @@ export class Connections {
       refusal: undefined,
       isIdGenerated: false,
       hasStoredWill: false,
+      isCommandOnly: false,
       holders: NO_HOLDERS,
       transfer: undefined,
     };

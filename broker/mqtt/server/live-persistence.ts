@@ -71,6 +71,7 @@ export class LivePersistence extends DurablePersistence {
     }
     try {
       await super.incomingDelPacket(client, packet);
+      if (this.#options.connections.of(client)?.isCommandOnly) stream?.destroy();
     } catch (error) {
       // Close the connection. Otherwise Aedes would send PUBCOMP, and the next message with this packet id would look like a
       // duplicate.

@@ -27,6 +27,7 @@ import { Presence } from './presence.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
 import { Subscriptions } from './subscriptions.ts';
+import { SwitchConnections } from './switch-connections.ts';
 import { throttle } from './throttle.ts';
 import { ThrottledLog } from './throttled-log.ts';
 
@@ -40,6 +41,7 @@ export interface MqttServerOptions {
   observer: DeviceObserver;
   roaming: Roaming;
   isDraining: () => boolean;
+  hasAlternative: () => boolean;
   /** The other brokers that clients can use, as an MQTT 5 Server Reference. */
   serverReference: () => string;
   offline: OfflineSessions;
@@ -69,20 +71,29 @@ export class MqttServer {
   readonly #onClose: (this: ClientStream) => void;
   readonly #presence: Presence;
   readonly #keyRotation: KeyRotation;
+  readonly #switches: SwitchConnections;
 
   constructor(options: MqttServerOptions) {
     this.#options = options;
     const { config, store, messageRouter, log, clock } = options;
     const throttled = new ThrottledLog(log, clock);
+    const switches = new SwitchConnections({
+      ...options,
+      connections: () => Object.values(this.#aedes.clients).flatMap((client) => client?.connection ?? []),
+      discardWill: ({ client }) => this.#presence.discardWill(client),
+    });
+    this.#switches = switches;
+    store.onFault = () => switches.noteFault();
     const connectHandler = new ConnectHandler({
       ...options,
+      switches,
       log: throttled,
       claim: (connection, username) => this.#presence.claim(connection, username),
     });
     options.roaming.onTakenOver = (clientId, connection, error) => this.#presence.takeOver(clientId, connection, error);
     this.#keyRotation = new KeyRotation(options);
-    const subscriptions = new Subscriptions({ ...options, log: throttled, keyRotation: this.#keyRotation });
-    const handlers = new PacketHandlers({ ...options, subscriptions });
+    const subscriptions = new Subscriptions({ ...options, switches, log: throttled, keyRotation: this.#keyRotation });
+    const handlers = new PacketHandlers({ ...options, switches, subscriptions });
     const persistence = new LivePersistence({
       store,
       log,
@@ -156,6 +167,7 @@ export class MqttServer {
     return Object.values(this.#aedes.clients).flatMap((client) => {
       const connection = client && this.#connections.of(client);
       if (connection?.identity === undefined || staysWhileDraining(connection.identity.role)) return [];
+      if (this.#switches.staysWhileDraining(connection)) return [];
       return {
         close: () =>
           disconnect(connection, REASON.useAnotherServer, 'The broker is draining.', this.#options.serverReference()),
@@ -163,8 +175,10 @@ export class MqttServer {
     });
   }
 
+  /** Closes every connection that could still get an acknowledgement. */
   evictAll(reason: string): void {
-    this.#presence.evictAll(reason, this.#options.serverReference());
+    this.#switches.restrict();
+    this.#presence.evictAll(reason, this.#options.serverReference(), (each) => this.#switches.needsNoJournal(each));
   }
 
   /** Closes a client's connection, if it has one, without publishing its will. */
@@ -189,6 +203,7 @@ export class MqttServer {
   /** Closes every connection; wills fire. */
   async stop(): Promise<void> {
     this.#keyRotation.stop();
+    this.#switches.stop();
     // Acknowledge batched readings first, or their publishers would resend them.
     await new Promise<void>((resolve) => this.#options.store.after(resolve));
     await new Promise<void>((resolve) => this.#aedes.close(resolve));

@@ -19,11 +19,13 @@ import type { OfflineSessions } from './offline-sessions.ts';
 import { reasonCodeOf, reply } from './replies.ts';
 import type { SessionSender } from './session-sender.ts';
 import type { Subscriptions } from './subscriptions.ts';
+import type { SwitchConnections } from './switch-connections.ts';
 import { propertiesAtOf } from './topic-aliases.ts';
 
 export interface PacketHandlersOptions {
   ingress: Ingress;
   subscriptions: Subscriptions;
+  switches: SwitchConnections;
   offline: OfflineSessions;
   store: BrokerStore;
   clock: Clock;
@@ -76,6 +78,11 @@ export class PacketHandlers {
     const incoming = packet as unknown as IncomingPacket;
     if (mqtt5 !== undefined) incoming.properties = forwardedProperties(bytes, propertiesAtOf(bytes), clock.wallMs());
     const refusal = packet.topic === FEED_REQUEST_TOPIC ? undefined : ingress.check(connection, incoming);
+    if (refusal === undefined && connection.isCommandOnly) {
+      // A resent message may report an earlier state.
+      if (!packet.dup) this.#options.switches.report(incoming);
+      if (packet.qos > 0) return Promise.resolve();
+    }
     if (refusal === undefined) return undefined;
     // MQTT 3 has no negative acknowledgement: close the connection, or acknowledge anyway for a lenient account [MQTT-3.3.5-2].
     if (mqtt5 === undefined && !permissions?.isLenient) return Promise.reject(refusal);

@@ -67,10 +67,11 @@ export class Presence {
     disconnect(connection, REASON.sessionTakenOver, error.message);
   }
 
-  /** Closes every connection at once. No will is published, since the clients can move to another broker. */
-  evictAll(reason: string, serverReference: string): void {
+  /** Closes every connection that is not spared, at once. No will is published, since the clients can move to another broker. */
+  evictAll(reason: string, serverReference: string, isSpared: (connection: Connection) => boolean): void {
     for (const client of [...this.#claimed.values()]) {
       const connection = this.#options.connections.get(client);
+      if (isSpared(connection)) continue;
       this.discardWill(client);
       disconnect(connection, REASON.useAnotherServer, reason, serverReference);
       connection.stream.destroy();
@@ -129,6 +130,11 @@ export class Presence {
     // ids accumulate until it arrives.
     for (const from of kept?.move?.from ?? []) {
       if (!connection.holders.includes(from)) this.#options.roaming.fetch(client.id, from);
+    }
+    const stored = connection.isCommandOnly && connection.isResumed ? store.state.sessions.get(client.id) : undefined;
+    for (const subscription of stored?.subscriptions.values() ?? []) {
+      sender.session.subscriptions.set(subscription.topic, subscription);
+      messageRouter.clean.add(subscription.topic, sender.session, subscription.qos);
     }
     messageRouter.attach(sender);
     // Unregister a client that disconnected while its will was being stored, or Aedes would keep it forever.

@@ -1,5 +1,6 @@
 import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
 import { KEY_OFFER_TOPIC, parseShareFilter } from '../../../core/protocol/index.ts';
+import { SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
@@ -12,6 +13,7 @@ import type { KeyRotation } from './key-rotation.ts';
 import type { MessageRouter } from './message-router.ts';
 import { reply } from './replies.ts';
 import type { SessionSender } from './session-sender.ts';
+import type { SwitchConnections } from './switch-connections.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface SubscriptionsOptions {
@@ -21,6 +23,7 @@ export interface SubscriptionsOptions {
   counters: Counters;
   log: ThrottledLog;
   keyRotation: KeyRotation;
+  switches: SwitchConnections;
   interestSettled: () => Promise<unknown>;
 }
 
@@ -76,6 +79,8 @@ export class Subscriptions {
       return requested.qos;
     });
     this.#report(connection, refusals);
+    if (accepted.has(SWITCHES_TOPIC))
+      this.#options.switches.register(connection, packet.properties?.userProperties?.['switch']);
     // Pause delivery until SUBACK is sent: subscribing queues a persistent session's retained messages, which clients expect
     // after it.
     const resume = sender.isPersistent ? sender.pause() : undefined;
@@ -169,7 +174,9 @@ export class Subscriptions {
     const pending = this.#pendingOf(sender);
     const done: Promise<void> = Promise.all([pending.last, change]).then(() => {
       if (pending.last === done) this.#pending.delete(sender);
-      if (connection.sender !== undefined) send();
+      // The change may have been applied without a second copy.
+      if (connection.isCommandOnly && sender.isPersistent) connection.client.close();
+      else if (connection.sender !== undefined) send();
     });
     pending.last = done;
     return done;

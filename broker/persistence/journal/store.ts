@@ -83,6 +83,8 @@ export class BrokerStore {
   onRecord: (position: number, record: Buffer) => void = () => {};
   /** The error code of the last write, if it failed. */
   fault: string | undefined;
+  /** Called when a write fails, before its own callback. */
+  onFault: () => void = () => {};
   /** While set, every write fails with this error. */
   refusal: LatticeError | undefined;
   /** Called synchronously when a record of local messages is applied, except for fast-path batches. */
@@ -247,6 +249,7 @@ export class BrokerStore {
     }
     const fail = (error: unknown): void => {
       this.fault = codeOf(error);
+      this.onFault();
       onFailed(error);
     };
     // Refuse writes before the journal, at its size limit, evicts a segment that recovery still needs.

@@ -127,6 +127,10 @@ const OTHERS: Record<string, Topic> = {
     'The brokers of the site, for failover. Sent on subscription and on change.',
     'Broker list',
   ],
+  '$SYS/lattice/switches': [
+    'broker',
+    'Internal. Automations subscribe to it to list their switches, which an unavailable broker then keeps connected.',
+  ],
   '$SYS/lattice/key': [
     'broker',
     'After a [key rotation](../keys.md), answers a device that subscribes with its new password and release key. Sent on that connection only.',

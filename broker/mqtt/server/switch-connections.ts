@@ -1,0 +1,183 @@
+import { ADMIN_USERNAME } from '../../../core/auth/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { filterMatches } from '../../../core/protocol/index.ts';
+import { type ListedSwitch, listedSwitchSchema, SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
+import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import type { BrokerStore } from '../../persistence/journal/index.ts';
+import { volatileMessage } from '../../persistence/state/index.ts';
+import { REASON } from '../validation/index.ts';
+import type { Connection } from './connection.ts';
+import type { IncomingPacket } from './ingress.ts';
+import { disconnect } from './replies.ts';
+
+export interface SwitchConnectionsOptions {
+  store: BrokerStore;
+  clock: Clock;
+  isDraining: () => boolean;
+  /** Whether another broker is known to accept devices. */
+  hasAlternative: () => boolean;
+  serverReference: () => string;
+  connections: () => Connection[];
+  discardWill: (connection: Connection) => void;
+}
+
+const TICK_MS = 1_000;
+/** A client that was let in has this long to subscribe to a switch's commands. */
+const SUBSCRIBE_MS = 10_000;
+/** A broker that is cut off cannot tell whether the others are down, so after this long a switch is sent to try them. */
+const CUT_OFF_MS = 30_000;
+/** A client that is back this soon after being sent away has no other broker. At the limit, all are forgotten. */
+const RETURN = { withinMs: 300_000, clientsMax: 10_000 };
+/** A full disk still takes some small writes, so one success does not end the fault. */
+const FAULT_MS = 3_000;
+
+/**
+ * Keeps switches connected to a broker that turns other devices away, so that they can still be switched off. If the journal cannot
+ * be written, their connections become command-only: nothing is stored or acknowledged. See docs/design/replication.md.
+ */
+export class SwitchConnections {
+  readonly #options: SwitchConnectionsOptions;
+  /** The latest list, which one packet limits. It outlives its sender, which disconnects while it drives no switch. */
+  #switches: ListedSwitch[] = [];
+  #automations: Connection[] = [];
+  readonly #kept = new Map<Connection, { sinceMs: number; hasReturned: boolean }>();
+  readonly #sentAwayMs = new Map<string, number>();
+  #faultMs = Number.NEGATIVE_INFINITY;
+  #timer: Timer | undefined;
+
+  constructor(options: SwitchConnectionsOptions) {
+    this.#options = options;
+  }
+
+  /** Call on a subscription to SWITCHES_TOPIC. */
+  register(connection: Connection, list: string | string[] = []): void {
+    if (connection.identity?.username !== ADMIN_USERNAME) return;
+    this.#switches = [list].flat().flatMap((each) => tryParseJson(each, listedSwitchSchema) ?? []);
+    this.#automations = [...this.#automations.filter((each) => each !== connection && !each.client.closed), connection];
+    this.#timer ??= repeat(this.#options.clock, TICK_MS, () => this.#tick());
+  }
+
+  /** Whether to let in a client, because it may be a switch, although this broker is unavailable. */
+  admits(connection: Connection): boolean {
+    const { clock, isDraining, hasAlternative } = this.#options;
+    const { identity, permissions, client } = connection;
+    if (this.#switches.length === 0 || !(this.#cannotWrite() || isDraining())) return false;
+    // A gateway reads the switches' confirmations.
+    if (identity?.role === 'gateway') return !hasAlternative();
+    const mayBeSwitch =
+      permissions?.isDevice || identity?.role === 'client' || (identity?.role === 'operator' && !client.clean);
+    if (!mayBeSwitch || !this.#switches.some(({ topic }) => permissions?.mayRead(topic))) return false;
+    const sinceMs = clock.monotonicMs();
+    const hasReturned =
+      sinceMs - (this.#sentAwayMs.get(keyOf(connection)) ?? Number.NEGATIVE_INFINITY) < RETURN.withinMs;
+    if (!hasReturned && hasAlternative()) {
+      this.#noteSentAway(connection);
+      return false;
+    }
+    this.#kept.set(connection, { sinceMs, hasReturned });
+    connection.isCommandOnly = this.#cannotWrite();
+    return true;
+  }
+
+  staysWhileDraining(connection: Connection): boolean {
+    if (this.#switches.length === 0) return false;
+    if (this.#kept.has(connection)) return true;
+    const isNeeded = connection.identity?.role === 'gateway' || this.#switchesOf(connection).length > 0;
+    return isNeeded && !this.#options.hasAlternative();
+  }
+
+  /** Makes the connections of switches command-only. Call it before a write's failure or release is reported. */
+  restrict(): void {
+    const { clock, connections, discardWill } = this.#options;
+    if (this.#switches.length === 0) return;
+    const sinceMs = clock.monotonicMs();
+    const found = connections().filter((each) => !each.isCommandOnly && this.#switchesOf(each).length > 0);
+    for (const connection of found) {
+      connection.isCommandOnly = true;
+      if (!this.#kept.has(connection)) this.#kept.set(connection, { sinceMs, hasReturned: false });
+    }
+    for (const connection of found) discardWill(connection);
+  }
+
+  /** Whether the connection can stay open on a broker that is cut off: automations publish only at QoS 0. */
+  needsNoJournal(connection: Connection): boolean {
+    return connection.isCommandOnly || (this.#automations.includes(connection) && connection.pendingPublishes === 0);
+  }
+
+  noteFault(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const isNew = nowMs - this.#faultMs >= FAULT_MS;
+    this.#faultMs = nowMs;
+    if (isNew) this.restrict();
+  }
+
+  /** Passes a command-only client's message to the automations, which cannot read it from the journal. */
+  report({ topic, payload }: Pick<IncomingPacket, 'topic' | 'payload'>): void {
+    for (const connection of this.#automations) send(connection, topic, Buffer.from(payload));
+  }
+
+  /** A switch that has no other broker is about to be unreachable, so it gets its safe state. */
+  stop(): void {
+    this.#timer?.cancel();
+    for (const [connection, { hasReturned }] of this.#kept) {
+      for (const { topic, safe } of hasReturned ? this.#switchesOf(connection) : [])
+        if (safe !== undefined) send(connection, topic, Buffer.from(safe));
+    }
+  }
+
+  #cannotWrite(): boolean {
+    const { store, clock } = this.#options;
+    return (store.refusal ?? store.fault) !== undefined || clock.monotonicMs() - this.#faultMs < FAULT_MS;
+  }
+
+  /** The switches whose commands a client receives. A user who subscribes to `#` is only watching. */
+  #switchesOf({ sender, permissions, identity }: Connection): ListedSwitch[] {
+    if (sender === undefined || ['gateway', 'console', 'reader'].includes(identity?.role ?? '')) return [];
+    const filters = [...sender.session.subscriptions.keys()].filter(
+      (filter) => permissions?.isDevice || filter !== '#',
+    );
+    return this.#switches.filter(
+      ({ topic }) => filters.some((filter) => filterMatches(filter, topic)) && permissions?.mayRead(topic),
+    );
+  }
+
+  #tick(): void {
+    const { store, clock, isDraining, hasAlternative, serverReference } = this.#options;
+    const cannotWrite = this.#cannotWrite();
+    if (cannotWrite) {
+      this.restrict();
+      this.report({ topic: SWITCHES_TOPIC, payload: Buffer.alloc(0) });
+    }
+    for (const [connection, { sinceMs, hasReturned }] of this.#kept) {
+      const ageMs = clock.monotonicMs() - sinceMs;
+      const close = (reason: string): void =>
+        disconnect(connection, REASON.useAnotherServer, reason, serverReference());
+      if (connection.client.closed) this.#kept.delete(connection);
+      // Reconnecting restores the client's session and will, and makes it resend what was not acknowledged.
+      else if (!cannotWrite && connection.isCommandOnly)
+        disconnect(connection, REASON.unspecifiedError, 'Reconnect: the broker has recovered.');
+      else if (!cannotWrite && !isDraining()) this.#kept.delete(connection);
+      else if (ageMs >= SUBSCRIBE_MS && this.#switchesOf(connection).length === 0)
+        close('The broker serves only switches.');
+      else if (!hasReturned && (hasAlternative() || (store.refusal !== undefined && ageMs >= CUT_OFF_MS))) {
+        this.#noteSentAway(connection);
+        close('The broker is unavailable.');
+      }
+    }
+    if (!cannotWrite && !isDraining()) this.#sentAwayMs.clear();
+  }
+
+  #noteSentAway(connection: Connection): void {
+    if (this.#sentAwayMs.size >= RETURN.clientsMax) this.#sentAwayMs.clear();
+    this.#sentAwayMs.set(keyOf(connection), this.#options.clock.monotonicMs());
+  }
+}
+
+/** Not the client id, which some clients choose again for each connection. */
+function keyOf({ identity, address }: Connection): string {
+  return `${address} ${identity?.username}`;
+}
+
+function send({ sender }: Connection, topic: string, payload: Buffer): void {
+  sender?.offer(volatileMessage(topic, payload), topic, 0, false);
+}
