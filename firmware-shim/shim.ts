@@ -60,12 +60,14 @@ export async function startShim(
   if (config.siteKey !== undefined && !existsSync(join(config.dataDir, 'readings'))) assertUnreserved(config.device);
   await useEncryption(config);
   const tls = config.brokers.some(isTlsUrl) ? readDeviceTls(config) : undefined;
+  const watched = [...inputNames(config).map((name) => `${name}_status`), ...Object.keys(config.gpio.inputs)];
   const meta: DeviceMeta = {
     name: config.device,
     manufacturer: 'lattice-shim',
     model: `${process.platform} ${process.arch}`,
     software: VERSION,
     source: 'sensor',
+    ...(watched.length > 0 && { inputs: watched }),
     ...(config.area === undefined ? {} : { area: config.area }),
   };
   const uplink: Uplink = await openUplink(config, {

@@ -459,13 +459,22 @@ export const ERROR_CODES = {
     remedy: 'See `lattice automation list`.',
   },
   AUTOMATION_UNKNOWN: { what: 'The automation does not exist.', remedy: 'See `lattice automation list`.' },
+  AUTOMATION_UNCONFIRMED: {
+    what: 'A node without a quorum acts on its saved automations, which may have been changed or removed.',
+    remedy: 'Start the other nodes. Until then, `lattice device switch DEVICE off --for 1d` overrides an automation.',
+  },
   AUTOMATION_FAULT: {
-    what: 'A switch does not report the state that it was sent, or an automation was stopped for switching too often.',
+    what: 'An automation has a stale input, is locked out, was stopped for switching too often, or its switch does not obey.',
     remedy:
       'See `lattice automation history`. Check that the device is online, and that its account may read its command topic.',
   },
 
   // polling
+  INPUT_FAILED: {
+    what: 'A serial port, command, Modbus unit or GPIO line of a shim gives no readings.',
+    remedy:
+      "Fix the cause that the message names, or remove the input from the shim's configuration and restart the shim.",
+  },
   POLL_FAILED: {
     what: 'A polled device does not answer, some of its values cannot be read, or its endpoint cannot keep up.',
     remedy:

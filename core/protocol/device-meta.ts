@@ -31,9 +31,14 @@ export const deviceMetaSchema = z.object({
   area: z.string().max(128).optional(),
   // Other devices' messages may use this key for something else.
   poll: pollStateSchema.optional().catch(undefined),
+  /** For each configured input of a shim, the metric that shows its failure: a status text, or an unavailable GPIO line. */
+  inputs: z.array(z.string().max(128)).max(256).optional().catch(undefined),
 });
 
 export type DeviceMeta = z.infer<typeof deviceMetaSchema>;
+
+/** The texts of an input's status that are not failures. */
+export const INPUT_STATUS = { ok: 'ok', waiting: 'Waiting for a reading.' };
 
 /** The manufacturer of the devices of `lattice sim`, which marks them as simulated. */
 export const SIMULATOR = 'lattice-sim';

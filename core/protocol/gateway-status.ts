@@ -183,7 +183,7 @@ export function meshAccount(statuses: readonly Pick<GatewayStatus, 'account' | '
   };
 }
 
-/** Whether a problem lies with a polled device or a switch, so that the gateway that reports it is still healthy. */
+/** Whether a problem lies with a device or a switch, so that the gateway that reports it is still healthy. */
 export function isDeviceProblem({ code }: { code: string }): boolean {
-  return code === 'POLL_FAILED' || code === 'AUTOMATION_FAULT';
+  return ['POLL_FAILED', 'INPUT_FAILED', 'AUTOMATION_FAULT', 'AUTOMATION_UNCONFIRMED'].includes(code);
 }

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { INPUT_STATUS } from '../../core/protocol/device-meta.ts';
 import { type Declared, declarationOf, type NormalReading, type Values, valuesOf } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { INPUT_PREFIX, type SensorNames } from '../sensor-names.ts';
@@ -13,8 +14,8 @@ export interface InputDeps {
   record: (values: Values, declared?: Declared, tsMs?: number) => Promise<void>;
 }
 
-const OK = 'ok';
-export const WAITING = 'Waiting for a reading.';
+const OK = INPUT_STATUS.ok;
+export const WAITING = INPUT_STATUS.waiting;
 const STATUS_LENGTH_MAX = 250;
 const WARN_EVERY_MS = 60_000;
 

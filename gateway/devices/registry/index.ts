@@ -3,5 +3,6 @@ export { DecodedPublisher } from './decoded-publisher.ts';
 export { DeviceQueue } from './device-queue.ts';
 export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
 export { Discovery, type DiscoveryOptions } from './discovery.ts';
+export { inputProblems } from './input-problems.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';
 export { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
