@@ -47,6 +47,7 @@ import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
 import { SharedStore } from './devices/live-state/index.ts';
+import { inputProblems } from './devices/registry/index.ts';
 import { gatewayHealth } from './health.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outputs/index.ts';
 import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
@@ -86,6 +87,7 @@ const UNKNOWN_TIME = new Set<TimeDoubt | undefined>(['implausible', 'behind']);
 
 export interface GatewayService extends Service {
   agreement: SiteParts['agreement'];
+  automations: Pick<AutomationParts['engine'], 'suspend' | 'resume'> | undefined;
 }
 
 /** Starts a gateway, which buffers the readings of its shards and copies them to the store. */
@@ -280,7 +282,7 @@ class Gateway {
       readings: this.#readings,
       accounts: this.#authenticator.directory,
     };
-    this.#automations = await startAutomations({ ...parts, alerts: this.#alerts });
+    this.#automations = await startAutomations({ ...parts, alerts: this.#alerts, decode: this.#inputs.decode });
     const { api, url } = await this.#listen();
     // Builds the URL from the bound address, since for a wildcard address Fastify's own URL names loopback.
     const { address, port } = api.server.address() as AddressInfo;
@@ -290,7 +292,9 @@ class Gateway {
     this.#readings.start();
     this.#shards?.start();
     this.#readings.feed.start();
-    this.#polling = followPolledDevices({ ...parts, isBrokerUp: () => this.#client.isUp });
+    // A broker that refuses this gateway's session still carries commands to polled switches.
+    const isBrokerUp = (): boolean => this.#client.isUp || this.#automations?.effects.isConnected === true;
+    this.#polling = followPolledDevices({ ...parts, isBrokerUp });
     this.#health = repeat(clock, HEALTH_INTERVAL_MS, () => this.#publishHealth());
     // Clients may publish once the gateway is ready, so wait for the subscription, but not indefinitely for an unreachable
     // broker.
@@ -298,6 +302,7 @@ class Gateway {
     return {
       detail: { id: this.#config.id, http: url },
       agreement: this.#site.agreement,
+      automations: this.#automations?.engine,
       stop: () => {
         this.#stopping ??= this.#stop(api);
         return this.#stopping;
@@ -554,6 +559,14 @@ class Gateway {
     return errors.map((error) => ({ code: codeOf(error), reason: messageOf(error) }));
   }
 
+  #inputProblems(): NonNullable<GatewayStatus['problems']> {
+    return [...this.#readings.registry.devices()].flatMap((live) => {
+      if (live.meta?.inputs === undefined || !this.#owns(live.shard)) return [];
+      const own = live.entry();
+      return inputProblems(this.#fleet.device(own.site, own.device, own) ?? own);
+    });
+  }
+
   async #wholeStatus(): Promise<GatewayStatus> {
     const [agreement] = await Promise.all([this.#site.agreement?.status(), this.#readings.feed.refresh()]);
     const status = {
@@ -565,6 +578,7 @@ class Gateway {
         ...this.#readings.retimer.problems(),
         ...(this.#automations?.service.problems() ?? []),
         ...(this.#polling?.service?.problems() ?? []),
+        ...this.#inputProblems(),
         ...damageProblems(this.#config.dataDir),
         ...(this.#site.leaderTasks?.problems ?? []),
       ],

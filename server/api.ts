@@ -75,7 +75,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
 
   app.get('/v1/ca', ({ ip }) => ({ ca: tls.ca, clientAddress: unmapped(ip) }));
   app.get('/v1/health', (_request, reply) => {
-    const reason = node.parts.unavailableReason();
+    const reason = node.parts.checkHealth();
     return reply.code(reason === undefined ? 200 : 503).send({ ok: reason === undefined, reason });
   });
   app.post('/v1/join', ({ body, socket }) =>

@@ -11,8 +11,9 @@ import { type AcceptInProcess, type BrokerChannel, openBrokerChannel, routeInPro
 import type { ChildMessage } from '../core/process/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { LocalStore } from '../core/store-client/index.ts';
-import { systemClock as clock } from '../core/time/index.ts';
+import { systemClock as clock, type Timer } from '../core/time/index.ts';
 import type { Consensus } from '../gateway/cluster/bootstrap/index.ts';
+import type { GatewayService } from '../gateway/gateway.ts';
 import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 import { activeNodes, type Roster, removedParts } from './roster.ts';
@@ -23,10 +24,14 @@ const STAGES: Role[][] = [
   ['gateway', 'console'],
 ];
 
+/** Automations resume this long after the last failed health check, so that a flapping fault does not toggle their switches. */
+const RESUME_MS = 10_000;
+
 interface Part {
   stop(): Promise<void>;
   broker?: Broker;
   agreement?: Consensus | undefined;
+  automations?: GatewayService['automations'];
 }
 
 interface StoreThreadSettings {
@@ -42,6 +47,7 @@ export class Parts {
   readonly #running = new Map<Role, Part>();
   readonly #accept: AcceptInProcess = (stream) => this.broker?.acceptInProcess(stream);
   #configs: PartConfigs = {};
+  #resume: Timer | undefined;
   #unroute: (() => void) | undefined;
 
   constructor(log: Logger, onFatal: (error: unknown) => void) {
@@ -59,9 +65,27 @@ export class Parts {
     return this.#running.get('broker')?.broker;
   }
 
-  /** Why devices should use another node now; undefined if this one can acknowledge their messages. */
-  unavailableReason(): string | undefined {
-    return this.broker === undefined ? 'its broker is not running' : this.broker.unavailableReason();
+  /**
+   * Answers keepalived or a load balancer: why devices should use another node now, or undefined if this one can acknowledge their
+   * messages. They cut the devices off after a few failed checks, so without another node the switches go to their safe state first.
+   */
+  checkHealth(): string | undefined {
+    const { broker } = this;
+    if (broker === undefined) return 'its broker is not running';
+    const reason = broker.unavailableReason();
+    if (reason !== undefined && !broker.hasAlternative()) {
+      void this.#running.get('gateway')?.automations?.suspend('no node can accept devices');
+      this.#resumeLater();
+    }
+    return reason;
+  }
+
+  #resumeLater(): void {
+    this.#resume?.cancel();
+    this.#resume = clock.setTimer(RESUME_MS, () => {
+      if (this.broker?.unavailableReason() !== undefined && !this.broker.hasAlternative()) this.#resumeLater();
+      else this.#running.get('gateway')?.automations?.resume();
+    });
   }
 
   /** Starts missing parts and restarts those whose configuration changed. New broker peers are applied without a restart. */
@@ -92,6 +116,7 @@ export class Parts {
     for (const role of STAGES.flat().reverse().filter(isChosen)) {
       const part = this.#running.get(role);
       this.#running.delete(role);
+      if (role === 'gateway') this.#resume?.cancel();
       await part
         ?.stop()
         .catch((error: unknown) => this.#log.error({ part: role, reason: messageOf(error) }, 'failed to stop cleanly'));

@@ -58,16 +58,23 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
     await assertAnyOnline(site);
     sequence = await enter(site, act);
   } catch (error) {
-    if (!UNAVAILABLE.has(codeOf(error))) throw error;
+    if (!UNAVAILABLE.has(codeOf(error)) && codeOf(error) !== 'DISK_FULL') throw error;
     process.stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
     const result = await operation();
     const performedMs = Math.round(systemClock.wallMs());
     const directory = join(site.dataDir, PENDING_DIRECTORY);
-    await makePrivateDirectory(directory);
-    await writeProtectedFile(
-      join(directory, `${performedMs}-${process.pid}.json`),
-      JSON.stringify({ ...act, details: { ...act.details, performedMs } }),
-    );
+    try {
+      await makePrivateDirectory(directory);
+      await writeProtectedFile(
+        join(directory, `${performedMs}-${process.pid}.json`),
+        JSON.stringify({ ...act, details: { ...act.details, performedMs } }),
+      );
+    } catch (cause) {
+      if (codeOf(cause) !== 'DISK_FULL') throw cause;
+      process.stderr.write(
+        'Warning: the command was carried out, but its audit entry is lost because the disk is full.\n',
+      );
+    }
     return result;
   }
   return auditFailureOf(site, act, sequence, operation);

@@ -5,6 +5,7 @@ import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { connectBroker } from '../../core/net/mqtt/index.ts';
 import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../core/protocol/index.ts';
+import { type ListedSwitch, SWITCHES_TOPIC } from '../../core/protocol/switch-list.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
 import { adminAccount } from '../admin/accounts.ts';
@@ -13,8 +14,10 @@ import type { Shadows } from '../devices/shadows/index.ts';
 import { type Action, type Message, onOff, type Target } from './core/rule.ts';
 import type { Output } from './core/table.ts';
 import type { Effects } from './engine.ts';
+import { Outages } from './outages.ts';
 
 const EXPIRY_S = 5;
+const REDIAL_MS = 2_000;
 
 export interface MeshEffectsOptions {
   site: string;
@@ -26,32 +29,57 @@ export interface MeshEffectsOptions {
   clock: Clock;
   shadows: Pick<Shadows, 'desire'> | undefined;
   ownName: (device: string) => string;
+  outputs: () => Iterable<Pick<Output, 'target' | 'mode' | 'rule'>>;
+  /** Gets the messages of switches that a broker cannot store. */
+  onReport: (topic: string, payload: Buffer) => void;
 }
 
 /**
  * Sends commands on a connection of its own, since the gateway's account may not publish on devices' topics. They use QoS 0, which
  * neither an offline device's session nor a link's journal keeps, and expire in a slow subscriber's queue.
+ * It connects to every broker and lists the switches there, so that a broker that turns devices away keeps them.
  */
 export class MeshEffects implements Effects {
+  readonly outages = new Outages();
   readonly #options: MeshEffectsOptions;
-  #client: MqttClient | undefined;
-  #attempts = 0;
+  /** By URL. `listed` is the list of switches that the broker has. */
+  readonly #links = new Map<string, { client: MqttClient; listed?: string }>();
+  /** A device runs each call id once, so the ids of the listed calls change after every command. */
+  #listId = randomUUID();
+  #dialledMs = 0;
 
   constructor(options: MeshEffectsOptions) {
     this.#options = options;
   }
 
+  get isConnected(): boolean {
+    return this.#clients().length > 0;
+  }
+
   use(isNeeded: boolean): boolean {
-    if (isNeeded) this.#client ??= this.#connect();
-    else {
-      this.#client?.end(!this.#client.connected);
-      this.#client = undefined;
+    const { brokers, clock } = this.#options;
+    const list = this.#switchList();
+    for (const link of this.#links.values()) {
+      if (!link.client.connected || link.listed === list.join()) continue;
+      link.listed = list.join();
+      const properties = list.length > 0 ? { userProperties: { switch: list } } : {};
+      // Without `resubscribe`, mqtt.js skips a filter that it has subscribed to.
+      const filters = Object.assign({ [SWITCHES_TOPIC]: { qos: 0 as const } }, { resubscribe: true });
+      link.client.subscribe(filters, { properties }, () => {});
     }
-    return this.#client?.connected ?? false;
+    if (!isNeeded) {
+      for (const { client } of this.#links.values()) client.end(!client.connected);
+      this.#links.clear();
+    } else if (!this.isConnected || clock.monotonicMs() - this.#dialledMs >= REDIAL_MS) {
+      this.#dialledMs = clock.monotonicMs();
+      for (const url of brokers) if (!this.#links.has(url)) this.#links.set(url, { client: this.#connect(url) });
+    }
+    return this.isConnected;
   }
 
   async switch({ ownName, output, commands }: Target, isOn: boolean): Promise<boolean | null | undefined> {
     if (commands !== undefined) return void (await this.#publish(commands[onOff(isOn)]));
+    this.#listId = randomUUID();
     return this.#call(ownName, 'gpio', { output, value: Number(isOn) }).then(
       () => isOn,
       () => null,
@@ -76,9 +104,27 @@ export class MeshEffects implements Effects {
     }
   }
 
-  #connect(): MqttClient {
-    const { brokers, tls, keys } = this.#options;
-    const client = connectBroker(brokerUrlFor(tls, brokers[this.#attempts++ % brokers.length] as string), {
+  #switchList(): string[] {
+    const { site, outputs } = this.#options;
+    return [...outputs()].flatMap(({ target, mode, rule }, index) => {
+      if (target === undefined) return [];
+      const { ownName, output, commands } = target;
+      const call = { id: `${this.#listId}-${index}`, method: 'gpio', params: { output, value: 0 } };
+      const { topic, payload } = commands?.off ?? {
+        topic: meshTopic(site, ownName, 'cmd'),
+        payload: JSON.stringify(call),
+      };
+      // A safe `on` depends on the schedule and the timers, which a broker does not know.
+      return JSON.stringify({
+        topic,
+        ...(mode !== 'idle' && rule?.safe !== 'on' && { safe: payload }),
+      } satisfies ListedSwitch);
+    });
+  }
+
+  #connect(url: string): MqttClient {
+    const { tls, keys, clock, onReport } = this.#options;
+    const client = connectBroker(brokerUrlFor(tls, url), {
       ...adminAccount(keys.siteKey),
       clientId: `automations-${randomUUID()}`,
       protocolVersion: 5,
@@ -88,14 +134,27 @@ export class MeshEffects implements Effects {
       queueQoSZero: false,
     });
     client.setMaxListeners(0);
-    client.on('connect', () => (this.#attempts = 0)).on('error', () => client.end(true));
+    client.on('message', (topic, payload) =>
+      topic === SWITCHES_TOPIC ? this.outages.noteRefusal(clock.wallMs()) : onReport(topic, payload),
+    );
+    client.on('connect', () => this.outages.noteBroker(url, true, clock.wallMs())).on('error', () => client.end(true));
     return client.on('close', () => {
-      if (this.#client === client) this.#client = undefined;
+      if (this.#links.get(url)?.client !== client) return;
+      this.#links.delete(url);
+      this.outages.noteBroker(url, false, clock.wallMs());
     });
   }
 
+  /** The connected ones, the preferred one first. */
+  #clients(): MqttClient[] {
+    return this.#options.brokers
+      .flatMap((url) => this.#links.get(url)?.client ?? [])
+      .filter(({ connected }) => connected);
+  }
+
   #connected(): MqttClient {
-    if (this.#client?.connected) return this.#client;
+    const [client] = this.#clients();
+    if (client !== undefined) return client;
     throw new LatticeError('UNREACHABLE', 'The broker is unreachable.');
   }
 
@@ -117,13 +176,15 @@ export class MeshEffects implements Effects {
       replied.resolve();
     };
     const payload = JSON.stringify({ id, method, params, notAfter: Math.round(clock.wallMs() + EXPIRY_S * 1_000) });
-    client.on('message', hear);
+    const clients = this.#clients();
+    for (const each of clients) each.on('message', hear);
     try {
-      await waitAtMost(clock, 1_000, client.subscribeAsync(replyTopic));
+      // The broker handles the call after the subscription.
+      client.subscribe(replyTopic, () => {});
       await this.#publish({ topic: meshTopic(site, device, 'cmd'), payload });
       await waitAtMost(clock, EXPIRY_S * 1_000, replied.promise);
     } finally {
-      client.off('message', hear);
+      for (const each of clients) each.off('message', hear);
     }
     if (fault !== undefined) throw new LatticeError('DEVICE_CALL_FAILED', fault.slice(0, 200));
   }

@@ -1,8 +1,9 @@
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AccountDirectory } from '../../core/auth/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
-import { filterMatches } from '../../core/protocol/index.ts';
+import { decodeMessage, filterMatches, type InputDecoder, MESH_ROOT, valuesOf } from '../../core/protocol/index.ts';
 import type { AlertService } from '../alerts/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from '../automations/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
@@ -19,11 +20,14 @@ export interface AutomationPartsOptions {
   fleet: FleetParts;
   readings: Readings;
   alerts: AlertService | undefined;
+  decode: InputDecoder;
   accounts: Pick<AccountDirectory, 'records'>;
 }
 
 export interface AutomationParts {
   service: AutomationService;
+  engine: Engine;
+  effects: MeshEffects;
   stop(): Promise<void>;
 }
 
@@ -43,7 +47,26 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     ownName: (device: string) => fleet.names.ownName(device),
     nameOf: (ownName: string) => fleet.names.nameOf(ownName) ?? ownName,
   };
-  const effects = new MeshEffects({
+  /** Only the switches' own states are taken: other values have not been calibrated or checked. */
+  const onReport = (topic: string, payload: Buffer): void => {
+    if (topic.startsWith(`${MESH_ROOT}/`)) return;
+    const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()), isTrial: true };
+    try {
+      for (const { device, reading } of decodeMessage(message, {
+        ...decodeOptionsOf(config),
+        inputs: options.decode,
+      })) {
+        for (const { target } of engine.table.outputs.values()) {
+          const value = reading && target?.ownName === device ? valuesOf(reading)[target.output] : undefined;
+          if (target && value !== undefined)
+            engine.note([{ device: target.device, metric: target.output, value, atMs: engine.nowMs() }]);
+        }
+      }
+    } catch (error) {
+      log.debug({ topic, reason: messageOf(error) }, 'skipping an unreadable message of a switch');
+    }
+  };
+  const effects: MeshEffects = new MeshEffects({
     site: config.site,
     keys: config,
     brokers: brokersOf(config.broker),
@@ -51,14 +74,24 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     clock,
     shadows: fleet.shadows,
     ownName: directory.ownName,
+    outputs: () => engine.table.outputs.values(),
+    onReport,
   });
+  const restoredMs = await readFile(join(config.dataDir, 'restored'), 'utf8').then(Number, () => 0);
+  if (restoredMs > 0) effects.outages.noteRestore(restoredMs);
   const engine = new Engine({
     gateway: config.id,
     timeZone,
     transport: agreement.transport,
     clock,
     isTimeKnown: () => !['implausible', 'behind'].includes(timeTrust.doubt() ?? ''),
-    directory,
+    directory: {
+      ...directory,
+      entry: (device) => {
+        if (readings.fault !== undefined) effects.outages.noteRefusal(clock.wallMs());
+        return effects.outages.apply(directory.entry(device));
+      },
+    },
     effects,
     save: (saved) => writeMirrored(path, JSON.stringify(saved)),
     onNewRules: (rules) => {
@@ -102,6 +135,8 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     false;
   return {
     service: new AutomationService({ engine, tap, book, effects, directory, isDenied, keys: config, timeZone, clock }),
+    engine,
+    effects,
     async stop() {
       stopped.abort();
       unsubscribe();

@@ -69,6 +69,8 @@ export async function rebuildFolder(
   for (const { id } of gateways) {
     await makePrivateDirectory(join(dataDir, id));
     await writeSeed(join(dataDir, id), keys, revision);
+    // Automations do not trust a restored `online` until the device is heard after this time.
+    await writeFileAtomic(join(dataDir, id, 'restored'), String(Math.round(DEPS.clock.wallMs())));
   }
   // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);

@@ -45,7 +45,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
   });
   const command = options.singleNode || summary.hasNodes ? 'serve' : 'up --no-demo';
-  const text = `Restored ${contents}.\nStart it with: lattice ${command} --data ${dataDir}`;
+  const text = `Restored ${contents}.\nAutomations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
   process.stdout.write(`${options.json ? JSON.stringify({ ...summary, dataDir }) : text}\n`);
   return EXIT.ok;
 }

@@ -8,9 +8,11 @@ import { BROKER_SEMI_SPACE_MIB, GATEWAY_SEMI_SPACE_MIB, Supervised } from '../..
  * deadline, counted from Ctrl-C, is killed.
  */
 const STOP_STAGES = [
-  { kinds: ['sim', 'shim'], byMs: 2_000 },
-  { kinds: ['gateway', 'console'], byMs: 3_300 },
-  { kinds: ['broker', 'store'], byMs: 4_500 },
+  { kinds: ['sim'], byMs: 2_000 },
+  { kinds: ['gateway', 'console'], byMs: 6_500 },
+  // After the gateways, whose automations put the shim's outputs in their safe state.
+  { kinds: ['shim'], byMs: 8_000 },
+  { kinds: ['broker', 'store'], byMs: 9_200 },
 ] as const;
 type Kind = (typeof STOP_STAGES)[number]['kinds'][number];
 
