@@ -1,0 +1,175 @@
+import { spawnSync } from 'node:child_process';
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { pino } from 'pino';
+import { shimConfigSchema } from '../../../firmware-shim/config.ts';
+import { startShim } from '../../../firmware-shim/shim.ts';
+import { json, kill } from '../../server/served-node.ts';
+import { FakeClock, HOUR_MS } from '../../support/fake-clock.ts';
+import type { TestMesh } from '../../support/mesh.ts';
+import { MODBUS_PEERS, type ModbusServer, startModbusServer } from '../../support/modbus.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { automations, cli, Greenhouse, prepareNode, soon } from './greenhouse.ts';
+
+/* The steps share the node, and run in order. */
+describeWithPeers('a heater on one node', ['faketime', ...MODBUS_PEERS], () => {
+  let [disk, isMounted] = ['', false];
+  let clock: FakeClock;
+  let node: TestMesh;
+  let house: Greenhouse;
+  let unit: ModbusServer;
+
+  async function switchPump(state: 'on' | 'off'): Promise<void> {
+    await soon(() => cli(node, `device switch pump ${state} --for 1h`));
+    expect(await unit.get(1, 'coil', 0)).toEqual([Number(state === 'on')]);
+  }
+
+  async function restore(file: string): Promise<string> {
+    await kill(node);
+    rmSync(node.dataDir, { recursive: true });
+    const output = await cli(node, `restore ${disk}/${file}`);
+    await node.up();
+    return output;
+  }
+
+  beforeAll(async () => {
+    disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
+    isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', disk]).status === 0;
+    clock = new FakeClock();
+    node = await prepareNode(disk);
+    [unit] = await Promise.all([startModbusServer({ 1: { coil: { 0: [0] } } }), node.up()]);
+    house = new Greenhouse(node);
+    await house.start();
+    await cli(node, `backup ${disk}/before`);
+    writeFileSync(`${disk}/map.yaml`, 'registers: [{ name: relay, coil: 0, writable: true }]');
+    await cli(node, `device add pump --modbus ${unit.url()} --map ${disk}/map.yaml --every 1s`);
+  });
+
+  afterAll(async () => {
+    house?.stop();
+    await Promise.all([node?.destroy(), unit?.stop()]);
+    clock.destroy();
+    if (isMounted) spawnSync('umount', ['-l', disk]);
+    rmSync(disk, { recursive: true, force: true });
+  });
+
+  it("fails `status` while a shim's serial port is missing", async () => {
+    const { username, password } = await json(node, 'device add pi');
+    const brokers = [`mqtt://127.0.0.1:${node.broker(0).port}`];
+    const config = { device: 'pi', username, password, brokers, dataDir: `${disk}/pi`, sysfsRoot: `${disk}/sys` };
+    const start = (serial: object) =>
+      startShim(shimConfigSchema.parse({ ...config, serial }), { log: pino({ level: 'silent' }) });
+    let shim = await start({ uno: { path: `${disk}/port` } });
+    try {
+      await soon(async () =>
+        expect(await cli(node, 'status', 1)).toMatch(/pi, input uno: .*does not exist.*INPUT_FAILED/),
+      );
+      await shim.stop();
+      shim = await start({});
+      await soon(() => cli(node, 'status'));
+    } finally {
+      await shim.stop();
+    }
+  });
+
+  it('is corrected after its plug reboots in either state', async () => {
+    await house.heat();
+    house.reboot('OFF');
+    await house.expect('ON');
+    house.temperature = 20;
+    await house.expect('OFF');
+    house.reboot('ON');
+    await house.expect('OFF');
+    await house.openDoor();
+    await cli(node, `backup ${disk}/with-rule`);
+  });
+
+  it('goes off before a clean stop, as does a polled relay, and resumes after it', async () => {
+    await house.heat();
+    await switchPump('on');
+    await house.expectVent('on');
+    expect(await node.interrupt()).toBe(0);
+    expect([house.power, await unit.get(1, 'coil', 0)]).toEqual(['OFF', [0]]);
+    await node.up();
+    await house.expect('ON');
+    await house.expectVent('off');
+  });
+
+  it('ends its maximum run after a crash, and stays locked out', async () => {
+    await house.openDoor();
+    await house.heat('--max-run 8s');
+    await kill(node);
+    await node.up();
+    await house.expect('OFF', /maximum run/);
+    expect(house.toggles).toEqual(['OFF']);
+    await house.expectVent('off');
+  });
+
+  it('is still switched when the only broker is drained', async () => {
+    await house.heat('--stale 4s');
+    await switchPump('on');
+    await house.openDoor();
+    await cli(node, 'drain broker-1 --wait');
+    await house.expectVent('off');
+    await house.expect('OFF', /fresh|stale/);
+    expect(house.sensor.connected).toBe(false);
+    house.reboot('ON');
+    await house.expect('OFF');
+    await switchPump('off');
+    await cli(node, 'drain broker-1 --undo');
+    await house.expect('ON');
+  });
+
+  it('is still switched on a full disk', async ({ skip }) => {
+    skip(!isMounted, 'needs permission to mount a tmpfs: run as root');
+    await switchPump('on');
+    await house.openDoor();
+    // Refills it, since the node frees a block now and then.
+    const filling = setInterval(() => {
+      expect(() => {
+        for (;;) appendFileSync(`${disk}/filler`, Buffer.alloc(1024 * 1024));
+      }).toThrow(/ENOSPC/);
+    }, 100);
+    try {
+      await house.expect('OFF', /fresh|stale/);
+      house.reboot('ON');
+      await house.expect('OFF');
+      await house.expectVent('off');
+      await switchPump('off');
+    } finally {
+      clearInterval(filling);
+      rmSync(`${disk}/filler`);
+    }
+    await house.expect('ON');
+    await soon(() => expect(house.plug.outgoing).toEqual({}));
+  });
+
+  it('can be switched off after the restore of a backup from before its rule, which says so', async () => {
+    await house.expect('ON');
+    expect(await restore('before')).toContain('check that their switches are off');
+    await soon(async () => expect((await automations(node)).automations).toEqual([]));
+    await soon(() => cli(node, 'device switch heater off'));
+    expect(house.power).toBe('OFF');
+  });
+
+  it('obeys a rule that a restore brings back, but only on new readings', async () => {
+    [house.temperature, house.power, node.env] = [undefined, 'ON', clock.env];
+    await restore('with-rule');
+    await house.expect('OFF', /fresh|stale/);
+    house.temperature = 2;
+    await house.expect('ON');
+    await house.expectVent('off');
+  });
+
+  it.each([
+    ['forward', 3 * HOUR_MS],
+    ['back', -3 * HOUR_MS],
+  ])('ends its maximum run although the clock steps %s', async (_, offsetMs) => {
+    await house.heat('--max-run 6s');
+    clock.set(offsetMs);
+    await house.expect('OFF', /maximum run/);
+    expect(house.toggles).toEqual(['OFF']);
+  });
+});
