@@ -27,6 +27,9 @@ const STAGES: Role[][] = [
 /** Automations resume this long after the last failed health check, so that a flapping fault does not toggle their switches. */
 const RESUME_MS = 10_000;
 
+/** A health check this recent shows that keepalived or a load balancer directs the devices. */
+const CHECKED_MS = 6_000;
+
 interface Part {
   stop(): Promise<void>;
   broker?: Broker;
@@ -47,6 +50,7 @@ export class Parts {
   readonly #running = new Map<Role, Part>();
   readonly #accept: AcceptInProcess = (stream) => this.broker?.acceptInProcess(stream);
   #configs: PartConfigs = {};
+  #checkedMs = Number.NEGATIVE_INFINITY;
   #resume: Timer | undefined;
   #unroute: (() => void) | undefined;
 
@@ -72,6 +76,7 @@ export class Parts {
   checkHealth(): string | undefined {
     const { broker } = this;
     if (broker === undefined) return 'its broker is not running';
+    this.#checkedMs = clock.monotonicMs();
     const reason = broker.unavailableReason();
     if (reason !== undefined && !broker.hasAlternative()) {
       void this.#running.get('gateway')?.automations?.suspend('no node can accept devices');
@@ -91,7 +96,10 @@ export class Parts {
   /** Starts missing parts and restarts those whose configuration changed. New broker peers are applied without a restart. */
   async apply(configs: PartConfigs, roster: Roster): Promise<void> {
     const withoutPeers = (config = {}): unknown => merged(config, { links: { peers: [] } });
-    await this.stop((role) => !isDeepStrictEqual(withoutPeers(configs[role]), withoutPeers(this.#configs[role])));
+    await this.stop(
+      (role) => !isDeepStrictEqual(withoutPeers(configs[role]), withoutPeers(this.#configs[role])),
+      configs.broker !== undefined,
+    );
     this.#configs = configs;
     const address = brokerAddressOf(configs);
     this.#unroute?.();
@@ -112,11 +120,13 @@ export class Parts {
     broker.setPeers(brokerConfigSchema.parse(configs.broker).links.peers, removedParts(roster, 'broker'));
   }
 
-  async stop(isChosen: (role: Role) => boolean = () => true): Promise<void> {
+  async stop(isChosen: (role: Role) => boolean = () => true, isRestart = false): Promise<void> {
+    const isDirected = clock.monotonicMs() - this.#checkedMs < CHECKED_MS;
     for (const role of STAGES.flat().reverse().filter(isChosen)) {
       const part = this.#running.get(role);
       this.#running.delete(role);
       if (role === 'gateway') this.#resume?.cancel();
+      if (part?.broker) part.broker.willClientsReconnect = isRestart || (isDirected && part.broker.hasAlternative());
       await part
         ?.stop()
         .catch((error: unknown) => this.#log.error({ part: role, reason: messageOf(error) }, 'failed to stop cleanly'));

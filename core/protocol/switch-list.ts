@@ -3,6 +3,7 @@ import { z } from 'zod';
 /**
  * Automations subscribe to this topic at every broker, with a user property `switch` for each switch that they know. A broker of
  * an earlier release ignores the properties. While a broker cannot write its journal, it sends an empty message here every second.
+ * With the user property `reports`, a gateway that cannot ingest asks for copies of the switches' messages.
  */
 export const SWITCHES_TOPIC = '$SYS/lattice/switches';
 

@@ -11,6 +11,7 @@ import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
 import { adminAccount } from '../admin/accounts.ts';
 import { decryptDestinations, sendTo } from '../alerts/channels/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
+import { mayRunUnattended } from './core/actor.ts';
 import { type Action, type Message, onOff, type Target } from './core/rule.ts';
 import type { Output } from './core/table.ts';
 import type { Effects } from './engine.ts';
@@ -29,8 +30,9 @@ export interface MeshEffectsOptions {
   clock: Clock;
   shadows: Pick<Shadows, 'desire'> | undefined;
   ownName: (device: string) => string;
-  outputs: () => Iterable<Pick<Output, 'target' | 'mode' | 'rule'>>;
-  /** Gets the messages of switches that a broker cannot store. */
+  outputs: () => Iterable<Output>;
+  canIngest: () => boolean;
+  /** Gets the messages of switches that a broker or a gateway cannot store. */
   onReport: (topic: string, payload: Buffer) => void;
 }
 
@@ -59,10 +61,12 @@ export class MeshEffects implements Effects {
   use(isNeeded: boolean): boolean {
     const { brokers, clock } = this.#options;
     const list = this.#switchList();
+    const userProperties = { switch: list, ...(!this.#options.canIngest() && { reports: '1' }) };
+    const listed = JSON.stringify(userProperties);
     for (const link of this.#links.values()) {
-      if (!link.client.connected || link.listed === list.join()) continue;
-      link.listed = list.join();
-      const properties = list.length > 0 ? { userProperties: { switch: list } } : {};
+      if (!link.client.connected || link.listed === listed) continue;
+      link.listed = listed;
+      const properties = list.length > 0 ? { userProperties } : {};
       // Without `resubscribe`, mqtt.js skips a filter that it has subscribed to.
       const filters = Object.assign({ [SWITCHES_TOPIC]: { qos: 0 as const } }, { resubscribe: true });
       link.client.subscribe(filters, { properties }, () => {});
@@ -106,7 +110,8 @@ export class MeshEffects implements Effects {
 
   #switchList(): string[] {
     const { site, outputs } = this.#options;
-    return [...outputs()].flatMap(({ target, mode, rule }, index) => {
+    return [...outputs()].flatMap((each, index) => {
+      const { target, mode, rule } = each;
       if (target === undefined) return [];
       const { ownName, output, commands } = target;
       const call = { id: `${this.#listId}-${index}`, method: 'gpio', params: { output, value: 0 } };
@@ -115,9 +120,10 @@ export class MeshEffects implements Effects {
         payload: JSON.stringify(call),
       };
       // A safe `on` depends on the schedule and the timers, which a broker does not know.
+      const needsOff = mode !== 'idle' && rule?.safe !== 'on' && !(rule && mayRunUnattended(rule, each));
       return JSON.stringify({
         topic,
-        ...(mode !== 'idle' && rule?.safe !== 'on' && { safe: payload }),
+        ...(needsOff && { safe: payload }),
       } satisfies ListedSwitch);
     });
   }

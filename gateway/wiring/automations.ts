@@ -75,6 +75,7 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     shadows: fleet.shadows,
     ownName: directory.ownName,
     outputs: () => engine.table.outputs.values(),
+    canIngest: () => readings.fault === undefined,
     onReport,
   });
   const restoredMs = await readFile(join(config.dataDir, 'restored'), 'utf8').then(Number, () => 0);

@@ -71,10 +71,13 @@ async function copyIn({ dataDir }: TestBroker) {
   return { log: copies[0]!.log, state: await copies[0]!.replay() };
 }
 
-/** Connects as automations do, and lists the device d1 as a switch. */
-async function listSwitch(port: number) {
+/** Connects as automations do, and lists the device d1 and a plug as switches. */
+async function listSwitch(port: number, further = {}) {
   const automations = await connect(port, { ...adminAccount(SITE_KEY), protocolVersion: 5 });
-  const userProperties = { switch: ['not JSON', JSON.stringify({ topic: COMMANDS })] };
+  const userProperties = {
+    ...further,
+    switch: ['not JSON', ...[COMMANDS, 'cmnd/plug/POWER'].map((topic) => JSON.stringify({ topic, safe: 'OFF' }))],
+  };
   await automations.mqtt.subscribeAsync(SWITCHES_TOPIC, { qos: 0, properties: { userProperties } });
   return automations;
 }
@@ -215,6 +218,31 @@ describe('ack: replicated', () => {
     await plug.next('closed');
     expect((await openSwitch(port, 'plug')).connack?.returnCode).toBe(3);
     await (await openSwitch(port, 'plug')).publish('mesh/v1/home/d1/state', 'acknowledged');
+  });
+
+  it.each([false, true])(
+    'a broker that stops switches a plug off, unless it will reconnect: %s',
+    async (willReconnect) => {
+      const { port, broker } = (await startSite(1)).brokers[0] as TestBroker;
+      const { mqtt } = await listSwitch(port);
+      const shim = await (await openSwitch(port, 'shim')).subscribe(COMMANDS);
+      const plug = await (await PacketClient.open(port, { protocolVersion: 4 })).subscribe('cmnd/plug/#');
+      await mqtt.endAsync();
+      broker.willClientsReconnect = willReconnect;
+      await broker.stop();
+      if (!willReconnect) expect(await plug.message()).toMatchObject({ payload: 'OFF' });
+      for (const client of [plug, shim]) await client.next('closed');
+    },
+  );
+
+  it("a broker copies a switch's messages to a gateway that cannot ingest, and still acknowledges them", async () => {
+    const { port } = (await startSite(1)).brokers[0] as TestBroker;
+    const plug = await (await openSwitch(port, 'plug')).subscribe(COMMANDS);
+    const automations = await listSwitch(port, { reports: '1' });
+    await eventually(async () => {
+      await plug.publish('mesh/v1/home/d1/state', 'report');
+      expect(automations.payloads()).toContain('report');
+    });
   });
 
   it('the last of two brokers carries on with one copy, and says so until the other has caught up', async () => {

@@ -35,6 +35,8 @@ export interface Connection {
   hasStoredWill: boolean;
   /** The client still receives messages, but its own are neither stored nor acknowledged. See SwitchConnections. */
   isCommandOnly: boolean;
+  /** Its messages also go directly to the automations, whose gateway cannot ingest them. */
+  isReported: boolean;
   /** Other brokers that hold a session for the client. */
   holders: readonly string[];
   /** Resolves once the sessions at `holders` have migrated here; undefined if no migration is pending. */
@@ -66,6 +68,7 @@ export class Connections {
       isIdGenerated: false,
       hasStoredWill: false,
       isCommandOnly: false,
+      isReported: false,
       holders: NO_HOLDERS,
       transfer: undefined,
     };

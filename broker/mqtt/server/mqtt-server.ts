@@ -201,11 +201,11 @@ export class MqttServer {
   }
 
   /** Closes every connection; wills fire. */
-  async stop(): Promise<void> {
+  async stop(willClientsReconnect: boolean): Promise<void> {
     this.#keyRotation.stop();
-    this.#switches.stop();
     // Acknowledge batched readings first, or their publishers would resend them.
     await new Promise<void>((resolve) => this.#options.store.after(resolve));
+    this.#switches.stop(willClientsReconnect);
     await new Promise<void>((resolve) => this.#aedes.close(resolve));
   }
 

@@ -78,10 +78,10 @@ export class PacketHandlers {
     const incoming = packet as unknown as IncomingPacket;
     if (mqtt5 !== undefined) incoming.properties = forwardedProperties(bytes, propertiesAtOf(bytes), clock.wallMs());
     const refusal = packet.topic === FEED_REQUEST_TOPIC ? undefined : ingress.check(connection, incoming);
-    if (refusal === undefined && connection.isCommandOnly) {
+    if (refusal === undefined && (connection.isCommandOnly || connection.isReported)) {
       // A resent message may report an earlier state.
       if (!packet.dup) this.#options.switches.report(incoming);
-      if (packet.qos > 0) return Promise.resolve();
+      if (packet.qos > 0 && connection.isCommandOnly) return Promise.resolve();
     }
     if (refusal === undefined) return undefined;
     // MQTT 3 has no negative acknowledgement: close the connection, or acknowledge anyway for a lenient account [MQTT-3.3.5-2].

@@ -79,8 +79,7 @@ export class Subscriptions {
       return requested.qos;
     });
     this.#report(connection, refusals);
-    if (accepted.has(SWITCHES_TOPIC))
-      this.#options.switches.register(connection, packet.properties?.userProperties?.['switch']);
+    if (accepted.has(SWITCHES_TOPIC)) this.#options.switches.register(connection, packet.properties?.userProperties);
     // Pause delivery until SUBACK is sent: subscribing queues a persistent session's retained messages, which clients expect
     // after it.
     const resume = sender.isPersistent ? sender.pause() : undefined;

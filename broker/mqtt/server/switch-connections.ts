@@ -1,6 +1,6 @@
 import { ADMIN_USERNAME } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { filterMatches } from '../../../core/protocol/index.ts';
+import { filterMatches, MESH_ROOT } from '../../../core/protocol/index.ts';
 import { type ListedSwitch, listedSwitchSchema, SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
@@ -42,6 +42,8 @@ export class SwitchConnections {
   #automations: Connection[] = [];
   readonly #kept = new Map<Connection, { sinceMs: number; hasReturned: boolean }>();
   readonly #sentAwayMs = new Map<string, number>();
+  readonly #wantingReports = new Set<Connection>();
+  #isReporting = false;
   #faultMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
 
@@ -50,10 +52,12 @@ export class SwitchConnections {
   }
 
   /** Call on a subscription to SWITCHES_TOPIC. */
-  register(connection: Connection, list: string | string[] = []): void {
+  register(connection: Connection, { switch: list = [], reports }: Record<string, string | string[]> = {}): void {
     if (connection.identity?.username !== ADMIN_USERNAME) return;
     this.#switches = [list].flat().flatMap((each) => tryParseJson(each, listedSwitchSchema) ?? []);
     this.#automations = [...this.#automations.filter((each) => each !== connection && !each.client.closed), connection];
+    if (reports === undefined) this.#wantingReports.delete(connection);
+    else this.#wantingReports.add(connection);
     this.#timer ??= repeat(this.#options.clock, TICK_MS, () => this.#tick());
   }
 
@@ -61,6 +65,8 @@ export class SwitchConnections {
   admits(connection: Connection): boolean {
     const { clock, isDraining, hasAlternative } = this.#options;
     const { identity, permissions, client } = connection;
+    connection.isReported =
+      this.#isReporting && this.#switches.some(({ topic }) => permissions?.isDevice && permissions.mayRead(topic));
     if (this.#switches.length === 0 || !(this.#cannotWrite() || isDraining())) return false;
     // A gateway reads the switches' confirmations.
     if (identity?.role === 'gateway') return !hasAlternative();
@@ -111,17 +117,23 @@ export class SwitchConnections {
     if (isNew) this.restrict();
   }
 
-  /** Passes a command-only client's message to the automations, which cannot read it from the journal. */
+  /** Passes a switch's message to the automations, which cannot read it from the journal. */
   report({ topic, payload }: Pick<IncomingPacket, 'topic' | 'payload'>): void {
     for (const connection of this.#automations) send(connection, topic, Buffer.from(payload));
   }
 
-  /** A switch that has no other broker is about to be unreachable, so it gets its safe state. */
-  stop(): void {
+  /**
+   * Sends the safe state to the switches that are about to be unreachable. Most firmware takes one broker address, while a shim or a
+   * polled device fails over. Call it just before the connections close, so that no `on` can follow.
+   */
+  stop(willClientsReconnect: boolean): void {
     this.#timer?.cancel();
-    for (const [connection, { hasReturned }] of this.#kept) {
-      for (const { topic, safe } of hasReturned ? this.#switchesOf(connection) : [])
-        if (safe !== undefined) send(connection, topic, Buffer.from(safe));
+    for (const connection of this.#switches.length === 0 ? [] : this.#options.connections()) {
+      for (const { topic, safe } of this.#switchesOf(connection)) {
+        const canMove = willClientsReconnect || topic.startsWith(`${MESH_ROOT}/`);
+        if (safe !== undefined && (!canMove || this.#kept.get(connection)?.hasReturned))
+          send(connection, topic, Buffer.from(safe));
+      }
     }
   }
 
@@ -144,6 +156,7 @@ export class SwitchConnections {
   #tick(): void {
     const { store, clock, isDraining, hasAlternative, serverReference } = this.#options;
     const cannotWrite = this.#cannotWrite();
+    this.#updateReporting();
     if (cannotWrite) {
       this.restrict();
       this.report({ topic: SWITCHES_TOPIC, payload: Buffer.alloc(0) });
@@ -165,6 +178,14 @@ export class SwitchConnections {
       }
     }
     if (!cannotWrite && !isDraining()) this.#sentAwayMs.clear();
+  }
+
+  #updateReporting(): void {
+    for (const each of this.#wantingReports) if (each.client.closed) this.#wantingReports.delete(each);
+    if (!this.#isReporting && this.#wantingReports.size === 0) return;
+    this.#isReporting = this.#wantingReports.size > 0;
+    for (const each of this.#options.connections())
+      each.isReported = this.#isReporting && this.#switchesOf(each).length > 0;
   }
 
   #noteSentAway(connection: Connection): void {

@@ -153,7 +153,7 @@ export class Actor {
 }
 
 /** Whether a rule needs no safe state: it has nothing to undo, or the device's timer ends its run without breaking a limit. */
-function mayRunUnattended(
+export function mayRunUnattended(
   { target, onLeave, maxRunMs, minOffMs, cron, between }: Rule,
   { mode, fault }: Output,
 ): boolean {

@@ -53,6 +53,10 @@ export class Greenhouse {
       this.plug.subscribe('cmnd/heater/#', { qos: 1 }, () => {});
       this.#report();
     });
+    // mqtt.js would publish nothing new until the messages that it resends are acknowledged.
+    this.plug.on('reconnect', () => {
+      for (const id of Object.keys(this.plug.outgoing)) this.plug.removeOutgoingMessage(Number(id));
+    });
     this.plug.on('message', (topic, payload) => {
       if (!/\/POWER1?$/.test(topic)) return;
       if (this.power !== String(payload)) this.toggles.push(String(payload));
@@ -112,9 +116,8 @@ export class Greenhouse {
     );
   }
 
-  /** The plug loses its connection and its unacknowledged messages, and starts in this state. */
+  /** The plug loses its connection, and starts in this state. */
   reboot(power: 'ON' | 'OFF'): void {
-    for (const id of Object.keys(this.plug.outgoing)) this.plug.removeOutgoingMessage(Number(id));
     this.plug.stream.destroy();
     this.power = power;
   }

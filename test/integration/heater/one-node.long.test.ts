@@ -142,8 +142,9 @@ describeWithPeers('a heater on one node', ['faketime', ...MODBUS_PEERS], () => {
       clearInterval(filling);
       rmSync(`${disk}/filler`);
     }
+    const { acknowledged } = house;
     await house.expect('ON');
-    await soon(() => expect(house.plug.outgoing).toEqual({}));
+    await soon(() => expect(house.acknowledged).toBeGreaterThan(acknowledged));
   });
 
   it('can be switched off after the restore of a backup from before its rule, which says so', async () => {

@@ -9,7 +9,7 @@ import { WebhookReceiver } from '../../support/webhook.ts';
 import { automations, cli, Greenhouse, prepareNode, soon } from './greenhouse.ts';
 
 /* The steps share the nodes, and run in order. The devices know only the second node. */
-describe('a heater on several nodes', () => {
+describe('a heater on several nodes', { timeout: 360_000 }, () => {
   let [first, second, third] = [] as unknown as [TestMesh, TestMesh, TestMesh];
   let house: Greenhouse;
   let webhook: WebhookReceiver;
@@ -69,6 +69,14 @@ describe('a heater on several nodes', () => {
     await first.up();
   });
 
+  it('goes off before the clean stop of the only node that its plug knows', async () => {
+    await house.expect('ON');
+    await second.interrupt();
+    expect(house.power).toBe('OFF');
+    await second.up();
+    await house.expect('ON');
+  });
+
   it('returns to its drained broker, and goes off before that stops', async () => {
     await cli(second, 'drain broker-2 --wait');
     await soon(() => expect([house.plug.connected, house.sensor.connected]).toEqual([true, false]));
@@ -107,7 +115,7 @@ describe('a heater on several nodes', () => {
     await switchByHand();
     expect(house.acknowledged).toBe(acknowledged);
     await first.up();
-    await soon(() => expect(house.plug.outgoing).toEqual({}));
+    await soon(() => expect(house.acknowledged).toBeGreaterThan(acknowledged));
   });
 
   it('goes off before a load balancer drops the last node', async () => {
