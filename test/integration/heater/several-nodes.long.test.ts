@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
+import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { nodeRequest } from '../../../server/client.ts';
 import { json, kill } from '../../server/served-node.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';
