@@ -28,6 +28,8 @@ export interface RoutedMessage {
 export interface Report extends Omit<Observation, 'input'> {
   /** The decoded fields. storeFields converts them to `values` once their stored names are assigned. */
   fields?: readonly Field[] | undefined;
+  /** Another topic has just brought the same reading. It is dropped, unless a rule refines this topic. */
+  isCopy?: true;
 }
 
 /** Returns [] for a message that carries no readings. Throws a LatticeError for an invalid one. */

@@ -88,7 +88,8 @@ function createDecoder(
       };
       if (input === 'rule') return decodeByRule(found.rule, routed, access).map((report) => observe(report, input));
       const { decode: read, switching } = descriptorOf(input);
-      return read(routed).map((report) => {
+      return read(routed).flatMap((report) => {
+        if (report.isCopy && refinementOf(topic) === undefined) return [];
         if (switching && report.fields?.some(({ source, name = source }) => switching.outputs.test(name)))
           report.address ??= switching.addressOf(routed, report.device);
         return observe(report, input);

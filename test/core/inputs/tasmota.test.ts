@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decoder, summary } from './support.ts';
+import { decoder, NOW_MS, summary } from './support.ts';
 
 test.each([
   ['stat/plug/RESULT', { POWER: 'ON' }, { relay: true }],
@@ -38,6 +38,31 @@ test.each([
     false,
     'Open',
   ]);
+});
+
+test('stores a switch once, whether it is reported on RESULT, POWER or both', () => {
+  const decode = decoder();
+  const messages: [atMs: number, path: string, payload: unknown, readings: number][] = [
+    [0, 'RESULT', { POWER: 'ON' }, 1],
+    [5, 'POWER', 'ON', 0],
+    [10, 'POWER', 'ON', 1],
+    [20, 'RESULT', { POWER: 'ON' }, 1],
+    [25, 'POWER', 'OFF', 1],
+    [30, 'POWER', 'ON', 1],
+    [40, 'RESULT', { POWER1: 'ON' }, 1],
+    [45, 'POWER2', 'ON', 1],
+    [50, 'RESULT', { POWER: 'OFF' }, 1],
+    [60, 'RESULT', { POWER: 'OFF' }, 1],
+    [5_000, 'POWER', 'OFF', 1],
+  ];
+  for (const [atMs, path, payload, readings] of messages)
+    expect(decode(`stat/plug/${path}`, payload, { receivedMs: NOW_MS + atMs }), `${atMs}`).toHaveLength(readings);
+});
+
+test('a rule that refines POWER gets each switch', () => {
+  const decode = decoder({ rules: [{ topic: 'stat/+/POWER', format: 'refine', rename: { relay: 'heater' } }] });
+  decode('stat/plug/RESULT', { POWER: 'ON' });
+  expect(summary(decode('stat/plug/POWER', 'ON'))).toEqual([['plug', { heater: true }]]);
 });
 
 test('follows swapped words, one command at a time, and their reset', () => {

@@ -1,4 +1,11 @@
-import { type FieldIssue, isObject, type PayloadRules, parsePayload } from '../../../protocol/index.ts';
+import {
+  type FieldIssue,
+  fnv1a,
+  isObject,
+  type PayloadRules,
+  parsePayload,
+  payloadText,
+} from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import {
   asObject,
@@ -41,6 +48,8 @@ const ZIGBEE_COUNTER = /^(EnergyTotal|CurrentSumm\w+)$/;
 /** Zigbee energy counters have 48 bits, and Tasmota sends them as hexadecimal strings. */
 const HEXADECIMAL = /^0x0*[\dA-F]{1,12}$/i;
 const RELAY = /^POWER(\d*)$/;
+/** By default, Tasmota reports a switch on RESULT, and within this time again on POWER. */
+const COPY_MS = 1_000;
 const STATE_OMITTED = /^(Time|Epoch|Uptime|Sleep(Mode)?|Hostname|IPAddress|Wifi\.(AP|B?SSId|Mode|Downtime))$/;
 const STATE_DIAGNOSTIC = /^(UptimeSec|Heap|LoadAvg|MqttCount|Vcc|Battery\w*)$|^(Wifi|Ethernet|Berry)\./;
 
@@ -62,10 +71,7 @@ export function decodeTasmota(message: RoutedMessage): Report[] {
     return [];
   }
   if (path === 'RESULT') return resultReport(message, device);
-  if (path.startsWith('POWER')) {
-    const state = parsePayload(payload);
-    return stateReport(message, { device }, isObject(state) ? state : { [path]: state });
-  }
+  if (path.startsWith('POWER')) return powerReport(message, device);
   const outer = parseObject(payload);
   const json = asObject(outer['StatusSNS'] ?? outer['StatusSTS'] ?? outer['Info1'] ?? outer);
   if (path === 'INFO1') return [{ device, ...metaOf({ model: json['Module'], software: json['Version'] }) }];
@@ -88,7 +94,20 @@ function resultReport(message: RoutedMessage, device: string): Report[] {
   const relays = Object.entries(json).filter(
     ([key, value]) => RELAY.test(key) && typeof value === 'string' && !value.startsWith('Blink '),
   );
-  return stateReport(message, { device }, Object.fromEntries(relays));
+  const states = Object.fromEntries(relays);
+  if (relays.length > 0) message.recent.set(device, [fnv1a(JSON.stringify(states)), message.receivedMs]);
+  return stateReport(message, { device }, states);
+}
+
+function powerReport(message: RoutedMessage, device: string): Report[] {
+  const { path, payload, recent, receivedMs } = message;
+  const state = parsePayload(payload);
+  const [result, resultMs = 0] = recent.get<[hash: number, atMs: number]>(device) ?? [];
+  if (result !== undefined) recent.set(device, undefined);
+  const isCopy =
+    Math.abs(receivedMs - resultMs) <= COPY_MS &&
+    result === fnv1a(JSON.stringify(isObject(state) ? state : { [path]: payloadText(payload) }));
+  return stateReport(message, { device, ...(isCopy && { isCopy }) }, isObject(state) ? state : { [path]: state });
 }
 
 function stateReport(message: RoutedMessage, report: Report, json: JsonObject): Report[] {
