@@ -81,6 +81,12 @@ export class FeedRecorder {
     return this.#options.isAnnouncer(account) ? shardOf(this.#options.site, account) : NO_SHARD;
   }
 
+  /** Whether the topic is zigbee2mqtt's list of devices, which may exceed the packet limit. */
+  isDeviceList(topic: string): boolean {
+    const route = this.#options.routeOf(topic);
+    return route?.input === 'zigbee2mqtt' && route.captures['path'] === 'bridge/devices';
+  }
+
   /** Whether Home Assistant discovery may claim the topic, in which case `announcerShardOf` takes precedence over `shardOf`. */
   isAnnounceable(topic: string): boolean {
     return isAnnounceable(topic, this.#options.routeOf);

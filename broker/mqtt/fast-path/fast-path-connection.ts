@@ -75,8 +75,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   }
 
   isDeviceList(topic: string): boolean {
-    const isList = topic.endsWith('/bridge/devices') && !topic.startsWith('mesh/');
-    return isList && this.#mayPublish(topic) && this.#fastPath.recorder.shardOf(topic) !== NO_SHARD;
+    return this.#mayPublish(topic) && this.#fastPath.recorder.isDeviceList(topic);
   }
 
   chunkDone(): boolean {

@@ -1,6 +1,26 @@
 import { expect, it } from 'vitest';
 import { FeedRecorder, type FeedRecorderOptions } from '../../../broker/feed/recorder.ts';
+import { createInputRouter, inputsSchema } from '../../../core/inputs/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
+
+it("takes only zigbee2mqtt's topic, or its alias, for a list of devices", () => {
+  const routeOf = createInputRouter(inputsSchema.parse({ aliases: { barn: 'zigbee2mqtt' } }));
+  const recorder = new FeedRecorder({
+    routeOf,
+    store: {},
+    clock: new VirtualClock(),
+  } as unknown as FeedRecorderOptions);
+  const bases = [
+    'zigbee2mqtt',
+    'barn',
+    'zigbee2mqtt/lamp',
+    'shellies/plug',
+    'homie/node',
+    'rtl_433/pi',
+    'mesh/v1/home',
+  ];
+  expect(bases.filter((base) => recorder.isDeviceList(`${base}/bridge/devices`))).toEqual(['zigbee2mqtt', 'barn']);
+});
 
 it('journals QoS 0 messages sooner with low wear, on the shards that are urgent and while they are', () => {
   const clock = new VirtualClock();
