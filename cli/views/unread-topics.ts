@@ -31,9 +31,7 @@ export function unreadTable({ unread, omitted }: Unread): string {
 
 /** The `status` line on topics that no input decodes. It shows no sample payloads, since people share that output. */
 export function unreadLines({ unread, omitted }: Unread): string[] {
-  const named = unread
-    .slice(0, NAMED_MAX)
-    .map(({ topic, account, keys }) => oneLine(`${keys ? 'some keys of ' : ''}${topic} (${account})`));
+  const named = unread.slice(0, NAMED_MAX).map(({ topic, account }) => oneLine(`${topic} (${account})`));
   const rest = unread.length > NAMED_MAX || omitted > 0 ? ['other topics'] : [];
   return [`Unread   not stored: ${[...named, ...rest].join(', ')}. See: lattice input list`];
 }

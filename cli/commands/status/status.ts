@@ -104,7 +104,9 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const endpoints = loadEndpoints(dataDir);
   const parts = await meshStatus(endpoints, systemClock);
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
-  const { unread = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
+  const { unread: all = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
+  // Keys that discovery omits are ordinary, so only `input list` and `device show` name them.
+  const unread = all.filter(({ keys }) => keys === undefined);
   if (unread.length + omitted > 0) parts.inputs = { unread, omitted };
   const { pid: _pid, ...store } = endpoints.store;
   const { isEmbedded, language, acksFromMemory } = outputOf(store);
