@@ -49,6 +49,11 @@ test.each<[string, unknown]>([
   ['{{ {-1: 0, 12: 5}[value_json.s | int] * 2 }}', 10],
   ["{{ {'21.46': 'a'}[value_json.t | string | trim] }}", 'a'],
   ["{{ {'Cool': 'Heat', 'Fan': 2}.get(value_json.word, 'other') }}", 'other'],
+  ["{% set m = {'Heat': 1} %}{{ m[value_json.word] if value_json.word in m else 0 }}", 1],
+  ["{% set m = {'Cool': 1} %} {{ m[value_json.word] if value_json.word in m.keys() else 0 }}", 0],
+  ['{% set t = value_json.t %}{% if t > 20 %}t{% endif %}', 't'],
+  ["{{ ['Off', 'Low'][value_json.on | int] }}", 'Low'],
+  ["{{ 'heat' in value_json.word.strip().lower() }}", true],
 ])('reads %s', (template, value) => {
   expect(read(template, JSON_STATE)).toBe(value);
 });
@@ -82,6 +87,7 @@ test.each([
   '{% if value_json.on %}a{% elif value_json.t %}b{% endif %}',
   '{% set a = 1 %}{{ a }}',
   '{{ now() }}',
+  '{{ {0: 1}[value_json.t] if value_json.s in [0] else 2 }}',
   '{{ {0: 1}[value_json.t] | default(value_json.s) }}',
   '{{ value_json.x | default(value_json.t) }}',
   ...['(', '[', '{', 'not ', 'value['].map((open) => `{{ ${open.repeat(8_000 / open.length)} }}`),

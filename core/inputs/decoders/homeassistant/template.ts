@@ -16,11 +16,17 @@ interface Term {
   present?: Step[][];
 }
 
+/** Defined by a `{% set %}` at the start of the template. */
+type Variable = { name: string; term: Term } | undefined;
+
 /** Z-Wave JS UI lists every state of a sensor in its template. */
 const LENGTH_MAX = 8_192;
 const DEPTH_MAX = 32;
 const TOKEN = /\d+(?:\.\d+)?|\w+|'[^'\\]*'|"[^"\\]*"|[=!<>]=|\S/g;
 const OUTPUT = /^\{\{-?([^\0]*?)-?\}\}$/;
+const SET = /^\s*\{%-?\s*set\s+(\w+)\s*=([^%]*?)-?%\}/;
+/** Each use copies the variable's value into the steps. */
+const VARIABLE_USES_MAX = 4;
 const TAG = /\{%-?([^%]*?)-?%\}/;
 /** Matches references to an entity's last state, which templates use as a default. */
 const LAST_STATE = /\bthis\.state\b|\bstates\([^()]*\)/g;
@@ -31,15 +37,19 @@ const COMPARISONS = ['==', '!=', '<', '>', '<=', '>='];
 export function parseTemplate(template: string): Step[] | undefined {
   if (template.length > LENGTH_MAX) return undefined;
   try {
+    const [set = '', name, value = ''] = SET.exec(template) ?? [];
+    const variable = name === undefined ? undefined : { name, term: expression(value) };
     const parts = template
+      .slice(set.length)
       .replace(LAST_STATE, 'none')
       .split(TAG)
       .map((part) => part.trim());
-    if (parts.length === 1) return body(parts[0]).steps;
+    if (parts.length === 1) return body(parts[0], variable).steps;
     const [before, condition = '', then, ...rest] = parts;
     const hasElse = rest[0] === 'else';
     if (before !== '' || !/^if\b/.test(condition) || rest.slice(hasElse ? 2 : 0).join() !== 'endif,') return undefined;
-    return choice(expression(condition.slice(2)), body(then), hasElse ? body(rest[1]) : undefined).steps;
+    const otherwise = hasElse ? body(rest[1], variable) : undefined;
+    return choice(expression(condition.slice(2), variable), body(then, variable), otherwise).steps;
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
     throw error;
@@ -50,9 +60,9 @@ function unsupported(): never {
   throw new SyntaxError('unsupported template');
 }
 
-function body(text = ''): Term {
+function body(text = '', variable?: Variable): Term {
   const inner = OUTPUT.exec(text)?.[1];
-  if (inner !== undefined) return expression(inner);
+  if (inner !== undefined) return expression(inner, variable);
   return text.includes('{') ? unsupported() : { constant: text };
 }
 
@@ -64,7 +74,15 @@ function constantOf({ constant }: Term): Literal {
   return constant === undefined ? unsupported() : constant;
 }
 
+/** Whether the terms are those of `map[key] if key in map`. */
+function guardsLookup(condition: Term, { steps = [] }: Term): boolean {
+  const [operation, , , ...entries] = steps.at(-1) ?? [];
+  const guard = [...steps.slice(0, -1), ['in', ...entries.filter((_, at) => at % 2 === 0)]];
+  return operation === 'lookup' && JSON.stringify(condition.steps) === JSON.stringify(guard);
+}
+
 function choice(condition: Term, then: Term, otherwise: Term = { constant: null }): Term {
+  if (guardsLookup(condition, then)) return withDefault(then, otherwise);
   const fallback = constantOf(otherwise);
   if (condition.present === undefined || (condition.steps && then.constant !== undefined))
     return followedBy(condition, 'choose', constantOf(then), fallback);
@@ -93,9 +111,10 @@ function membership(item: Term, container: Term): Term {
 }
 
 function indexed(term: Term, key: Term): Term {
-  const { keys = [], values } = term;
-  if (values === undefined) return followedBy(term, 'at', constantOf(key));
-  return followedBy(key, 'lookup', 'none', null, ...keys.flatMap((each, at) => [each, values[at] as Literal]));
+  const { keys, values } = term;
+  if (keys === undefined) return followedBy(term, 'at', constantOf(key));
+  const entries = keys.flatMap((each, at) => (values ? [each, values[at] as Literal] : [at, each]));
+  return followedBy(key, 'lookup', 'none', null, ...entries);
 }
 
 /** Only a dictionary keeps its default: there it stands for a key that the device did send. */
@@ -105,6 +124,14 @@ function withDefault({ steps = unsupported() }: Term, fallback: Term = { constan
   const constant = isKey ? null : constantOf(fallback);
   if (operation !== 'lookup') return { steps };
   return followedBy({ steps: key }, operation, isKey ? 'key' : 'constant', constant, ...entries);
+}
+
+/** `term.name`, or the call `term.name()`. */
+function attribute(term: Term, name: string, isCall: boolean): Term {
+  if (!isCall) return followedBy(term, 'at', /^\w+$/.test(name) ? name : unsupported());
+  if (name === 'keys' && term.keys !== undefined) return { keys: term.keys };
+  if (name === 'strip') return followedBy(term, 'trim');
+  return name === 'lower' || name === 'upper' ? followedBy(term, name) : unsupported();
 }
 
 function filtered(term: Term, name: string, operands: Literal[]): Term {
@@ -122,8 +149,9 @@ function filtered(term: Term, name: string, operands: Literal[]): Term {
 }
 
 /** Recursive descent, with Jinja's precedence. */
-function expression(text: string): Term {
+function expression(text: string, variable?: Variable): Term {
   const tokens: string[] = text.match(TOKEN) ?? [];
+  if (tokens.filter((token) => token === variable?.name).length > VARIABLE_USES_MAX) unsupported();
   const next = (): string => tokens.shift() ?? unsupported();
   const accept = (...words: string[]): boolean =>
     words.every((word, at) => tokens[at] === word) && tokens.splice(0, words.length).length > 0;
@@ -189,7 +217,7 @@ function expression(text: string): Term {
       } else if (accept('|', 'default', '(') || accept('|', 'd', '('))
         term = withDefault(term, items(')', conditional)[0]);
       else if (accept('.', 'split', '(')) term = followedBy(term, 'split', closedBy(constantOf(primary()), ')'));
-      else if (accept('.')) term = followedBy(term, 'at', /^\w+$/.exec(next())?.[0] ?? unsupported());
+      else if (accept('.')) term = attribute(term, next(), accept('(', ')'));
       else if (accept('[')) term = indexed(term, closedBy(conditional(), ']'));
       else if (accept('|')) term = filtered(term, next(), accept('(') ? operands() : []);
       else return term;
@@ -209,6 +237,7 @@ function expression(text: string): Term {
   }
 
   function atom(token: string): Term {
+    if (token === variable?.name) return variable.term;
     if (token === 'value' || token === 'value_json') return { steps: [[token]] };
     if (/^(?:float|int)$/.test(token) && accept('(')) return closedBy(followedBy(conditional(), token), ')');
     if (/^['"]./s.test(token)) return { constant: token.slice(1, -1) };
