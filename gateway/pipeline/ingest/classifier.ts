@@ -23,7 +23,7 @@ export type Verdict =
   /** Sent a second time by the device. */
   | 'duplicate';
 
-/** All devices' stamps are trimmed after this many were added beyond their minimum, so that at most twice as many are kept. */
+/** Limits memory: all devices' timestamps are trimmed each time that this many were added beyond `STAMPS.min`. */
 const EXTRA_STAMPS_MAX = 131_072;
 
 interface History {

@@ -2,6 +2,8 @@
 const FRACTIONS = 2_048;
 /** The number of stamps that a device always keeps, and the most that it may have. */
 export const STAMPS = { min: 256, max: 32_768 };
+/** Trimming copies the stamps that remain, which is not worthwhile for fewer than this. */
+const TRIMMED_MIN = 32;
 
 /** Identifies a point among those of its device. */
 export function stampOf(tsMs: number, seq: number): number {
@@ -30,7 +32,7 @@ export class Stamps {
       if ((sorted[middle] as number) < stamp) at = middle + 1;
       else end = middle;
     }
-    // With a stopped clock, the fractions repeat although the points differ.
+    // Hundreds of stamps in one millisecond mean a stopped clock. Its fractions wrap around, so an equal stamp is a new point.
     if (sorted[at] === stamp)
       return [at - STAMPS.min, at + STAMPS.min].some((other) => Math.floor(sorted[other] ?? 0) === Math.floor(stamp));
     sorted.splice(at, 0, stamp);
@@ -40,7 +42,7 @@ export class Stamps {
   /** Forgets the older half of the stamps beyond the minimum. */
   trim(): void {
     const count = Math.ceil((this.size - STAMPS.min) / 2);
-    if (count <= 0) return;
+    if (count < TRIMMED_MIN) return;
     this.horizon = Math.max(this.horizon, this.#sorted[count - 1] as number);
     this.#sorted = this.#sorted.slice(count);
   }
