@@ -53,6 +53,12 @@ export function leavesOf(value: unknown, source = '', leaves: Field[] = [], dept
 const UNIT_LEAF = /\.(?:units?|uom|unit_of_measurement)$/i;
 const VALUE_LEAF = /\.val(?:ue)?$/i;
 
+/** Whether a payload is itself a `{value, unit}` object. */
+export function statesUnit(value: unknown): boolean {
+  const keys = typeof value === 'object' && value !== null ? Object.keys(value) : [];
+  return [UNIT_LEAF, VALUE_LEAF].every((leaf) => keys.some((key) => leaf.test(`.${key}`)));
+}
+
 /** Adds one field, with its unit, for each `{value, unit}` object among the leaves. `map` gives it the decoder's name for it. */
 export function withStatedUnits(fields: readonly Field[], map = (field: Field): Field => field): readonly Field[] {
   const stated = fields.filter(

@@ -7,9 +7,11 @@ import {
   type FieldIssue,
   foldNamedValues,
   isHeaderKey,
+  isHumidity,
   isObject,
   isProbeMarker,
   isValueKey,
+  limitHumidity,
   PAYLOAD_LIMITS,
   parsePairs,
   parsePayload,
@@ -180,8 +182,17 @@ export function transform(
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
   // An offset would disguise the marker.
   if (isProbeMarker(name, parseValue(value), field.unit) && !rescalesMarker(scale)) return [field];
-  const scaled = Number(parseValue(value)) * (scale ?? 1) + (offset ?? 0);
-  if (Number.isFinite(scaled)) return [{ ...field, value: Number(scaled.toPrecision(15)) }];
+  const raw = Number(parseValue(value));
+  const scaled = Number((raw * (scale ?? 1) + (offset ?? 0)).toPrecision(15));
+  if (Number.isFinite(scaled)) {
+    const limited = isHumidity(name) && (field.unit ?? '%').includes('%') ? limitHumidity(raw, scaled) : scaled;
+    if (!Number.isNaN(limited)) return [{ ...field, value: limited }];
+    issues.push({
+      field: name,
+      reason: "is unavailable: with the rule's scale and offset, it is far outside 0 to 100%",
+    });
+    return [{ ...field, value: null }];
+  }
   issues.push({ field: source, reason: 'is not a number, so it cannot be scaled' });
   return [];
 }

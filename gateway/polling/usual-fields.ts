@@ -4,7 +4,7 @@ import { PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
 
 /** Fields that an error response has too. */
 const ENVELOPE =
-  /(?:^|[._])(?:err(?:ors?|no)?|(?:status|error)?code?|status|success|ok|result|message|msg|reason|detail|id|name|version|(?:up)?time(?:stamp)?|retry_?after)(?:\.value)?$/i;
+  /(?:^|[._])(?:err(?:ors?|no)?|(?:status|error)?code?|status|success|ok|result|message|msg|reason|detail|id|name|version|(?:up)?time(?:stamp)?|retry(?:_?(?:after|in))?|busy|ready|booting|starting|loading)(?:\.value)?$/i;
 
 /** Recognizes a response such as `{"error":"busy"}`, which many devices send with the status 200. */
 export class UsualFields {

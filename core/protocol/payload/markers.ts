@@ -14,8 +14,12 @@ const TOLERANCE = 1e-4;
 const MARKER_MAX = -88;
 /** A smaller scale means that the device sends fractions of a degree, so that -127 is a freezer's -12.7 °C. */
 const SCALE_MIN = 0.5;
-const TEMPERATURE = /temp|tmp|ds18|dallas|probe|(?:^|[._])t[cf]?\d*(?:$|[._])/i;
-const OTHER_QUANTITY = /(?:rssi|dbm|signal|power|current|offset|raw)[\d_]*$/i;
+const TEMPERATURE = /(?<!at)temp|tmp|ds18|dallas|(?:probe|(?:^|[._])t[cf]?)[\d._]*$|^t[cf]?\d*[._]/i;
+/** Quantities for which -127 is ordinary. Their names may also name a sensor, a phase or a tariff, as `power_t1` does. */
+const OTHER_QUANTITY =
+  /rssi|rsrp|dbm|signal|power|watt|current|volt|energy|offset|(?:^|[._])(?:raw|mv|orp|[pqw])(?![a-z])/i;
+/** A name that ends like this is a temperature whatever comes before, as in `current_temp`. */
+const TEMPERATURE_LAST = /(?:temp(?:eratur[ae]?)?|tmp)_?[cf]?[\d._]*$/i;
 
 /** Whether a number, as it was sent, may be a marker. */
 export function isMarkerNumber(value: number): boolean {
@@ -26,12 +30,16 @@ function isAmong(value: number, markers: readonly number[]): boolean {
   return markers.some((marker) => Math.abs(value - marker) < TOLERANCE);
 }
 
+function isTemperatureName(name: string): boolean {
+  return TEMPERATURE_LAST.test(name) || (TEMPERATURE.test(name) && !OTHER_QUANTITY.test(name));
+}
+
 /** Whether the value means that a probe is unplugged. `unit` is the one that it was sent in. */
 export function isProbeMarker(name: string, value: unknown, unit?: string, isConverted = false): boolean {
   if (typeof value !== 'number' || value > MARKER_MAX) return false;
   const metric = metricOf(name);
   const zeroCel = unit === undefined ? undefined : convertUnit('temperature', 0, unit);
-  const isNamed = metric ? metric.unit === 'Cel' : TEMPERATURE.test(name) && !OTHER_QUANTITY.test(name);
+  const isNamed = metric ? metric.unit === 'Cel' : isTemperatureName(name);
   if (unit === undefined ? !isNamed : zeroCel === undefined) return false;
   // In stated °C, -196.6 is liquid nitrogen.
   return isAmong(value, zeroCel === 0 ? SENT.slice(0, 1) : isConverted ? CONVERTED : SENT);
@@ -56,7 +64,9 @@ export function removeMarkers(reading: NormalReading, isKept: (field: string) =>
   }
 }
 
+/** Whether the field is a relative humidity. */
 export function isHumidity(name: string): boolean {
+  if (/(?:abs(?:olute)?|specific)[._]?humidity/i.test(name)) return false;
   return metricOf(name.toLowerCase()) === METRICS.humidity || /humidity$/i.test(name);
 }
 

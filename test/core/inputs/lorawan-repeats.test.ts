@@ -13,6 +13,10 @@ test('drops a repeated frame, but no new one, and decides the same when the mess
     [3_600, { fCnt: 7 }, false],
     [4_000, { fCnt: 0 }, false],
     [4_060, { fCnt: 0 }, false],
+    [4_120, { fCnt: 2 }, false],
+    [4_180, { fCnt: 0 }, false],
+    [4_240, { fCnt: 2 }, false],
+    [4_245, { fCnt: 2 }, true],
   ];
   const read = () =>
     frames.map(([atS, frame], tieBreak) => {

@@ -11,7 +11,10 @@ test.each<[string, unknown]>([
   [STATE, { temperature: -127 }],
   [STATE, { tempC: '-127.00' }],
   [STATE, { tempF: Math.fround(-196.6) }],
-  [STATE, { t1: -127 }],
+  ...['t1', 't_out', 'probe_2', 'temp_drawer', 'current_temp'].map((name): [string, unknown] => [
+    STATE,
+    { [name]: -127 },
+  ]),
   [STATE, { fridge: { value: -196.6, unit: '°F' } }],
   [STATE, [{ n: 'tank', u: 'Cel', v: -127 }]],
   ['mesh/v1/home/d/temperature', '-127'],
@@ -29,6 +32,27 @@ test.each<[string, unknown]>([
   expect({ ...metrics, ...texts }).toEqual({});
   expect(issues).toEqual([{ field: unavailable?.[0], reason: expect.stringContaining('unplugged') }]);
   expect(isCanonical).toBe(false);
+});
+
+test.each([
+  'active_power_t',
+  'power_t1',
+  'p_t',
+  'probe_orp',
+  'temp_node.rsrp',
+  'soil_probe.tension',
+  'rssi_temp_sensor',
+])('-127 is a value of %s', (name) => {
+  expect(summary(decoder()(STATE, { [name]: -127 }))).toEqual([['d', { [name]: -127 }]]);
+});
+
+test.each([
+  [50, 53],
+  [99, 100],
+  [6_553.5, null],
+])("a rule's offset makes a humidity of %d %s", (raw, humidity) => {
+  const decode = decoder({ rules: [{ topic: 'air', format: 'json', device: 'd', offset: { humidity: 3 } }] });
+  expect(summary(decode('air', { humidity: raw }))).toEqual([['d', { humidity }]]);
 });
 
 test('other quantities, cold freezers and tenths of a degree are values', () => {

@@ -21,6 +21,7 @@ test.each<[string, unknown]>([
   ['tele/d/SENSOR', { pressure }],
   ['home/gw/BTtoMQTT/A4C138000001', { id: 'A4:C1:38:00:00:01', model: 'm', pressure }],
   ['rtl_433/pi/events', { model: 'm', id: 1, pressure }],
+  ['d/sensor/pressure/state', pressure],
   ['json', { pressure }],
   ['named', pressure],
   ['bare', pressure],
@@ -28,6 +29,10 @@ test.each<[string, unknown]>([
   const metrics = decoder({ rules: [...rules] })(topic, payload).at(-1)?.reading?.metrics ?? {};
   expect(metrics).toMatchObject({ pressure: 998.5 });
   expect(Object.values(metrics)).not.toContain(99_850);
+});
+
+test("converts a Homie property's value with its unit", () => {
+  expect(decoder()('homie/d/air/pressure', pressure)[0]?.reading?.metrics).toMatchObject({ 'air.pressure': 998.5 });
 });
 
 test('keeps the unit of an unknown quantity, and continues a series that 0.3.0 stored', () => {

@@ -121,6 +121,11 @@ test('keeps a calibrated humidity within 0 to 100%, without disguising a faulty 
   ]);
 });
 
+test('an absolute humidity may exceed 100', async () => {
+  const { decode } = await siteWith({ absolute_humidity: { scale: 1_000 } });
+  expect(decode(['{"absolute_humidity":9.5}', LATER_MS]).fields[0]).toMatchObject({ absolute_humidity: 9_500 });
+});
+
 test.each([
   [{ offset: 1 }, undefined],
   [{ scale: 0.1 }, -12.7],

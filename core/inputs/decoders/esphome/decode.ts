@@ -2,7 +2,7 @@ import { convertUnit, isObject, metricOf, parseValue } from '../../../protocol/i
 import { availabilityIfDevice, confirmDevice } from '../../availability.ts';
 import type { Declarations } from '../../declarations.ts';
 import { asObject, asText, type Report, type RoutedMessage, tryParse } from '../../decoder.ts';
-import { type Field, leavesOf, reportOf } from '../../fields.ts';
+import { type Field, leavesOf, reportOf, statesUnit } from '../../fields.ts';
 
 /* https://esphome.io/components/mqtt.html */
 
@@ -26,8 +26,8 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
     declareUnit(message, value);
     return [];
   }
-  // Only lights publish JSON, so anything else is another program's message.
-  if (value === undefined || (isObject(value) && !path.startsWith('light/'))) return [];
+  // Only lights publish JSON, so any other object is another program's message, unless it is a value with its unit.
+  if (value === undefined || (isObject(value) && !path.startsWith('light/') && !statesUnit(value))) return [];
   // Keep the component type in the name, except for sensors, because ids are unique only within a type.
   const source = path.replace(/^sensor\//, '').replaceAll('/', '.');
   const unit = declared.get<Declared>(path);

@@ -1,7 +1,7 @@
 import { parsePayload, parseValue } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage, tryParse } from '../../decoder.ts';
-import { leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { leavesOf, mapFields, quantities, reportOf, statesUnit } from '../../fields.ts';
 
 /* https://homieiot.github.io/specification/, versions 2 to 5. */
 
@@ -38,6 +38,7 @@ export function decodeHomie(message: RoutedMessage): Report[] {
   }
   // Version 5 writes the empty string as one zero byte.
   const value = payload.byteLength === 1 && payload[0] === 0 ? '' : parsePayload(payload);
+  if (statesUnit(value)) return reportOf({ device }, leavesOf(value, source));
   const isText = declared.get<true>(`${source}/isText`);
   const whole = isText && value !== '' ? Buffer.from(payload).toString() : value;
   return reportOf({ device }, [{ source, value: whole, unit: declared.get(source), isText }]);

@@ -6,7 +6,7 @@ import type { RoutedMessage } from '../../decoder.ts';
  * replicated with the message that first brought each, so that reading that message again after a crash does not drop it.
  */
 
-type Frame = [hash: number, uplinkMs: number, messageId: number];
+type Frame = [hash: number, uplinkMs: number, messageId: number, isRestart: boolean];
 
 const FRAMES_MAX = 16;
 /** How long after a frame its retransmission may come. A device that restarts sends its first frame numbers again, as new readings. */
@@ -21,12 +21,18 @@ export function isRepeated(
 ): boolean {
   if (id === undefined) return false;
   const hash = fnv1a(JSON.stringify([count, content]));
-  const windowMs = Number(count) > 1 ? WINDOW_MS.later : WINDOW_MS.first;
+  const isRestart = !(Number(count) > 1);
+  const windowMs = isRestart ? WINDOW_MS.first : WINDOW_MS.later;
   const frames = declared.latest<Frame[]>('frames') ?? [];
-  const first = frames.find(([other, atMs]) => other === hash && Math.abs(atMs - uplinkMs) <= windowMs);
+  // A device with fixed keys (ABP) keeps its session when it restarts, so only its frame count shows that.
+  const hasRestartedSince = (sinceMs: number): boolean =>
+    frames.some(([, atMs, , restarts]) => restarts && atMs > sinceMs && atMs < uplinkMs);
+  const first = frames.find(
+    ([other, atMs]) => other === hash && Math.abs(atMs - uplinkMs) <= windowMs && !hasRestartedSince(atMs),
+  );
   if (first !== undefined) return first[2] !== id;
   try {
-    declared.put('frames', [...frames, [hash, uplinkMs, id]].slice(-FRAMES_MAX));
+    declared.put('frames', [...frames, [hash, uplinkMs, id, isRestart]].slice(-FRAMES_MAX));
   } catch {
     // Ignore a full decoder state store, so that the reading is still stored.
   }
