@@ -33,6 +33,7 @@ export function ageLimitOf(freshness: Freshness | undefined, metric: string): [l
 /** Updates the saved freshness with what this process has ingested. */
 export function freshnessOf(device: Arrivals, saved: SavedDevice): Freshness {
   const { lastSeenMs = 0 } = device;
+  const isClockSetBack = (saved.seenMs ?? 0) > lastSeenMs + MINUTE_MS;
   const ages = new Map<string, [limitMs: number, seenMs?: number]>();
   for (const metric of saved.numbers) {
     const [limitMs, seenMs = saved.seenMs ?? 0] = ageLimitOf(saved.freshness, metric);
@@ -41,7 +42,7 @@ export function freshnessOf(device: Arrivals, saved: SavedDevice): Freshness {
   device.forEachArrival((metric, seenMs, intervalMs) => {
     const [savedLimitMs = staleAfterMs(0), savedMs = 0] = ages.get(metric) ?? [];
     // Another gateway has received it since: third-party firmware's topics can belong to several shards.
-    if (savedMs < lastSeenMs - 1 && isLate(savedMs - 1 - seenMs, intervalMs)) return;
+    if ((savedMs < lastSeenMs - 1 || !isClockSetBack) && isLate(savedMs - 1 - seenMs, intervalMs)) return;
     const limitMs = intervalMs === 0 ? savedLimitMs : limitOf(intervalMs);
     ages.set(metric, isLate(lastSeenMs - seenMs, intervalMs) ? [limitMs, Math.round(seenMs)] : [limitMs]);
   });
