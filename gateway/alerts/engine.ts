@@ -35,7 +35,7 @@ import { Reports } from './reports.ts';
 import { UnconfirmedNotice } from './site-notices.ts';
 import { Targets, type TargetsOptions } from './targets.ts';
 import { activeAlerts, deliveriesOf } from './views.ts';
-import { Watcher } from './watcher.ts';
+import { Watcher, type WatcherOptions } from './watcher.ts';
 
 const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, fullRound: 1_000, probe: 2_000, save: 5_000 };
 /** After a start, other gateways and the devices need this long to connect. */
@@ -61,6 +61,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   };
   devices: Pick<FleetState['devices'], 'entries' | 'lastSeen'>;
   entryOf: DirectoryOptions['entryOf'];
+  freshnessOf: WatcherOptions['freshnessOf'];
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
@@ -118,7 +119,7 @@ export class Engine {
   #fullRoundMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: EngineOptions) {
-    const { site, gateway, agreement, detector, stores, clock, random, log } = options;
+    const { site, gateway, agreement, stores, clock, random, log } = options;
     const mirror = new Mirror({ group: agreement.coordinator, clock, log });
     const onChange = (): void => this.#onMirrored();
     const group = new Fallback({ ...options, group: agreement.coordinator, mirror, onChange });
@@ -139,7 +140,7 @@ export class Engine {
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
     const hasPeers = (): boolean => this.gateways.length > 1;
     this.directory = directory;
-    this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector, directory, hasOldPeer, hasPeers });
+    this.watcher = new Watcher({ ...options, mirror, writer: this.#writer, directory, hasOldPeer, hasPeers });
     this.excursions = new Excursions({
       site,
       timeZone: options.timeZone,

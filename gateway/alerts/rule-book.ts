@@ -16,6 +16,7 @@ import { decryptDestinations, describeDestinations, encryptDestinations } from '
 import {
   isAboutDevices,
   isInForce,
+  type Machines,
   matches,
   movedSelector,
   movedWhen,
@@ -24,6 +25,7 @@ import {
   selectorText,
   settingsOf,
   storedWhen,
+  withParts,
   writtenWhen,
 } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
@@ -41,6 +43,7 @@ export interface RuleBookOptions {
   author: AuditAuthor;
   keys: SiteKeyRing;
   clock: Clock;
+  machines?: Machines | undefined;
   newId: () => string;
 }
 
@@ -161,10 +164,13 @@ export class RuleBook {
     const silence = { device, sinceMs: nowMs, untilMs: nowMs + forMs, by, ...(reason !== undefined && { reason }) };
     return this.#change(name, { act: ALERTS.silence.audit, details: silence }, (known) => {
       const rule = existing(name, known);
-      const others = rule.silences.filter((each) => isInForce(each, nowMs) && each.device !== device);
-      if (others.length >= SILENCES_MAX)
+      const { condition } = ruleOf(rule);
+      const isAboutNodes = !isAboutDevices(condition) && condition.kind !== 'automation fault';
+      const patterns = isAboutNodes ? withParts(device, this.#options.machines) : [device];
+      const others = rule.silences.filter((each) => isInForce(each, nowMs) && !patterns.includes(each.device));
+      if (others.length + patterns.length > SILENCES_MAX)
         throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${SILENCES_MAX} silences.`);
-      return { ...rule, silences: [...others, silence] };
+      return { ...rule, silences: [...others, ...patterns.map((each) => ({ ...silence, device: each }))] };
     });
   }
 

@@ -66,7 +66,7 @@ export class UnconfirmedNotice {
   step(reason: string | undefined, isAlone: boolean): NewEvent[] {
     const { clock, mirror, gateway } = this.#options;
     if (reason === undefined) {
-      // The merge of the alert state is imminent, and would repeat a delivery that is in flight.
+      // Waits until this gateway has rejoined the KV store: a recovery that is in flight at that moment would be sent twice.
       if (isAlone && this.#open?.rules !== undefined) return [];
       const events = this.#events('resolved', `${gateway} has confirmed its automations`);
       this.#open = undefined;

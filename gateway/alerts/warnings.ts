@@ -10,6 +10,7 @@ import {
   isAboutDevices,
   isBatteryLow,
   isInVolts,
+  isLithiumIon,
   isOld,
   isUnknownTo030,
   nodeLevels,
@@ -134,13 +135,16 @@ function batteryWarnings({ inputs }: Threshold, entries: readonly DeviceEntry[])
     Object.entries(entry.metrics).some(([field, value]) => {
       const kind = isInVolts(field, value, entry) ? 'voltage' : gaugeOf(field, entry)?.kind;
       if (kind === undefined || value === null) return false;
-      return samplesIn(entry, input).length === 0 || (kind === 'voltage' && isBatteryLow(input));
+      return (
+        samplesIn(entry, input).length === 0 ||
+        (kind === 'voltage' && isBatteryLow(input) && !isLithiumIon(field, entry))
+      );
     });
   const names = listed(entries.filter(isDoubtful).map(({ device }) => device));
   if (names === '') return [];
   return isBatteryLow(input)
     ? [
-        `The type of battery in ${names} is a guess: low is 1.2 V, 2.5 V or 11.8 V. For another type, such as lithium-ion, add a rule on its voltage.`,
+        `The type of battery in ${names} is a guess: low is 1.2 V, 2.5 V or 11.8 V. Label a lithium-ion cell's field "Li-ion battery"; for another type, add a rule on its voltage.`,
       ]
     : [`The rule does not watch ${names}, whose battery is a flag, a level or a voltage. Use \`battery low\`.`];
 }

@@ -1,5 +1,14 @@
+import { ageLimitOf, type Freshness } from '../devices/live-state/index.ts';
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
-import { Column, type ReadingBatch, Shape } from '../series/index.ts';
+import {
+  type BatteryScale,
+  Column,
+  mayBeBattery,
+  nextScale,
+  type ReadingBatch,
+  Shape,
+  staleAfterMs,
+} from '../series/index.ts';
 import {
   Cadence,
   type DeviceRules,
@@ -7,6 +16,7 @@ import {
   gaugeOf,
   type Input,
   isBatteryLow,
+  isSampled,
   keyOf,
   own,
   quantityOf,
@@ -30,6 +40,13 @@ interface Plan {
   hasClimate: boolean;
 }
 
+export interface WatchedOptions {
+  entryOf: (device: string) => DeviceEntry | undefined;
+  freshnessOf: (device: string) => Freshness | undefined;
+  /** Called when a device that `battery low` covers sends a new set of fields. */
+  onNewFields: (device: string) => void;
+}
+
 const PLANS = new Column<Shape, Plan>(Shape);
 
 /** A device's field that rules read. */
@@ -48,6 +65,8 @@ export class Field extends Cadence {
   isExpected = false;
   /** Only `battery low` reads it. A battery is reported too rarely to be missed. */
   isOnlyGauge = false;
+  /** Set for a battery: its device's scales, which `quantity` and `gauge` read. */
+  scales: Record<string, BatteryScale> | undefined;
   /** It last came in a message of its own. */
   isSentAlone = false;
   /** Its value in the live state, if it was found there before any reading here had it. */
@@ -74,6 +93,12 @@ export class Field extends Cadence {
         ? quantity?.convert(lastValue)
         : undefined;
     return value === undefined ? [] : [{ metric: this.name, value, isStale: this.isUnavailable || this.isOverdue }];
+  }
+
+  /** The live state learns the same, but only when it is next written. */
+  learnScale(scales: Record<string, BatteryScale>): void {
+    const scale = nextScale(own(scales, this.name), this.name, this.value);
+    if (scale !== undefined) scales[this.name] = scale;
   }
 
   isReadBy(input: Input): boolean {
@@ -107,33 +132,42 @@ export class Watched {
   /** The shard and receive time of the first reading; -1 and 0 before it. */
   shard = -1;
   firstMs = 0;
-  /** It is known to use Lattice's own topics, which all belong to one gateway. */
-  isWhole = false;
+  /** Its readings have arrived on more than one shard. */
+  hasSeveralShards = false;
+  /** It is known to use Lattice's own topics, which all belong to one shard. */
+  isNative = false;
   /** The receive time of its newest reading, at any gateway. */
   heardMs = 0;
   #elsewhereMs = 0;
-  readonly #entryOf: (device: string) => DeviceEntry | undefined;
+  readonly #options: WatchedOptions;
   #shape: Shape | undefined;
   #recheckMs = Infinity;
   #notes = '';
 
-  constructor(device: string, entryOf: (device: string) => DeviceEntry | undefined) {
+  constructor(device: string, options: WatchedOptions) {
     this.device = device;
-    this.#entryOf = entryOf;
+    this.#options = options;
   }
 
-  setRules(index: RuleIndex, rules: DeviceRules, hasPeers: boolean): void {
+  setRules(index: RuleIndex, rules: DeviceRules): void {
     [this.index, this.rules] = [index, rules];
     this.assign([]);
     // Expects the metrics from before a restart, a failover or a new rule.
-    const { metrics = {}, input } = (rules.thresholds.length === 0 ? undefined : this.#entryOf(this.device)) ?? {};
-    const names = Object.keys(metrics).filter((name) => typeof metrics[name] === 'number' && isClimate(name));
-    if (names.length > 0) this.assign(names);
-    for (const field of this.fields) {
-      if (field.value !== undefined || !names.includes(field.name)) continue;
+    const entry = rules.thresholds.length === 0 ? undefined : this.#options.entryOf(this.device);
+    const { metrics = {} } = entry ?? {};
+    const names = Object.keys(metrics).filter(
+      (name) =>
+        typeof metrics[name] === 'number' && (isClimate(name) || (metrics[name] !== 0 && isSampled(name, entry))),
+    );
+    if (names.length === 0) return;
+    this.assign(names);
+    const unheard = this.fields.filter(({ name, value }) => value === undefined && names.includes(name));
+    const freshness = unheard.length === 0 ? undefined : this.#options.freshnessOf(this.device);
+    for (const field of unheard) {
+      const [limitMs] = ageLimitOf(freshness, field.name);
       field.stored ??= own(metrics, field.name) as number;
       field.isExpected = true;
-      field.mayBeElsewhere = hasPeers && input !== undefined;
+      field.savedLimitMs = limitMs === staleAfterMs(0) ? 0 : limitMs;
     }
   }
 
@@ -166,6 +200,7 @@ export class Watched {
       }
       const value = shape.kinds[slot] === 'boolean' ? liveValue(batch, index, slot) : batch.value(index, slot);
       field.arrive(value, takenMs, isBundled);
+      if (field.scales !== undefined) field.learnScale(field.scales);
       field.isSentAlone = shape.metricCount === 1;
       field.isExpected = shape.kinds[slot] !== 'string';
       const level = field.isOnlyGauge ? (field.gauge?.charge(value) ?? Number.MAX_VALUE) : value;
@@ -174,10 +209,10 @@ export class Watched {
     return isQuiet;
   }
 
-  /** Assigns the rules again if the fields' units or roles have changed. */
+  /** Assigns the rules again if the device's fields or their descriptions have changed. */
   recheck(): void {
-    const { units, roles, labels, input } = this.#entryOf(this.device) ?? {};
-    const notes = JSON.stringify([units, roles, labels, input]);
+    const { units, roles, labels, input, metrics = {} } = this.#options.entryOf(this.device) ?? {};
+    const notes = JSON.stringify([units, roles, labels, input, Object.keys(metrics).length]);
     this.#recheckMs = this.newestMs + RECHECK_MS;
     if (notes !== this.#notes) this.assign([]);
     this.#notes = notes;
@@ -187,8 +222,9 @@ export class Watched {
   assign(names: readonly string[]): void {
     const { thresholds } = this.rules;
     const hasQuantities = thresholds.some(({ input }) => input.isQuantity);
-    const entry = hasQuantities || this.#shape?.unavailable ? this.#entryOf(this.device) : undefined;
-    const notes = { ...entry, units: { ...this.#shape?.units, ...entry?.units } };
+    const entry = thresholds.length > 0 ? this.#options.entryOf(this.device) : undefined;
+    const batteries = { ...this.fields.find(({ scales }) => scales)?.scales, ...entry?.batteries };
+    const notes = { ...entry, batteries, units: { ...this.#shape?.units, ...entry?.units } };
     const known = new Map(this.fields.map((field) => [field.name, field]));
     this.#recheckMs = hasQuantities ? this.newestMs + RECHECK_MS : Infinity;
     const fields = [...new Set([...known.keys(), ...names])].flatMap((name) => {
@@ -197,9 +233,11 @@ export class Watched {
       if (groups.length === 0 && !known.has(name)) return [];
       const field = known.get(name) ?? new Field(this.device, name);
       field.gauge = groups.some(({ input }) => isBatteryLow(input)) ? gaugeOf(name, notes) : undefined;
+      field.scales = (field.gauge || quantity?.name === 'battery') && mayBeBattery(name) ? batteries : undefined;
+      field.isSampled = isSampled(name, notes);
       field.isOnlyGauge = field.gauge !== undefined && groups.every(({ input }) => isBatteryLow(input));
       // The limits of a quantity are in its unit, so they say nothing about a field that needs conversion.
-      const isConverted = field.gauge ? !field.isOnlyGauge : quantity !== undefined && quantity.convert(1) !== 1;
+      const isConverted = field.gauge ? !field.isOnlyGauge : quantity !== undefined && quantity.convert(50) !== 50;
       [field.quantity, field.groups] = [quantity, groups];
       field.low = groups.reduce((low, group) => Math.max(low, group.low), -Infinity);
       field.high = groups.reduce((high, group) => Math.min(high, group.high), isConverted ? -Infinity : Infinity);
@@ -215,13 +253,15 @@ export class Watched {
     const names = shape.series.slice(0, shape.metricCount).map(({ name }) => name);
     const { fields } = this;
     this.assign([...names, ...(shape.unavailable ?? [])]);
+    if (this.rules.thresholds.some(({ input }) => isBatteryLow(input))) this.#options.onNewFields(this.device);
     // Keeps the other shapes' plans unless a field was added.
     if (this.fields.length === fields.length) this.fields = fields;
     const slots = this.fields.map(({ name }) =>
       shape.unavailable?.includes(name) ? UNAVAILABLE : names.includes(name) ? names.indexOf(name) : ABSENT,
     );
     // Firmware with a topic for each metric has them on different shards, which other gateways may own.
-    const hasClimate = names.some(isClimate) && (names.length > 1 || this.#entryOf(this.device)?.input === undefined);
+    const hasClimate =
+      names.some(isClimate) && (names.length > 1 || this.#options.entryOf(this.device)?.input === undefined);
     return PLANS.set(shape, { fields: this.fields, slots, hasClimate });
   }
 }

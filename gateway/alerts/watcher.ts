@@ -2,6 +2,7 @@ import { getOrCreate } from '../../core/collections/index.ts';
 import { oneLine } from '../../core/command/output.ts';
 import { isProbe, type MetricValue } from '../../core/protocol/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
+import { ageLimitOf } from '../devices/live-state/index.ts';
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import { type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
@@ -10,6 +11,7 @@ import {
   causeText,
   hysteresisOf,
   type Input,
+  isBatteryLow,
   isOptional,
   keyOf,
   type Latest,
@@ -25,7 +27,7 @@ import {
 import type { Directory } from './directory.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Mirror } from './mirror.ts';
-import { type Field, Watched } from './watched.ts';
+import { type Field, Watched, type WatchedOptions } from './watched.ts';
 
 /** Readings that were older than this on arrival are not evaluated. The margin allows for inaccurate device clocks. */
 const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
@@ -40,6 +42,10 @@ const STORED_MS_MAX = 3_600_000;
 /** A new rule is checked against a device's latest values only if the device was last seen within this time. */
 const LATEST_AGE_MS_MAX = 300_000;
 const SWEEP_MS = 20_000;
+/** A field's label and unit are in the live state this long after its first reading. */
+const DESCRIBED_MS = 15_000;
+/** A metric that arrived at another gateway is left to that one for this long, since it knows the period. */
+const ELSEWHERE_MS = 86_400_000;
 
 type Metrics = Record<string, MetricValue>;
 
@@ -62,6 +68,7 @@ export interface WatcherOptions {
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
   hasOldPeer: () => boolean;
   hasPeers: () => boolean;
+  freshnessOf: WatchedOptions['freshnessOf'];
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
 
@@ -74,6 +81,9 @@ export class Watcher {
   readonly #options: WatcherOptions;
   readonly #devices = new Map<string, Watched>();
   readonly #held = new Map<string, Held>();
+  readonly #watchedOptions: WatchedOptions;
+  /** When each device sent new fields, which their labels may yet show to be batteries. At most one entry for each of `#devices`. */
+  readonly #undescribed = new Map<string, number>();
   /** Live state, cached until the next tick. */
   readonly #entries = new Map<string, DeviceEntry | undefined>();
   /** The other devices' values with which each rule was last evaluated. */
@@ -86,6 +96,11 @@ export class Watcher {
 
   constructor(options: WatcherOptions) {
     this.#options = options;
+    this.#watchedOptions = {
+      entryOf: options.directory.entryOf,
+      freshnessOf: options.freshnessOf,
+      onNewFields: (device) => this.#undescribed.set(device, this.#nowMs),
+    };
   }
 
   get hasAnomalyRules(): boolean {
@@ -119,6 +134,7 @@ export class Watcher {
     const takenMs = Math.min(tsMs, atMs);
     if (takenMs < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs) return;
     if (watched.shard < 0) watched.firstMs = this.#nowMs;
+    else if (watched.shard !== batch.shard[index]) watched.hasSeveralShards = true;
     watched.shard = batch.shard[index] as number;
     watched.heardMs = atMs;
     const isNormal = watched.track(batch, index, takenMs);
@@ -220,6 +236,19 @@ export class Watcher {
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS && this.#options.hasPeers()) this.#sweep();
+    if (isCaughtUp) this.#checkNewBatteries();
+  }
+
+  /** Checks the batteries that only a label identifies. A flag that is sent on change may never be repeated. */
+  #checkNewBatteries(): void {
+    for (const [device, sinceMs] of this.#undescribed) {
+      if (Math.abs(this.#nowMs - sinceMs) < DESCRIBED_MS) continue;
+      this.#undescribed.delete(device);
+      const entry = this.#entryOf(device);
+      if (entry?.labels === undefined) continue;
+      for (const { input, rules } of this.#devices.get(device)?.rules.thresholds ?? [])
+        if (isBatteryLow(input)) for (const rule of rules) this.seed(rule, entry);
+    }
   }
 
   /** Finds the metrics that have stopped arriving here while their device's other topics reach another gateway. */
@@ -227,10 +256,10 @@ export class Watcher {
     this.#sweptMs = this.#nowMs;
     for (const watched of this.#devices.values()) {
       const { device, heardMs, fields } = watched;
-      if (watched.isWhole || heardMs === 0 || fields.length === 0 || this.#nowMs - heardMs < SWEEP_MS) continue;
+      if (watched.isNative || heardMs === 0 || fields.length === 0 || this.#nowMs - heardMs < SWEEP_MS) continue;
       const { lastSeenMs: seenMs = 0, input } = this.#entryOf(device) ?? {};
-      watched.isWhole = input === undefined;
-      if (watched.isWhole || seenMs < heardMs + LATE.holdMs || this.lagging.has(device)) continue;
+      watched.isNative = input === undefined;
+      if (watched.isNative || seenMs < heardMs + LATE.holdMs || this.lagging.has(device)) continue;
       watched.trackElsewhere(seenMs);
       this.#evaluate(watched, {}, { atMs: seenMs });
     }
@@ -239,7 +268,8 @@ export class Watcher {
   /** Drops the held readings of shards that moved to other gateways, which may have newer readings. */
   forget(shards: ReadonlySet<number>): void {
     for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
-    for (const [device, { shard }] of this.#devices) if (shards.has(shard)) this.#devices.delete(device);
+    for (const [device, { shard, hasSeveralShards }] of this.#devices)
+      if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
     this.lagging.clear();
   }
 
@@ -294,9 +324,14 @@ export class Watcher {
 
   #isAwaited(device: string, { name, value, stored, isUnavailable }: Field): boolean {
     const entry = this.#entryOf(device);
-    // A value that changes without a reading here arrives at another gateway.
-    const isElsewhere = value === undefined && !isUnavailable && own(entry?.metrics, name) !== stored;
-    return !isElsewhere && !isOptional(entry, name);
+    if (isOptional(entry, name)) return false;
+    if (value !== undefined || isUnavailable) return true;
+    // No reading here has had the metric. Its topic may belong to another gateway, which then keeps it fresh in the live state.
+    const hasChanged = own(entry?.metrics, name) !== stored;
+    if (entry?.input === undefined || !this.#options.hasPeers()) return !hasChanged;
+    const { lastSeenMs = 0 } = entry;
+    const [limitMs, seenMs = lastSeenMs] = ageLimitOf(this.#options.freshnessOf(device), name);
+    return lastSeenMs - seenMs > (hasChanged ? ELSEWHERE_MS : limitMs);
   }
 
   #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
@@ -409,11 +444,10 @@ export class Watcher {
     if (known?.index === index) return known;
     if (this.#devices.size >= DEVICES_MAX) this.#devices.clear();
     const { directory } = this.#options;
-    const watched = known ?? new Watched(device, directory.entryOf);
+    const watched = known ?? new Watched(device, this.#watchedOptions);
     watched.setRules(
       index,
       isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device, directory.locationOf(device)),
-      this.#options.hasPeers(),
     );
     this.#devices.set(device, watched);
     return watched;

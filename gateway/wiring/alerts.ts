@@ -66,6 +66,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
     devices: fleet.state.devices,
     entryOf: (device) => fleet.device(config.site, device, readings.registry.get(config.site, device)),
+    freshnessOf: (device) => fleet.state?.devices.latest(config.site, device, undefined)?.freshness,
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
     trust: site.timeTrust,
     detector: () => readings.alerts.detector,

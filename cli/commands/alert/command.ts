@@ -108,7 +108,7 @@ Examples:
     .action(run(async (options, name) => (await load()).testRule({ ...options, name })));
   ruleCommand('silence', "pause a rule's notifications")
     .addOption(new Option('--for <duration>', 'how long').argParser(durationOf).default(3_600_000, '1h'))
-    .option('--device <pattern>', 'only these devices (default: all)')
+    .option('--device <pattern>', 'only these devices or nodes (default: all)')
     .option('--reason <text>', 'shown with the silence')
     .addOption(new Option('--end', "end the rule's silences now").conflicts(['for', 'device', 'reason']))
     .addHelpText(

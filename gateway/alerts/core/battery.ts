@@ -1,7 +1,7 @@
-import { convertUnit, type MetricValue } from '../../../core/protocol/index.ts';
+import { convertUnit, type MetricValue, metricOf } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { comparable } from './comparison.ts';
-import { BATTERY_STEPS, isInVolts, LORAWAN, own, quantityOf, wordsOf } from './quantity.ts';
+import { BATTERY_STEPS, isInVolts, own, quantityOf, wordsOf } from './quantity.ts';
 
 /* Puts a battery's percentage, flag, level, word or voltage on one scale, so that `battery low` is an ordinary comparison. */
 
@@ -13,7 +13,7 @@ export interface Gauge {
   charge: (value: MetricValue) => number | undefined;
 }
 
-type Notes = Partial<Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings' | 'labels' | 'input'>>;
+type Notes = Partial<Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings' | 'labels' | 'input' | 'batteries'>>;
 
 const named = (pattern: string): RegExp =>
   new RegExp(`(?:^|_)(?:${pattern.replaceAll('BAT', 'bat(?:t|tery)?')})(?:_?\\d+)?$`);
@@ -31,11 +31,16 @@ const CELLS = [
   { from: 1.9, to: 4.5, low: 2.5, good: 2.8 },
   { from: 10, to: 15, low: 11.8, good: 12.4 },
 ];
+const LITHIUM_ION = { low: 3.4, good: 3.6 };
+/** The decoders that store a battery's voltage as `voltage`, with the least value that counts as one. */
+const BARE_VOLTS_MIN = { ttn: 1.9, chirpstack: 1.9, zigbee2mqtt: 1.9, rtl_433: 0.5 };
+const BARE_VOLTS_MAX = 4.5;
 
-function ofVolts(volts: number): number | undefined {
-  const cell = CELLS.find(({ from, to }) => volts >= from && volts < to);
-  return cell && (volts <= cell.low ? 0 : volts < cell.good ? BATTERY_LOW.limit : 100);
+export function isLithiumIon(field: string, { batteries, labels }: Notes): boolean {
+  return own(batteries, field) === 'lithium-ion' || /\bli(?:thium)?.?(?:ion|po)/i.test(own(labels, field) ?? '');
 }
+
+const voltsOf = (value: number): number => (value > 500 ? value / 1_000 : value);
 
 function gauge(kind: Gauge['kind'], ofNumber: (value: number, isBoolean: boolean) => number | undefined): Gauge {
   const charge = (raw: MetricValue): number | undefined => {
@@ -48,16 +53,25 @@ function gauge(kind: Gauge['kind'], ofNumber: (value: number, isBoolean: boolean
 
 function classify(field: string, notes: Notes): Gauge | undefined {
   const lowFlag = gauge('flag', (value) => (value === 0 ? 100 : 0));
+  const ofVolts = (volts: number): number | undefined => {
+    const cell = isLithiumIon(field, notes) ? LITHIUM_ION : CELLS.find(({ from, to }) => volts >= from && volts < to);
+    return cell && (volts <= cell.low ? 0 : volts < cell.good ? BATTERY_LOW.limit : 100);
+  };
+  const [label = '', unit] = [own(notes.labels, field), own(notes.units, field)];
   // Discovery gives this label to a binary sensor of the class `battery`, and a user may give it to any field.
-  if (/battery low$/i.test(own(notes.labels, field) ?? '')) return lowFlag;
-  // The LoRaWAN decoders store `BatV` as `voltage`.
-  if (field === 'voltage' && LORAWAN.test(notes.input ?? ''))
-    return gauge('voltage', (value) => (value > 1.9 && value < 4.5 ? ofVolts(value) : undefined));
+  if (/battery low$/i.test(label)) return lowFlag;
+  const scale = convertUnit('voltage', 1, unit ?? metricOf(field)?.unit ?? '');
+  const voltage = gauge('voltage', (value) => ofVolts(scale === undefined ? voltsOf(value) : value * scale));
+  if (scale !== undefined && /battery(?: voltage)?$/i.test(label)) return voltage;
+  const voltsMin = /^(?:voltage|vdd)$/.test(field) ? own(BARE_VOLTS_MIN, notes.input ?? '') : undefined;
+  if (voltsMin !== undefined)
+    return gauge('voltage', (value) => {
+      const volts = field === 'vdd' ? voltsOf(value) : value;
+      return volts > voltsMin && volts < BARE_VOLTS_MAX ? ofVolts(volts) : undefined;
+    });
   if (!/bat/i.test(field) || field.includes('capacitor')) return undefined;
-  const [words, unit] = [wordsOf(field).replace(/m_v$/, 'mv'), own(notes.units, field)];
-  const scale = convertUnit('voltage', 1, unit ?? '');
-  if (VOLTAGE.test(words) || (scale !== undefined && PLAIN.test(words)))
-    return gauge('voltage', (value) => ofVolts(value * (scale ?? (value > 500 ? 0.001 : 1))));
+  const words = wordsOf(field).replace(/m_v$/, 'mv');
+  if (VOLTAGE.test(words) || (scale !== undefined && PLAIN.test(words))) return voltage;
   if (LOW_FLAG.test(words)) return lowFlag;
   // rtl_433's `battery_ok` may be a fraction.
   if (OK_FLAG.test(words) && unit !== '%') return gauge('flag', (value) => (value <= 1 ? value * 100 : undefined));
@@ -71,10 +85,11 @@ function classify(field: string, notes: Notes): Gauge | undefined {
         ? undefined
         : 100 - value * 100;
     if (value > 500) return ofVolts(value / 1_000);
-    if (!isPercent && STATE.test(words)) return undefined;
-    const isVolts = isPercent
-      ? isInVolts(field, value, notes)
-      : value < 15 && (value === 3 || !Number.isInteger(value));
+    if (value === -1 || (!isPercent && STATE.test(words))) return undefined;
+    // A short name such as `bat` may also be a 12 V battery's.
+    const isLikeVolts =
+      value === 3 ? own(notes.batteries, field) !== 'percent' : value < 15 && !Number.isInteger(value);
+    const isVolts = isInVolts(field, value, notes) || (!isPercent && isLikeVolts);
     return isVolts ? ofVolts(value) : value;
   });
 }
@@ -83,6 +98,8 @@ function classify(field: string, notes: Notes): Gauge | undefined {
 export function gaugeOf(field: string, notes: Notes = {}): Gauge | undefined {
   const found = classify(field, notes);
   if (found?.kind !== 'voltage') return found;
+  // The voltage of a plug or a meter is the mains'.
+  if (field === 'voltage' && own(notes.metrics, 'power') !== undefined && !own(notes.labels, field)) return undefined;
   const sensorOf = (name: string): string => name.replace(/[^.\d]*(\d*)$/, '$1');
   const isBetter = ([name, value]: [string, MetricValue | null]): boolean => {
     const other = sensorOf(name) === sensorOf(field) ? classify(name, notes) : undefined;

@@ -12,8 +12,9 @@ const GAPS_OVERDUE = 2.5;
 const OUTAGE_MS = 3_600_000;
 /** Without a known period, a climate metric is overdue after this many regular messages that should have had it, or this long. */
 const UNLEARNED = { messages: 20, absentMs: 86_400_000 };
-/** Or after the device has sent other messages for this long, if the metric's last gaps were equal, or none was irregular. */
+/** The least time for which a device must report without a measurement, by whether the measurement's last gaps were equal. */
 const QUIET_MS = { regular: 120_000, unknown: 600_000 };
+/** Equal gaps in a row that make a metric regular. Firmware that sends on change has a few by chance. */
 const EQUAL_GAPS = { needed: 2, afterIrregular: 5 };
 
 const isSimilar = (aMs: number, bMs: number): boolean => aMs < 1.5 * bMs && bMs < 1.5 * aMs;
@@ -24,8 +25,10 @@ export class Cadence {
   isUnavailable = false;
   /** The metric never stays the same for long, so even firmware that sends on change must send it. */
   isClimate = false;
-  /** The metric may be arriving at another gateway. */
-  mayBeElsewhere = false;
+  /** A measurement that can stay the same, such as a level, and is probably sent at intervals. */
+  isSampled = false;
+  /** The age at which the metric went stale before this process first saw its device; 0 if unknown. */
+  savedLimitMs = 0;
   #equalGaps = 0;
   #quietMs = 0;
   #atMs = Number.NaN;
@@ -39,7 +42,7 @@ export class Cadence {
   #missGapMs = 0;
 
   get isOverdue(): boolean {
-    if (this.isClimate && this.#quietMs > this.#quietMsMax) return true;
+    if (this.#quietMs > this.#quietMsMax) return true;
     if (this.#absentMs <= GAPS_OVERDUE * this.#longestMs) return false;
     const isLeftOut = this.#evidence >= 0 && this.#misses >= UNLEARNED.messages;
     return this.#evidence >= EVIDENCE.needed || (this.isClimate && (isLeftOut || this.#absentMs > UNLEARNED.absentMs));
@@ -47,8 +50,11 @@ export class Cadence {
 
   get #quietMsMax(): number {
     const isRegular = this.#equalGaps >= (this.#evidence < 0 ? EQUAL_GAPS.afterIrregular : EQUAL_GAPS.needed);
-    if (this.mayBeElsewhere || (this.#evidence < 0 && !isRegular)) return Infinity;
-    return Math.max(GAPS_OVERDUE * this.#longestMs, isRegular ? QUIET_MS.regular : QUIET_MS.unknown);
+    // A power or a flow that is sent on change comes to rest at 0.
+    const isDue = this.isClimate || (this.isSampled && this.value !== 0 && (isRegular || this.savedLimitMs > 0));
+    if (!isDue || (this.#evidence < 0 && !isRegular)) return Infinity;
+    const leastMs = isRegular ? QUIET_MS.regular : Math.max(QUIET_MS.unknown, this.savedLimitMs);
+    return Math.max(GAPS_OVERDUE * this.#longestMs, leastMs);
   }
 
   arrive(value: MetricValue, atMs: number, isBundled: boolean): void {
@@ -64,14 +70,13 @@ export class Cadence {
       else this.#evidence = this.isOverdue || this.isUnavailable ? 0 : EVIDENCE.afterIrregular;
       const limitMs = this.#longestMs === 0 ? gapMs : Math.max(2 * this.#longestMs, OUTAGE_MS);
       this.#longestMs = Math.max(this.#longestMs - gapMs / 10, Math.min(gapMs, limitMs));
-      // Firmware that sends on change has a few equal gaps by chance.
       this.#equalGaps = isRegular ? this.#equalGaps + 1 : 0;
       this.#gapMs = gapMs;
     }
     this.#atMs = atMs;
     this.#absentMs = this.#quietMs = this.#misses = 0;
     this.value = value;
-    this.isUnavailable = this.mayBeElsewhere = false;
+    this.isUnavailable = false;
   }
 
   /** Notes a message without the metric, `afterMs` after the previous one. A silence of the whole device counts as one gap. */

@@ -1,4 +1,4 @@
-export { type Gauge, gaugeOf } from './battery.ts';
+export { type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
 export { Cadence } from './cadence.ts';
 export { type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
@@ -12,8 +12,8 @@ export {
   step,
   type Transition,
 } from './machine.ts';
-export { type Machines, machineOf } from './machines.ts';
-export { isHeldState, isInVolts, isOptional, own, quantityOf } from './quantity.ts';
+export { type Machines, machineOf, withParts } from './machines.ts';
+export { isHeldState, isInVolts, isOptional, isSampled, own, quantityOf } from './quantity.ts';
 export {
   CLOCK_STEP_MS,
   hysteresisOf,

@@ -1,4 +1,5 @@
 import type { Alerts, Observation } from './machine.ts';
+import { matches } from './selector.ts';
 
 type Reading = Pick<Observation, 'value' | 'detail'> & { level: Observation['level'] | undefined };
 
@@ -13,6 +14,14 @@ const namesQuorum = (text = ''): boolean => text.includes('lost their quorum');
 
 export function machineOf(machines: Machines | undefined, part: string): string | undefined {
   return machines !== undefined && Object.hasOwn(machines, part) ? machines[part] : undefined;
+}
+
+/** A pattern, and the parts that it covers only by their machine's name. Alerts are named after the parts. */
+export function withParts(pattern: string, machines: Machines = {}): string[] {
+  const parts = Object.entries(machines).filter(
+    ([part, machine]) => matches(pattern, machine) && !matches(pattern, part),
+  );
+  return [pattern, ...parts.map(([part]) => part)];
 }
 
 /**

@@ -7,10 +7,11 @@ import {
   rolesOf,
 } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { isBareBattery, nextScale } from '../../series/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
 
-type FieldNotes = Pick<DeviceEntry, 'units' | 'roles' | 'settings' | 'input'>;
+type FieldNotes = Pick<DeviceEntry, 'units' | 'roles' | 'settings' | 'input' | 'batteries'>;
 
 interface Quantity {
   name: MetricName;
@@ -50,20 +51,26 @@ const NOT_MEASURED = word(
 );
 /** Without a unit, these are a sensor's flags and settings. */
 const FLAG = word(
-  '(?:flag|state|mode|units?|enabled?|on|off|detected|valid|fault|failure|alert|warning|aqi|adc)(?:_?\\d+)?$|outage|behaviou?r',
+  '(?:flag|state|mode|enabled?|detected|valid|fault|failure|alert|warning|aqi|adc)(?:_?\\d+)?$|outage|behaviou?r|' +
+    // Not `temp_unit_2` or an evaporator's `temp_air_off`, which are measurements.
+    `(?:${QUANTITIES.join('|')}|temp|display)_(?:units?|on|off)$`,
 );
-const BATTERY = word('batt(?:ery)?\\d*');
+/** The battery of a sensor, as in `co2_batt` and `batt_co2`. */
+const BATTERY = word('batt(?:ery)?(?:_(?:level|low|co2))?[_\\d]*$');
 const NOT_PERCENT =
   /(?:low|on|replace)_battery|battery\d*_(?:.*_)?(?:low|ok|good|critical|empty|full|present|defect|(?:dis)?charging|m?v|volts?|voltage|current|power|energy|temp(?:erature)?|cycles|type|runtime)\d*(?:_|$)/;
 const VOLTAGE = /_(?:m_?v|volts?|voltage)(?:_?\d+)?$/;
-/** The LoRaWAN decoders, which pass on whatever a device's codec calls `battery`. */
-export const LORAWAN = /^(?:ttn|chirpstack)$/;
+/** The decoders that pass on whatever a device calls `battery`, without a unit. */
+const UNITLESS_INPUT = /^(?:ttn|chirpstack|esphome)$/;
 /** An event, such as a button's press, never reports its end. */
 const EVENT = word(
   '(?:actions?|clicks?|events?|button|btn|pressed|(?:long)?push|gesture|scene|trigger|cmd|command|code|(?:rf|ir)_?received)\\d*',
 );
 const TWO_STATES =
   /(?:^|_)(?:contact|door|window|reed|float|switch|relay|input|open|closed|leak|flood|motion|occupancy|presence|state|mode|full|empty|low)(?:_?\d+)?$/;
+const GAUGED = word('(?:level|depth|distance|volume|lit(?:er|re)s|flow|weight|soil|tank|vwc|ph|ec|tds|orp|oxygen)\\d*');
+/** The decoders of firmware that sends a value only when it changes. */
+const ON_CHANGE_INPUT = /^(?:shelly-gen2|zigbee2mqtt|sparkplug|homie)$/;
 /** Ecowitt's battery levels, from 0 to 5. */
 export const BATTERY_STEPS = /^(?:wh57|co2|pm25|leak)\.battery_level/;
 const FAHRENHEIT = /(?:temp_?f|_f|fahrenheit)\d*$|temp_?f_/;
@@ -81,15 +88,17 @@ export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | un
   if (!cache.has(key)) cache.set(key, classify(field, unit, role, isComputed));
   const found = cache.get(key);
   if (found?.name !== 'battery') return found;
-  return { ...found, convert: (value) => (isInVolts(field, value, notes) ? undefined : found.convert(value)) };
+  // A Shelly on USB power reports -1.
+  const isPercent = (value: number): boolean => value !== -1 && !isInVolts(field, value, notes);
+  return { ...found, convert: (value) => (isPercent(value) ? found.convert(value) : undefined) };
 }
 
 /** Whether a battery's value, such as 3.6 without a unit, is a cell's voltage rather than a percentage. */
-export function isInVolts(field: string, value: unknown, { units, input }: FieldNotes = {}): boolean {
-  if (typeof value !== 'number' || value <= 1 || value >= 4.5 || Number.isInteger(value)) return false;
-  return (
-    /battery(?:_?level)?[_\d]*$/i.test(field) && !own(units, field) && (input === undefined || LORAWAN.test(input))
-  );
+export function isInVolts(field: string, value: unknown, { units, input, batteries }: FieldNotes = {}): boolean {
+  if (typeof value !== 'number' || !isBareBattery(field) || own(units, field)) return false;
+  if (input !== undefined && !UNITLESS_INPUT.test(input)) return false;
+  const scale = nextScale(own(batteries, field), field, value);
+  return scale !== undefined && scale !== 'percent';
 }
 
 function classify(
@@ -131,9 +140,7 @@ function fitsName(quantity: MetricName, field: string, stated: string | undefine
   if (stated === undefined && FLAG.test(words) && !field.endsWith('.state')) return false;
   if (quantity === 'battery') return stated === '%' || (!NOT_PERCENT.test(words) && !BATTERY_STEPS.test(field));
   if (stated !== undefined || quantity.endsWith('voltage')) return true;
-  const isOfBattery =
-    /^(?:temperature|current|power|energy)/.test(quantity) && /batt.*(?:temp|current|power|energy)/.test(words);
-  return !VOLTAGE.test(words) && (isOfBattery || !BATTERY.test(wordsOf(field.replace(/^.*\./, ''))));
+  return !VOLTAGE.test(words) && !BATTERY.test(words);
 }
 
 /** Whether a metric's absence is expected: it is marked optional, or it was deleted, as with its formula. */
@@ -155,6 +162,14 @@ export function isHeldState(field: string, value: MetricValue | null, notes: Fie
   if (quantityOf(field, notes) !== undefined || own(notes.units, field) !== undefined) return false;
   if (typeof value === 'string' || own(notes.roles, field) === 'state') return true;
   return (value === 0 || value === 1) && TWO_STATES.test(wordsOf(field));
+}
+
+/** Whether a numeric field is a sensor's measurement that its firmware probably sends at intervals. */
+export function isSampled(field: string, notes: FieldNotes = {}): boolean {
+  const words = wordsOf(field);
+  if (ON_CHANGE_INPUT.test(notes.input ?? '') || own(rolesOf({ [field]: 0 }, notes.roles), field)) return false;
+  if ([NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words))) return false;
+  return quantityOf(field, notes) !== undefined || GAUGED.test(words);
 }
 
 export function wordsOf(name: string): string {

@@ -33,7 +33,11 @@ export function causeText(check: Check, samples: Sample[], entryOf: (device?: st
   const parts = samples.map(({ metric, value, reported }, at) => {
     const input = check.inputs[at] as Input;
     const entry = entryOf(input.device);
-    const unit = isInVolts(metric, reported, entry) ? 'V' : unitOf(input, metric, entry);
+    const unit = isInVolts(metric, reported, entry)
+      ? Number(reported) > 500
+        ? 'mV'
+        : 'V'
+      : unitOf(input, metric, entry);
     const text = `${metricLabel(metric, entry)}${input.device ? ` of ${input.device}` : ''} is ${amount(reported ?? value, unit)}`;
     if (reported !== undefined) return `the battery is ${check.isForAll ? 'not ' : ''}low (${text})`;
     const hasLimit =

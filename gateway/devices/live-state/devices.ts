@@ -12,6 +12,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
+import type { BatteryScale } from '../../series/index.ts';
 import type { DeviceEntry, LiveDevice } from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import { type Freshness, freshnessOf, isUnchanged } from './freshness.ts';
@@ -19,6 +20,7 @@ import type { LastValues } from './last-values.ts';
 import {
   ADDRESS_LEAF,
   AVAILABILITY_LEAF,
+  BATTERY_PREFIX,
   DEVICES,
   FRESHNESS_LEAF,
   INPUT_LEAF,
@@ -189,6 +191,8 @@ function notesOf(
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
     else if (leaf.startsWith(ROLE_PREFIX)) roles[leaf.slice(ROLE_PREFIX.length)] = value as FieldRole;
     else if (leaf.startsWith(KIND_PREFIX)) kinds[leaf.slice(KIND_PREFIX.length)] = value as FieldRole;
+    else if (leaf.startsWith(BATTERY_PREFIX))
+      notes.batteries = { ...notes.batteries, [leaf.slice(BATTERY_PREFIX.length)]: value as BatteryScale };
     else if (leaf.startsWith(LABEL_PREFIX))
       notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
   }

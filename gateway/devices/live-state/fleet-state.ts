@@ -18,6 +18,7 @@ import { MetricBudget } from './metric-budget.ts';
 import {
   ADDRESS_LEAF,
   AVAILABILITY_LEAF,
+  BATTERY_PREFIX,
   DEVICES,
   FRESHNESS_LEAF,
   INPUT_LEAF,
@@ -256,7 +257,7 @@ export class FleetState {
 
   /** Deletes one metric's latest value on every gateway. */
   forgetMetric(site: string, device: string, metric: string): void {
-    for (const leaf of [metricLeaf(metric), RAW_PREFIX + metric, TYPE_PREFIX + metric])
+    for (const leaf of [metricLeaf(metric), RAW_PREFIX + metric, TYPE_PREFIX + metric, BATTERY_PREFIX + metric])
       this.#set(deviceKey(site, device), leaf, undefined);
   }
 

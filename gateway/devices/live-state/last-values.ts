@@ -1,12 +1,15 @@
 import type { MetricValue } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import { type BatteryScale, mayBeBattery, nextScale } from '../../series/index.ts';
 import { CHANGE, DeviceQueue, type LiveDevice } from '../registry/index.ts';
-import { metricLeaf, RAW_PREFIX, SEEN_LEAF, TYPE_PREFIX } from './places.ts';
+import { BATTERY_PREFIX, metricLeaf, RAW_PREFIX, SEEN_LEAF, TYPE_PREFIX } from './places.ts';
 
 /** All pending devices are written immediately at this count, which is above the device registry's limit. */
 const PENDING_MAX = 25_000;
 /** Without peers, changing numbers are written only this often. A longer interval would cause false `silent` alerts after a crash. */
 const ALONE_MS = 30_000;
+/** A percentage from here up cannot be taken for a voltage, so its scale is not worth a leaf. */
+const PLAIN_PERCENT = 10;
 
 export interface LastValuesOptions {
   clock: Clock;
@@ -92,6 +95,7 @@ export class LastValues {
         beforeWrite?.(device);
         device.takeUnsaved((name, value) => {
           if (value === null) this.#keepType(device, name);
+          else if (typeof value === 'number' && mayBeBattery(name)) this.#keepScale(key, name, value);
           write(key, metricLeaf(name), value);
           if (device.hasRawValues) write(key, RAW_PREFIX + name, device.rawValue(name));
         });
@@ -102,6 +106,15 @@ export class LastValues {
       }
     }
     onFlushed?.();
+  }
+
+  /** Saves a battery's scale, since a discharge outlasts restarts. Call it before the value is written. */
+  #keepScale(key: string, name: string, value: number): void {
+    const { read, write } = this.#options;
+    const known = read?.(key, BATTERY_PREFIX + name) as BatteryScale | undefined;
+    const scale = nextScale(nextScale(known, name, read?.(key, metricLeaf(name))), name, value);
+    const isObvious = known === undefined && scale === 'percent' && value >= PLAIN_PERCENT;
+    if (scale !== known && !isObvious) write(key, BATTERY_PREFIX + name, scale);
   }
 
   /** Saves the type of a value that null is about to replace, since discovery needs it after a restart. */

@@ -24,6 +24,8 @@ export const KIND_PREFIX = '=k.';
 export const TYPE_PREFIX = '=t.';
 /** A metric's latest value before calibration and the range check. */
 export const RAW_PREFIX = '=raw.';
+/** A battery's BatteryScale. */
+export const BATTERY_PREFIX = '=bat.';
 /** The count of a metric's values outside its valid range, as a CountedIssue. */
 export const OUT_OF_RANGE_PREFIX = '=out.';
 

@@ -8,7 +8,15 @@ import type {
   NumberKind,
   Values,
 } from '../../../core/protocol/index.ts';
-import { Column, type DeviceRow, liveValue, nextIntervalMs, type ReadingBatch, Shape } from '../../series/index.ts';
+import {
+  type BatteryScale,
+  Column,
+  type DeviceRow,
+  liveValue,
+  nextIntervalMs,
+  type ReadingBatch,
+  Shape,
+} from '../../series/index.ts';
 
 /** A snapshot of what is known of a device. */
 export interface DeviceEntry {
@@ -33,6 +41,8 @@ export interface DeviceEntry {
   roles?: Record<string, FieldRole>;
   /** The kinds of number that the user has set or the device declares. The others are guessed from their names. */
   kinds?: Record<string, NumberKind>;
+  /** The scale of each battery whose latest value alone would be ambiguous. */
+  batteries?: Record<string, BatteryScale>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: CountedIssue[];
   /** What the user has set, by metric. `units`, `labels` and `roles` include it. */

@@ -40,6 +40,7 @@ const device = outline<DeviceEntry>({
   settings: 'object',
   raw: 'object',
   outOfRange: 'object',
+  batteries: 'object',
 });
 const rollout = outline<RolloutView>({
   id: 'string',

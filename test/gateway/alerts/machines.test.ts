@@ -67,6 +67,19 @@ it.each([[[]], [['broker-2 acknowledges with one copy']]])(
   },
 );
 
+it.each([
+  ['node-2', 0],
+  ['node-*', 0],
+  ['node-1', 1],
+])('with a silence of %s, notifies %i times of node-2', async (device, count) => {
+  await site.add({ when: 'node down' });
+  await site.settle(site.service.silence('rule', { forMs: 3_600 * S, device }, 'ada'));
+  await site.kill('gateway-2');
+  site.report = { brokers: brokers('broker-2') };
+  await site.pass(60 * S);
+  expect(site.sent).toHaveLength(count);
+});
+
 it.each([['store-1'], ['influx http://db']])('still reports %s, which is not on the failed machine', async (store) => {
   await site.add({ when: 'node down' });
   await site.add({ name: 'stores', when: 'store unreachable' });

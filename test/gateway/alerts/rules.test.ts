@@ -198,6 +198,29 @@ it('notifies of each low battery, and says which ones a percentage misses', asyn
   ]);
 });
 
+it.each<[string, string, number[], number[]]>([
+  ['battery low', 'battery', [3.1, 3, 2.9, 2], [2]],
+  ['any battery < 20', 'battery', [3.1, 3, 2.9], []],
+  ['battery low', 'battery', [80, 3.5, 3, 100], [3.5, 100]],
+  ['any battery < 20', 'battery', [80, 3.5, 100], [3.5, 100]],
+  ['battery low', 'battery', [4.1, 4, 3.5, 3.3, 3, 3.5, 4.2], [3.3, 4.2]],
+  ['battery low', 'batt', [80, 4, 3], [4]],
+  ['battery low', 'vbat', [4_000, 3_300], [3_300]],
+  ['battery low', 'battery_voltage', [3.65, 3.3], []],
+])('%s on a %s of %j notifies at %j', async (when, field, values, notified) => {
+  await site.add({ when });
+  for (const value of values) await report({ [field]: value });
+  expect(site.sent.map(({ value }) => value)).toEqual(notified);
+});
+
+it('notifies of a battery flag that is sent once, before its label is in the live state', async () => {
+  await site.add({ when: 'battery low' });
+  await report({ x1: true });
+  site.devices.get('barn')!.labels = { x1: 'Battery low' };
+  await site.pass(20 * S);
+  expect(site.states).toEqual(['firing']);
+});
+
 describe('a missing metric', () => {
   const repeat = async (times: number, values: Parameters<typeof report>[0]): Promise<void> => {
     for (let at = 0; at < times; at++) await report(values, 5 * S);
@@ -245,20 +268,65 @@ describe('a missing metric', () => {
     expect(site.sent).toMatchObject([{ state: 'firing', metric: B, isMissing: true }]);
   });
 
-  it('notifies after a day if another gateway may have its topic, unless it is a state or does arrive there', async () => {
-    await site.add({ when: `${FROST} or door == 1` });
-    await report({ [B]: 8, [A]: 8 });
-    site.devices.get('barn')!.input = 'esphome';
-    await site.kill('gateway-1');
-    await report({ door: 0 });
-    site.devices.get('barn')!.metrics[A] = 7;
-    for (let hour = 1; hour <= 25; hour++) {
-      expect(site.sent).toEqual([]);
-      site.clock.advance(3_600 * S);
-      await report({ uptime: hour }, S / 4);
+  /** Sends a status message each minute. */
+  const minutes = async (count: number, each?: (at: number) => void): Promise<void> => {
+    for (let at = 0; at < count; at++) {
+      each?.(at);
+      site.send('barn', { uptime: at }, { shard: 1 });
+      site.clock.advance(59 * S);
+      await site.pass(S);
     }
-    await site.pass(25 * S);
-    expect(site.sent).toMatchObject([{ metric: B, isMissing: true }]);
+  };
+
+  it.each([B, 'tank_level'])(
+    'notifies of %s after a failover, but not of a state or a topic at another gateway',
+    async (metric) => {
+      await site.add({ when: `${FROST} or door == 1 or tank_level < 2` });
+      await minutes(3, () => site.send('barn', { [metric]: 8, [A]: 8, door: 0 }));
+      site.devices.get('barn')!.input = 'esphome';
+      await site.kill('gateway-1');
+      site.boot('gateway-1');
+      await minutes(14, () => site.send('barn', { [A]: 8 }, { via: 'gateway-1' }));
+      await site.pass(25 * S);
+      expect(site.sent).toMatchObject([{ metric, isMissing: true }]);
+    },
+  );
+
+  it("is not assumed when one of a device's topics moves to another gateway", async () => {
+    await site.add({ when: FROST });
+    await minutes(4, () => site.send('barn', { [A]: 8 }, { shard: 2 }));
+    site.devices.get('barn')!.input = 'tasmota';
+    site.service.engine.watcher.forget(new Set([2]));
+    await minutes(14, () => site.send('barn', { [A]: 8 }, { shard: 2, via: 'gateway-2' }));
+    expect(site.sent).toEqual([]);
+  });
+
+  it('is not assumed for a slow sensor after a failover', async () => {
+    const halfHourly = (at: number): void => void (at % 30 === 29 && site.send('barn', { temperature: at }));
+    await minutes(60, halfHourly);
+    await site.add({ when: FROST });
+    await site.kill('gateway-1');
+    await minutes(60, halfHourly);
+    expect(site.sent).toEqual([]);
+  });
+
+  it.each<[string, number[], number, string?]>([
+    ['level', [80, 79, 78], 1],
+    ['pressure', [990, 991, 992], 1, 'tasmota'],
+    ['soil.moisture', [40, 39, 38], 1],
+    ['power', [50, 60, 70], 1],
+    ['power', [50, 60, 0], 0],
+    ['power', [50, 60, 70], 0, 'shelly-gen2'],
+    ['level', [80], 0],
+    ['target_level', [1, 2, 3], 0],
+    ['error_code', [1, 2, 3], 0],
+  ])('%s that stops after %j notifies %i times', async (metric, values, count, input) => {
+    await site.add({ when: `${metric} < -5` });
+    await minutes(1);
+    Object.assign(site.devices.get('barn')!, { input });
+    await minutes(values.length, (at) => site.send('barn', { [metric]: values[at]! }));
+    await minutes(count === 0 ? 15 : 5);
+    expect(site.sent).toMatchObject(Array(count).fill({ metric, isMissing: true }));
   });
 
   it.each([

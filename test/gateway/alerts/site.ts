@@ -21,8 +21,9 @@ import { AlertService } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog, selfEnrolling } from '../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
+import { type Freshness, freshnessOf } from '../../../gateway/devices/live-state/freshness.ts';
 import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../gateway/devices/registry/index.ts';
-import { FLAGS, SeriesTable } from '../../../gateway/series/index.ts';
+import { FLAGS, nextIntervalMs, SeriesTable } from '../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 import { batchOf } from '../series/batch-of.ts';
 
@@ -33,6 +34,8 @@ interface Gateway {
   service: AlertService;
   detector: Detector;
   table: SeriesTable;
+  /** By device and metric. */
+  arrivals: Record<string, Record<string, [seenMs: number, intervalMs: number]>>;
   lead: (token: number | undefined) => void;
   onFrame?: Parameters<Transport['onFrame']>[1];
 }
@@ -59,6 +62,7 @@ export class Site {
   problems: GatewayStatus['problems'];
   report: Partial<Report> = {};
   readonly #gateways = new Map<string, Gateway>();
+  readonly #freshness = new Map<string, Freshness>();
   readonly #author = { name: 'gateway', key: createSigningKey() };
   readonly #trust = new StepLog(
     () => this.clock.monotonicMs(),
@@ -116,7 +120,7 @@ export class Site {
   send(
     device: string,
     values: Record<string, MetricValue | null>,
-    { ageMs = 0, waitedMs = 0, isBackfill = false, via = '' } = {},
+    { ageMs = 0, waitedMs = 0, isBackfill = false, via = '', shard = -1 } = {},
   ): void {
     const receivedMs = this.clock.wallMs() - waitedMs;
     const tsMs = receivedMs - ageMs;
@@ -141,14 +145,32 @@ export class Site {
       meta: undefined,
       metrics: {},
     };
+    this.#noteArrival(this.#gateways.get(via) ?? this.#first, device, Object.keys(metrics), lastSeenMs);
     this.devices.set(device, { ...known, lastSeenMs, metrics: { ...known.metrics, ...values } });
     const { service, detector, table } = this.#gateways.get(via) ?? this.#first;
     const batch = batchOf([reading], table, isBackfill ? FLAGS.history : FLAGS.fed);
     if (unavailable.length > 0) batch.shapes[0] = table.rowOf('home', device).shapeOf(metrics, undefined, unavailable);
+    if (shard >= 0) batch.shard[0] = shard;
     batch.receivedMs[0] = receivedMs;
     service.engine.watcher.note(batch, 0);
     service.engine.excursions.note(batch, 0, 1);
     service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
+  }
+
+  /** Updates the device's freshness, as the live state does. */
+  #noteArrival({ arrivals }: Gateway, device: string, names: string[], lastSeenMs: number): void {
+    arrivals[device] ??= {};
+    const own = arrivals[device];
+    for (const name of names) {
+      const [seenMs, intervalMs] = own[name] ?? [lastSeenMs, 0];
+      own[name] = [lastSeenMs, nextIntervalMs(intervalMs, lastSeenMs - seenMs)];
+    }
+    const forEachArrival = (visit: (name: string, seenMs: number, intervalMs: number) => void): void => {
+      for (const [name, arrival] of Object.entries(own)) visit(name, ...arrival);
+    };
+    const { metrics = {}, lastSeenMs: seenMs } = this.devices.get(device) ?? {};
+    const saved = { numbers: Object.keys(metrics), seenMs, freshness: this.#freshness.get(device) };
+    this.#freshness.set(device, freshnessOf({ lastSeenMs, forEachArrival }, saved));
   }
 
   async label(device: string, change: DeviceLabel): Promise<void> {
@@ -196,7 +218,7 @@ export class Site {
 
   boot(name: string): void {
     const detector = new Detector({ by: name, metrics: { temperature: 0.2 }, devicesMax: 10, onAlert: () => {} });
-    const gateway = { detector, table: new SeriesTable() } as Gateway;
+    const gateway = { detector, table: new SeriesTable(), arrivals: {} } as Gateway;
     const { group } = this;
     const unavailable = (): Promise<never> =>
       Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
@@ -257,6 +279,7 @@ export class Site {
         },
       },
       entryOf: (device) => this.devices.get(device),
+      freshnessOf: (device) => this.#freshness.get(device),
       devices: {
         entries: () => this.#entries(),
         lastSeen: () => this.#lastSeen(),

@@ -30,6 +30,8 @@ it.each<[string, MetricValue, MetricValue, object?]>([
   ['battery_mV batteryVoltage', 3_000, 2_300],
   ['battery_voltage', 12.8, 11.5],
   ['voltage battery', 3.6, 2.4, { input: 'ttn' }],
+  ['vbat', 3.7, 3.3, { batteries: { vbat: 'lithium-ion' } }],
+  ['voltage', 3.7, 3.3, { labels: { voltage: 'Li-ion battery' } }],
   ['battery_state Bat_status', 'high', 'LOW'],
 ])('reads %s: %j is good and %j low, and neither is another quantity', (fields, good, low, notes = {}) => {
   for (const field of fields.split(' ')) {
@@ -62,6 +64,20 @@ it.each([
   ['battery', 'battery_power battery_charging battery_cycles'],
 ])('takes no flag or voltage for a %s', (quantity, fields) => {
   for (const field of fields.split(' ')) expect(level(`any ${quantity} < 2`, { [field]: 1 }), field).toBeUndefined();
+});
+
+it.each([
+  [
+    'temperature',
+    'temp_unit_2 temperature_outdoor_unit temp_air_on temp_air_off temperature_battery_room battery_temp',
+  ],
+  ['humidity', 'battery_room_humidity humidity_unit1'],
+])('keeps a %s whose place sounds like a flag', (quantity, fields) => {
+  for (const field of fields.split(' ')) expect(level(`any ${quantity} < 2`, { [field]: 1 }), field).toBe('breach');
+});
+
+it.each(['battery low', 'any battery < 20'])('%s ignores the -1 of a device on USB power', (when) => {
+  expect(level(when, { battery: -1 })).toBeUndefined();
 });
 
 it.each(['battery low', 'battery low@x or t > 1', 'automation fault'])(

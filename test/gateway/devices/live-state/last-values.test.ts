@@ -3,7 +3,7 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import { LastValues } from '../../../../gateway/devices/live-state/last-values.ts';
 import { liveRegistry } from '../registry/live-registry.ts';
 
-function setUp(isAlone: boolean) {
+function setUp(isAlone: boolean, saved: Record<string, unknown> = { '=m.saved': 'eco' }) {
   const clock = new VirtualClock();
   const site = { isAlone };
   let written: Record<string, unknown> = {};
@@ -14,7 +14,7 @@ function setUp(isAlone: boolean) {
     write: (key, leaf, value) => {
       written[`${key} ${leaf}`] = value;
     },
-    read: (_, leaf) => (leaf === '=m.saved' ? 'eco' : null),
+    read: (_, leaf) => saved[leaf],
     onRefused: (error) => expect.unreachable(String(error)),
   });
   const { note } = liveRegistry({ onNewest: (device, change) => values.note(device, change) });
@@ -46,6 +46,20 @@ it('keeps the type of a value that becomes unavailable, also of one from before 
     ['home/d1 =t.level', undefined],
     ['home/d1 =t.saved', 'string'],
   ]);
+});
+
+it.each([
+  [{}, 80, undefined],
+  [{}, 3, undefined],
+  [{}, 3.1, 'volts'],
+  [{ '=m.battery': 80 }, 3.5, 'percent'],
+  [{ '=m.battery': 4.1 }, 3.2, 'lithium-ion'],
+  [{ '=bat.battery': 'lithium-ion' }, 3.2, undefined],
+  [{ '=bat.battery': 'volts' }, 80, 'percent'],
+])('after %j, a battery of %d writes the scale %s', (saved, battery, scale) => {
+  const { note, writtenAfter } = setUp(false, saved);
+  note({ battery });
+  expect(writtenAfter(1)['home/d1 =bat.battery']).toBe(scale);
 });
 
 it('defers the numbers of a device on a lone gateway, but not its first values or a change of state', () => {
