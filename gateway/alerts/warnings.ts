@@ -110,11 +110,16 @@ export function deviceWarnings(
       warnings.push(`The anomaly detector does not monitor ${metric ?? 'their metrics'}; see anomalies.metrics.`);
     return [...warnings, ...lacking];
   }
-  const isKnown = (entry: DeviceEntry): boolean =>
-    verdictOf(condition, 0, (input) => samplesIn(input.device === undefined ? entry : devices.get(input.device), input))
-      .level !== undefined;
+  const { until: _, ...when } = condition;
+  const isKnown = (test: Threshold['test']): boolean =>
+    entries.some(
+      (entry) =>
+        verdictOf({ ...when, test }, 0, (input) =>
+          samplesIn(input.device === undefined ? entry : devices.get(input.device), input),
+        ).level !== undefined,
+    );
   const names = inputs.map(({ metric }) => metric).join(', ');
-  if (lacking.length === 0 && !entries.some(isKnown))
+  if (lacking.length === 0 && !when.checks.every(isKnown))
     warnings.push(`The latest values of ${names} are text or unavailable.`);
   if (
     inputs.length > 1 &&

@@ -132,6 +132,12 @@ describe('a combined condition', () => {
   });
 });
 
+it('does not warn of an `or` whose metrics are on different devices', async () => {
+  await report({ temperature: 5 });
+  await report({ pressure: 990 }, 0, 'mast');
+  expect((await site.add({ when: `${FROST} or any pressure < 900` })).warnings).toEqual([]);
+});
+
 describe('until', () => {
   it('ends the alert of each probe, also after a failover', async () => {
     await site.add({ when: 'any temperature > 30', until: 'any temperature < 27' });
