@@ -7,4 +7,6 @@ export interface Summary {
   sum: number;
   count: number;
   last: number;
+  /** Set if its readings probably came in bursts. */
+  hasBursts?: boolean;
 }

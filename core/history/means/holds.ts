@@ -21,7 +21,8 @@ export interface Hold {
 
 /** Whether the rate of readings changes around a summary, so that its own are probably not evenly spaced. */
 export function isUneven(all: readonly Summary[], at: number): boolean {
-  const { timeMs, widthMs, count } = all[at] as Summary;
+  const { timeMs, widthMs, count, hasBursts } = all[at] as Summary;
+  if (hasBursts) return true;
   return [all[at - 1], all[at + 1]].some(
     (other) =>
       other?.widthMs === widthMs &&

@@ -17,6 +17,8 @@ const CONTEXTS = [
 const CONTEXT_SUMMARIES_MIN = 4;
 /** Limits the minutes in one query. */
 const REREAD_SPAN_MS = 6 * DAY_MS;
+/** A minute with this many times its share of a step's readings is a burst. */
+const BURST_FACTOR = 1.25;
 
 interface Resolution {
   stepMs: number | undefined;
@@ -37,6 +39,7 @@ export async function* timelineOf(
   yield await contextOf(read, (spanMs) => ({ fromMs: fromMs - spanMs, toMs: fromMs }));
   let minutesLeft = minutesMax;
   for await (const page of read({ fromMs, toMs }, stepMs)) {
+    await markBursts(read, page, stepMs);
     const uneven = page.filter(
       ({ widthMs }, at) => widthMs > MINUTE_MS && widthMs === stepMs && (page.length === 1 || isUneven(page, at)),
     );
@@ -52,6 +55,21 @@ export async function* timelineOf(
     yield page.slice(done);
   }
   yield await contextOf(read, (spanMs) => ({ fromMs: toMs, toMs: toMs + spanMs }));
+}
+
+/**
+ * A burst that recurs in every step, as from a pump on a timer, leaves their counts equal. So the fullest of the steps that look even
+ * is read by the minute, as a sample of them all.
+ */
+async function markBursts(read: ReadSummaries, page: Summary[], stepMs = 0): Promise<void> {
+  if (stepMs <= MINUTE_MS) return;
+  const even = page.filter(({ widthMs, min, max }, at) => widthMs === stepMs && min < max && !isUneven(page, at));
+  if (even.length === 0) return;
+  const { timeMs, count } = even.reduce((one, other) => (other.count > one.count ? other : one));
+  const minutes = await readWithin(read, { fromMs: timeMs, toMs: timeMs + stepMs }, MINUTE_MS);
+  const evenCountMax = 1 + (BURST_FACTOR * count * MINUTE_MS) / stepMs;
+  if (minutes.some((minute) => minute.widthMs <= MINUTE_MS && minute.count > evenCountMax))
+    for (const step of even) step.hasBursts = true;
 }
 
 /** Widens a range to whole steps. */

@@ -89,6 +89,18 @@ it('weights the bursts of a long range, which the store summarizes', async () =>
     expect(days.map(({ mean }) => mean)).toEqual(Array(200).fill(11));
 });
 
+it('weights a burst that recurs in every step', async () => {
+  const series = memorySeries(
+    steady(START, 14 * DAY, 5 * MINUTE, 0).flatMap(([ms]) => [
+      ...steady(ms, MINUTE, 2 * SECOND, 1_000),
+      ...steady(ms + MINUTE, 4 * MINUTE, MINUTE, 0),
+    ]),
+  );
+  const range = { toMs: START + 14 * DAY };
+  expect((await exported(series, range)).map(({ mean }) => mean)).toEqual(Array(14).fill(200));
+  expect((await charted(series, range)).overall).toMatchObject({ mean: 200, notes: [] });
+});
+
 it('carries a value into the next period, but draws a single reading as it was measured', async () => {
   const series = memorySeries([...steady(START - 135 * MINUTE, 3 * HOUR, HOUR, 0), [START + 45 * MINUTE, 2_000]]);
   expect(await exported(series, { every: '1h' })).toMatchObject([{ min: 2_000, mean: 500, notes: ['carried'] }]);
