@@ -1,4 +1,4 @@
-import type { MetricValue } from '../../protocol/index.ts';
+import { isProbeMarker, type MetricValue } from '../../protocol/index.ts';
 import { ColumnChoices } from '../column-choices.ts';
 import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
@@ -265,6 +265,10 @@ class RowReader {
       const name = this.#names.get(column);
       const value = name === undefined ? undefined : column.read(cell, unit, line);
       if (name === undefined || value === undefined) return;
+      const isConverted = column.quantity !== undefined && column.unit !== '';
+      // A replay sends markers as the device did.
+      if (!this.#options.isReplay && isProbeMarker(name, value, column.unit || undefined, isConverted))
+        return report.warn(`skipped an unplugged probe's error value in "${column.label}"`, line, cell);
       values[name] = value;
       isEmpty = false;
     });

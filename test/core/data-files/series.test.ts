@@ -69,6 +69,7 @@ it.each<[string, string, object]>([
   ['probes with letters', 'time,Temp_E,Temp_F\n2026-11-03 10:00,20,21', { Temp_E: [20], Temp_F: [21] }],
   ['a column of units', 'time,temperature,unit\n2026-11-03 10:00,68,F', { temperature: [20], unit: ['F'] }],
   ['a synonym beside the name', 'time,Temp (°F),Temperature\n2026-11-03 10:00,41,20', { temperature_2: [5], temperature: [20] }],
+  ['unplugged probes', 'time,Temp (°F),Freezer (°C),probe2,rssi\n2026-11-03 10:00,-196.6,-127,-127.00,-127', { rssi: [-127] }],
   ['an impossible placeholder', 'time,Temp (°F),v\n2026-11-03 10:00,-9999,1', { v: [1] }],
   ['periods with a dash', 'Zeitraum;v\n03.11.2026 10:00 - 03.11.2026 10:15;1', { v: [1] }],
   ['periods in ISO 8601', 'period,v\n2026-11-03T09:00Z/2026-11-03T10:00Z,1', { v: [1] }],
