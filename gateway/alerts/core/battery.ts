@@ -63,7 +63,9 @@ function classify(field: string, notes: Notes): Gauge | undefined {
   const scale = convertUnit('voltage', 1, unit ?? metricOf(field)?.unit ?? '');
   const voltage = gauge('voltage', (value) => ofVolts(scale === undefined ? voltsOf(value) : value * scale));
   if (scale !== undefined && /battery(?: voltage)?$/i.test(label)) return voltage;
-  const voltsMin = /^(?:voltage|vdd)$/.test(field) ? own(BARE_VOLTS_MIN, notes.input ?? '') : undefined;
+  const isZigbee = notes.input === 'tasmota' && own(notes.metrics, 'linkquality') !== undefined;
+  const input = isZigbee ? 'zigbee2mqtt' : (notes.input ?? '');
+  const voltsMin = /^(?:voltage|vdd)$/.test(field) ? own(BARE_VOLTS_MIN, input) : undefined;
   if (voltsMin !== undefined)
     return gauge('voltage', (value) => {
       const volts = field === 'vdd' ? voltsOf(value) : value;

@@ -62,7 +62,7 @@ export function decodeRtl433({ path, payload, receivedMs, recent }: RoutedMessag
     isSame(event[source], parseValue(value)) && (levels.length === 0 || identity.includes(levels.at(-1) as string));
   if (events.some(isRepeat)) return [];
   if (levels.length === 0) throw new LatticeError('READING_SCHEMA', 'The topic names no sensor: add [/model][/id].');
-  return reportOf({ device: joinLevels(levels) }, [mapField({ source, value })]);
+  return reportOf({ device: joinLevels(levels) }, mapField({ source, value }));
 }
 
 /** Returns the levels that name an event's sensor, with special characters replaced as rtl_433 does in topics. */
@@ -82,14 +82,17 @@ export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
   const fields = leavesOf(event).filter(({ source }) => !OMITTED.has(source));
   const time = resolveLocalTime(event['time'], receivedMs);
   // For a doorbell or a motion sensor, the transmission itself is the reading.
-  const readings = fields.length === 0 ? [{ source: 'event', value: 1 }] : fields.map(mapField);
+  const readings = fields.length === 0 ? [{ source: 'event', value: 1 }] : fields.flatMap(mapField);
   return reportOf({ device: joinLevels(identityOf(event)), time, meta: { model } }, readings);
 }
 
-function mapField(field: Field): Field {
+function mapField(field: Field): Field[] {
+  // Older versions send a word in place of `battery_ok`.
+  if (field.source === 'battery' && (field.value === 'OK' || field.value === 'LOW'))
+    return [field, { source: 'battery_ok', value: Number(field.value === 'OK') }];
   const [, probe, scale] = /^(temperature(?:_\d+)?)_([CF])$/.exec(field.source) ?? [];
   const [name, unit] = probe === undefined ? (QUANTITIES.get(field.source) ?? []) : [probe, `°${scale}`];
   // Give only voltages an id, so that battery and measured voltage get separate fields. Other fields that share a name are one
   // sensor in two units.
-  return { ...field, name, unit, id: name === 'voltage' ? field.source.replace('mV', 'V') : undefined };
+  return [{ ...field, name, unit, id: name === 'voltage' ? field.source.replace('mV', 'V') : undefined }];
 }

@@ -60,6 +60,8 @@ it.each<[keyof typeof SOURCES, good: unknown, low: unknown, isPercent?: true]>([
   ['rtl_433', { battery_ok: 1 }, { battery_ok: 0 }],
   ['rtl_433', { battery_ok: 0.889, battery_mV: 1_500 }, { battery_ok: 0.111, battery_mV: 800 }],
   ['rtl_433', { battery_mV: 1_500 }, { battery_mV: 1_100 }],
+  ['rtl_433', { battery: 'OK' }, { battery: 'LOW' }],
+  ['tasmota', { BatteryVoltage: 3, LinkQuality: 80 }, { BatteryVoltage: 2.4, LinkQuality: 80 }],
   ['shelly1', 98, 3, true],
   ['shelly2', { V: 5.9, percent: 95 }, { V: 4.1, percent: 4 }, true],
   ['tasmota', { BatteryVoltage: 3, BatteryPercentage: 98 }, { BatteryVoltage: 2.7, BatteryPercentage: 3 }, true],
