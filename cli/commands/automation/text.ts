@@ -15,7 +15,8 @@ export function addedText(automation: api.Automation): string {
   const exceptions = Object.entries(automation.staleMsByInput ?? {}).map(([input, ms]) => ` (${input}: ${span(ms)})`);
   return lines(
     `Added the automation ${name}: ${target === undefined ? 'it' : target} is on ${triggerText(automation)}.`,
-    when !== undefined && `Without a reading for ${span(staleMs)}${exceptions.join('')}, it is ${safe}.`,
+    when !== undefined &&
+      `Without a reading for ${span(staleMs)}${exceptions.join('')}, it is ${safe}. By default, a contact's state holds while its device is online.`,
     state !== undefined && `It is ${state} now (${reasonText(automation)}).`,
     automation.isPaused && `It stays paused until: lattice automation resume ${name}`,
     ...warnings.map((warning) => `Warning: ${warning}`),

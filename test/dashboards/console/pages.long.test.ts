@@ -244,6 +244,29 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByRole('switch', { name: 'plug', checked: false }).waitFor();
   });
 
+  it("adds an automation, and explains a refusal with the form's labels", async () => {
+    await publish('boiler', 'state', '{"temperature":40}');
+    await client.publishAsync('stat/element/POWER', 'OFF', { qos: 1 });
+    await visit('/devices');
+    for (const device of ['boiler', 'element']) await page.locator('tbody').getByText(device).first().waitFor();
+    await visit('/automations');
+    await press(button('New automation'));
+    await type('Name', 'heat');
+    await type('Switch', 'element');
+    await type('Condition', 'temperature < 55');
+    await type('Stay on until', 'temperature > 60');
+    await type('Except for these readings', 'temperature=1s');
+    await press(button('Create automation'));
+    await page.getByText('Name the sensor with “Sensors”.', { exact: true }).waitFor();
+    await audit('new-automation');
+    await page.getByLabel('Sensors').fill('boiler');
+    await press(button('Create automation'));
+    await page.locator('tr', { hasText: /no fresh reading of temperature@boiler.*until temperature > 60/ }).waitFor();
+    await press(button('Remove heat'));
+    await press(button('Remove'));
+    await page.getByText('No automations yet.').waitFor();
+  });
+
   it('shows a reader no control that changes anything', async () => {
     const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
     const cookies = await browser.context.cookies();

@@ -1,34 +1,16 @@
 import { useState } from 'preact/hooks';
-import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations.ts';
-import { gateway } from '../../api.ts';
+import type { Automation } from '../../../../../core/protocol/automations.ts';
+import { ApiError, gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
-import { durationMsOf } from '../alerts/duration.ts';
+import { FIELDS, type Form, type Key, requestOf, withLabels } from './form.ts';
 
-/** The label and placeholder of each field. */
-const FIELDS = {
-  name: ['Name', 'fan'],
-  switch: ['Switch', 'plug-fan, or strip:2'],
-  when: ['Condition', 'temperature > 30'],
-  until: ['Stay on until', 'temperature < 27'],
-  devices: ['Sensors', 'greenhouse, bed-*'],
-  for: ['Must hold for', '0'],
-  hysteresis: ['Hysteresis', 'default'],
-  between: ['Only between', '22:00-06:00'],
-  cron: ['Cron schedule', '0 6 * * *'],
-  duration: ['Length of each run', '10m'],
-  minOn: ['Minimum on time', 'none'],
-  minOff: ['Minimum off time', 'none'],
-  maxRun: ['Maximum run time', 'none'],
-  stale: ['A reading is stale after', '15m'],
-  deviceTimer: ['If Lattice fails, off after', 'no timer'],
-} as const;
-type Key = keyof typeof FIELDS;
 const ROWS: Key[][] = [
   ['name', 'switch'],
   ['when', 'devices'],
   ['until', 'for', 'hysteresis'],
   ['between', 'cron', 'duration'],
   ['minOn', 'minOff', 'maxRun'],
+  ['stale', 'staleByInput'],
 ];
 const SAFE = [
   ['off', 'Off'],
@@ -42,31 +24,15 @@ export function NewAutomationDialog({
   onSaved: (saved: Automation) => void;
   onClose: () => void;
 }) {
-  const [form, setForm] = useState<Partial<Record<Key, string>>>({});
+  const [form, setForm] = useState<Form>({});
   const [safe, setSafe] = useState<'on' | 'off'>('off');
-  const text = (key: Key): string | undefined => form[key]?.trim() || undefined;
-  const list = (key: Key): string[] | undefined => text(key)?.split(/[\s,]+/);
-  const ms = (key: Key): number | undefined => (text(key) ? durationMsOf(FIELDS[key][0], form[key] ?? '') : undefined);
   const save = async (): Promise<void> => {
-    const body: AutomationRequest = {
-      name: text('name') ?? '',
-      switch: text('switch'),
-      when: text('when'),
-      until: text('until'),
-      devices: list('devices'),
-      forMs: ms('for'),
-      hysteresis: text('hysteresis') ? Number(form.hysteresis) : undefined,
-      between: list('between'),
-      cron: text('cron'),
-      durationMs: ms('duration'),
-      minOnMs: ms('minOn'),
-      minOffMs: ms('minOff'),
-      maxRunMs: ms('maxRun'),
-      staleMs: ms('stale'),
-      deviceTimerMs: ms('deviceTimer'),
-      safe,
-    };
-    onSaved(await gateway<Automation>('/automations', { body }));
+    try {
+      onSaved(await gateway<Automation>('/automations', { body: requestOf(form, safe) }));
+    } catch (error) {
+      const isRefusal = error instanceof ApiError && /^(AUTOMATION|ALERT_RULE)_/.test(error.code);
+      throw isRefusal ? new Error(withLabels(error.message)) : error;
+    }
   };
   const field = (key: Key) => (
     <TextField
@@ -87,11 +53,10 @@ export function NewAutomationDialog({
         </div>
       ))}
       <div class="field-row">
-        {field('stale')}
         <SelectField label="State without a fresh reading" value={safe} options={SAFE} onChange={setSafe} />
+        {field('deviceTimer')}
       </div>
-      {field('deviceTimer')}
-      <p class="hint">A time such as 5m. It uses the timer in a Tasmota, Shelly or Zigbee plug.</p>
+      <p class="hint">With a time such as 5m, a Tasmota, Shelly or Zigbee plug switches itself off if Lattice fails.</p>
     </FormDialog>
   );
 }

@@ -25,7 +25,7 @@ export function SwitchState(props: Omit<SwitchView, 'switch'> & { warnings?: str
       {problem && <Badge tone="bad">Problem</Badge>}
       {[...(problem ? [problem] : []), ...warnings].map((text) => (
         <p class="hint" key={text}>
-          {text}
+          {text.replace(/run `lattice automation resume [^`]+`/, 'press Resume on the Automations page')}
         </p>
       ))}
     </>
