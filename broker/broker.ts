@@ -72,8 +72,8 @@ export interface Broker {
   unavailableReason(): string | undefined;
   /** Whether another broker is known to accept devices. */
   hasAlternative(): boolean;
-  /** Set it before stop() if this broker's address will soon be served again. Otherwise switches get their safe state. */
-  willClientsReconnect: boolean;
+  /** Set it before stop(): whether the address that a client uses will soon be served again. If not, a switch gets its safe state. */
+  willReconnect: (address: string, localAddress?: string) => boolean;
   /** Replaces `links.peers` without disconnecting clients. Messages that wait for a `removed` broker are discarded. */
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void;
   /** Serves MQTT on a stream from this process, as on a socket. Undefined unless the broker is listening. */
@@ -102,7 +102,7 @@ export async function createBroker(config: BrokerConfig, deps: BrokerDeps): Prom
 }
 
 class RunningBroker implements Broker {
-  willClientsReconnect = false;
+  willReconnect: Broker['willReconnect'] = () => false;
   readonly #config: BrokerConfig;
   readonly #deps: BrokerDeps;
   readonly #store: BrokerStore;
@@ -569,13 +569,13 @@ class RunningBroker implements Broker {
     if (this.#replication !== undefined) {
       // Clients leave while the links are still up, so that none is acknowledged with one copy.
       await this.#bridges.stop();
-      await this.#server.stop(this.willClientsReconnect);
+      await this.#server.stop(this.willReconnect);
       await this.#replication.stop();
     }
     await this.#federation.stop();
     this.#linkGaps.flush();
     await this.#bridges.stop();
-    await this.#server.stop(this.willClientsReconnect);
+    await this.#server.stop(this.willReconnect);
     // Also closes sockets that never sent CONNECT, which the server does not track.
     await this.#listeners?.close();
     await this.#feed.stop();

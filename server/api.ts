@@ -10,6 +10,7 @@ import { listenError } from '../core/process/index.ts';
 import { systemClock as clock } from '../core/time/index.ts';
 import { Admission } from './admission.ts';
 import { nodeFile } from './folder.ts';
+import { unmapped } from './health-checks.ts';
 import {
   joinRequestSchema,
   offlineRequestSchema,
@@ -74,8 +75,8 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
   });
 
   app.get('/v1/ca', ({ ip }) => ({ ca: tls.ca, clientAddress: unmapped(ip) }));
-  app.get('/v1/health', (_request, reply) => {
-    const reason = node.parts.checkHealth();
+  app.get('/v1/health', ({ ip }, reply) => {
+    const reason = node.parts.checkHealth(`balancer ${unmapped(ip)}`);
     return reply.code(reason === undefined ? 200 : 503).send({ ok: reason === undefined, reason });
   });
   app.post('/v1/join', ({ body, socket }) =>
@@ -127,9 +128,4 @@ async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<
   if (isMember()) await node.followStore(store);
   if (!isMember()) return node.status();
   return { ...node.status(), ...node.secrets(), connections: node.floating.connectionsFor(sync) };
-}
-
-/** A dual-stack socket reports IPv4 addresses as ::ffff:a.b.c.d. */
-function unmapped(address = ''): string {
-  return address.replace(/^::ffff:(?=\d+\.)/, '');
 }

@@ -90,7 +90,7 @@ export class FloatingAddress {
     const parts = this.#parts;
     switch (url) {
       case `/${floating?.address}/health`:
-        return parts.checkHealth() === undefined ? '' : undefined;
+        return parts.checkHealth(`floating ${floating?.address}`) === undefined ? '' : undefined;
       case `/${floating?.address}/peers`:
         // Of two nodes, neither can tell which one is cut off.
         return activeNodes(nodes, 'broker').length < 3 || parts.broker?.reachable().length ? '' : undefined;

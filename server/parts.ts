@@ -14,6 +14,7 @@ import { LocalStore } from '../core/store-client/index.ts';
 import { systemClock as clock, type Timer } from '../core/time/index.ts';
 import type { Consensus } from '../gateway/cluster/bootstrap/index.ts';
 import type { GatewayService } from '../gateway/gateway.ts';
+import { type Checker, HealthChecks } from './health-checks.ts';
 import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 import { activeNodes, type Roster, removedParts } from './roster.ts';
@@ -26,9 +27,6 @@ const STAGES: Role[][] = [
 
 /** Automations resume this long after the last failed health check, so that a flapping fault does not toggle their switches. */
 const RESUME_MS = 10_000;
-
-/** A health check this recent shows that keepalived or a load balancer directs the devices. */
-const CHECKED_MS = 6_000;
 
 interface Part {
   stop(): Promise<void>;
@@ -50,7 +48,7 @@ export class Parts {
   readonly #running = new Map<Role, Part>();
   readonly #accept: AcceptInProcess = (stream) => this.broker?.acceptInProcess(stream);
   #configs: PartConfigs = {};
-  #checkedMs = Number.NEGATIVE_INFINITY;
+  readonly #checks = new HealthChecks();
   #resume: Timer | undefined;
   #unroute: (() => void) | undefined;
 
@@ -73,10 +71,10 @@ export class Parts {
    * Answers keepalived or a load balancer: why devices should use another node now, or undefined if this one can acknowledge their
    * messages. They cut the devices off after a few failed checks, so without another node the switches go to their safe state first.
    */
-  checkHealth(): string | undefined {
+  checkHealth(checker: Checker): string | undefined {
     const { broker } = this;
     if (broker === undefined) return 'its broker is not running';
-    this.#checkedMs = clock.monotonicMs();
+    this.#checks.note(checker, clock.monotonicMs());
     const reason = broker.unavailableReason();
     if (reason !== undefined && !broker.hasAlternative()) {
       void this.#running.get('gateway')?.automations?.suspend('no node can accept devices');
@@ -121,12 +119,16 @@ export class Parts {
   }
 
   async stop(isChosen: (role: Role) => boolean = () => true, isRestart = false): Promise<void> {
-    const isDirected = clock.monotonicMs() - this.#checkedMs < CHECKED_MS;
+    const stopMs = clock.monotonicMs();
     for (const role of STAGES.flat().reverse().filter(isChosen)) {
       const part = this.#running.get(role);
       this.#running.delete(role);
       if (role === 'gateway') this.#resume?.cancel();
-      if (part?.broker) part.broker.willClientsReconnect = isRestart || (isDirected && part.broker.hasAlternative());
+      if (part?.broker) {
+        const hasAlternative = part.broker.hasAlternative();
+        part.broker.willReconnect = (address, localAddress) =>
+          isRestart || (hasAlternative && this.#checks.isDirected(address, localAddress, stopMs));
+      }
       await part
         ?.stop()
         .catch((error: unknown) => this.#log.error({ part: role, reason: messageOf(error) }, 'failed to stop cleanly'));

@@ -228,7 +228,8 @@ describe('ack: replicated', () => {
       const shim = await (await openSwitch(port, 'shim')).subscribe(COMMANDS);
       const plug = await (await PacketClient.open(port, { protocolVersion: 4 })).subscribe('cmnd/plug/#');
       await mqtt.endAsync();
-      broker.willClientsReconnect = willReconnect;
+      broker.willReconnect = (address, localAddress) =>
+        willReconnect && address === '127.0.0.1' && localAddress === address;
       await broker.stop();
       if (!willReconnect) expect(await plug.message()).toMatchObject({ payload: 'OFF' });
       for (const client of [plug, shim]) await client.next('closed');

@@ -15,6 +15,8 @@ export interface Connection {
   /** Unique within this process. */
   readonly number: number;
   readonly address: string;
+  /** Undefined for a client in this process. */
+  socket: { readonly localAddress?: string | undefined } | undefined;
   readonly certificate: ClientCertificate | undefined;
   identity: Identity | undefined;
   permissions: Permissions | undefined;
@@ -54,6 +56,7 @@ export class Connections {
       stream,
       number: this.#opened++,
       address,
+      socket: undefined,
       certificate,
       identity: undefined,
       permissions: undefined,

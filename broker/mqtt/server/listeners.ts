@@ -95,6 +95,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
       address,
       socket && certificateOf(socket),
     );
+    connection.socket = socket;
     return connection;
   };
 

@@ -201,11 +201,11 @@ export class MqttServer {
   }
 
   /** Closes every connection; wills fire. */
-  async stop(willClientsReconnect: boolean): Promise<void> {
+  async stop(willReconnect: (address: string, localAddress?: string) => boolean): Promise<void> {
     this.#keyRotation.stop();
     // Acknowledge batched readings first, or their publishers would resend them.
     await new Promise<void>((resolve) => this.#options.store.after(resolve));
-    this.#switches.stop(willClientsReconnect);
+    this.#switches.stop(willReconnect);
     await new Promise<void>((resolve) => this.#aedes.close(resolve));
   }
 

@@ -133,6 +133,7 @@ export class Presence {
     }
     const stored = connection.isCommandOnly && connection.isResumed ? store.state.sessions.get(client.id) : undefined;
     for (const subscription of stored?.subscriptions.values() ?? []) {
+      if (!connection.permissions?.maySubscribe(subscription.topic)) continue;
       sender.session.subscriptions.set(subscription.topic, subscription);
       messageRouter.clean.add(subscription.topic, sender.session, subscription.qos);
     }

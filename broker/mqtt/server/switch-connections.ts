@@ -126,11 +126,12 @@ export class SwitchConnections {
    * Sends the safe state to the switches that are about to be unreachable. Most firmware takes one broker address, while a shim or a
    * polled device fails over. Call it just before the connections close, so that no `on` can follow.
    */
-  stop(willClientsReconnect: boolean): void {
+  stop(willReconnect: (address: string, localAddress?: string) => boolean): void {
     this.#timer?.cancel();
     for (const connection of this.#switches.length === 0 ? [] : this.#options.connections()) {
       for (const { topic, safe } of this.#switchesOf(connection)) {
-        const canMove = willClientsReconnect || topic.startsWith(`${MESH_ROOT}/`);
+        const canMove =
+          willReconnect(connection.address, connection.socket?.localAddress) || topic.startsWith(`${MESH_ROOT}/`);
         if (safe !== undefined && (!canMove || this.#kept.get(connection)?.hasReturned))
           send(connection, topic, Buffer.from(safe));
       }
