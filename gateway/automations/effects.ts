@@ -68,7 +68,7 @@ export class MeshEffects implements Effects {
       link.listed = listed;
       const properties = list.length > 0 ? { userProperties } : {};
       // Without `resubscribe`, mqtt.js skips a filter that it has subscribed to.
-      const filters = Object.assign({ [SWITCHES_TOPIC]: { qos: 0 as const } }, { resubscribe: true });
+      const filters = Object.assign({ [SWITCHES_TOPIC]: { qos: 0 as const } }, { resubscribe: true } as object);
       link.client.subscribe(filters, { properties }, () => {});
     }
     if (!isNeeded) {
