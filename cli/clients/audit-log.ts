@@ -58,7 +58,9 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
     await assertAnyOnline(site);
     sequence = await enter(site, act);
   } catch (error) {
-    if (!UNAVAILABLE.has(codeOf(error)) && codeOf(error) !== 'DISK_FULL') throw error;
+    // On a full disk the entry may be lost. Only switching, which may be urgent, takes that risk.
+    const isUrgent = act.act === 'device.switch' && codeOf(error) === 'DISK_FULL';
+    if (!UNAVAILABLE.has(codeOf(error)) && !isUrgent) throw error;
     process.stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
     const result = await operation();
     const performedMs = Math.round(systemClock.wallMs());
