@@ -67,11 +67,11 @@ describe('MeshRun', () => {
     });
   });
 
-  it('stops devices first, then what they talk to, and brokers and store last', async () => {
+  it('stops the simulator first, the shim after the gateways that switch it, and brokers and store last', async () => {
     await run.stop();
     const order = notes().flatMap((note) => (note.startsWith('stop ') ? [note.slice(5)] : []));
-    expect(order.slice(0, 2).sort()).toEqual(['shim', 'sim']);
-    expect(order.slice(2, 4).sort()).toEqual(['console', 'gateway']);
+    expect([order[0], order[3]]).toEqual(['sim', 'shim']);
+    expect(order.slice(1, 3).sort()).toEqual(['console', 'gateway']);
     expect(order.slice(4).sort()).toEqual(['broker', 'store']);
   });
 });
