@@ -445,7 +445,10 @@ export const ERROR_CODES = {
   },
 
   // alerts
-  ALERT_RULE_INVALID: { what: 'The alert rule or silence is invalid.', remedy: 'See `lattice alert add --help`.' },
+  ALERT_RULE_INVALID: {
+    what: 'The condition, alert rule or silence is invalid.',
+    remedy: 'See `lattice alert add --help` or `lattice automation add --help`.',
+  },
   ALERT_RULE_EXISTS: {
     what: 'An alert rule of this name exists.',
     remedy: 'Choose another name, or add `--replace`.',
