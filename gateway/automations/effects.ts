@@ -19,6 +19,8 @@ import { Outages } from './outages.ts';
 
 const EXPIRY_S = 5;
 const REDIAL_MS = 2_000;
+/** A broker keeps the last list of switches that it got, which may be from a gateway that had not caught up. */
+const RELIST_MS = 10_000;
 
 export interface MeshEffectsOptions {
   site: string;
@@ -62,7 +64,7 @@ export class MeshEffects implements Effects {
     const { brokers, clock } = this.#options;
     const list = this.#switchList();
     const userProperties = { switch: list, ...(!this.#options.canIngest() && { reports: '1' }) };
-    const listed = JSON.stringify(userProperties);
+    const listed = JSON.stringify([userProperties, Math.floor(clock.monotonicMs() / RELIST_MS)]);
     for (const link of this.#links.values()) {
       if (!link.client.connected || link.listed === listed) continue;
       link.listed = listed;
