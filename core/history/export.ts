@@ -22,6 +22,8 @@ interface MetricFacts {
   unit?: string | undefined;
   /** From the user or the device. Default: guessed from the name. */
   kind?: NumberKind | undefined;
+  /** Whether `kind` is a guess too, which the readings may contradict. */
+  isGuess?: boolean | undefined;
 }
 
 export interface ExportSite {
@@ -136,11 +138,10 @@ function columnsOf(request: ExportRequest, site: ExportSite, device: string, fie
     const isOverridden = request.counter === (own === 'measurement');
     const asked = request.kind ?? (isOverridden ? (request.counter ? counterKindOf(name) : 'measurement') : undefined);
     const kind = asked ?? own;
+    const isGuess = asked === undefined && (facts.isGuess || facts.kind === undefined);
     if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
     // A metric that has both numbers and text keeps them apart, under the name of the text's field.
-    return [
-      { field, metric: fields.has(name) ? field : name, unit, kind, isGuess: (asked ?? facts.kind) === undefined },
-    ];
+    return [{ field, metric: fields.has(name) ? field : name, unit, kind, isGuess }];
   });
 }
 
@@ -159,9 +160,10 @@ async function* aggregated(
     return;
   }
   const query = { ...series, kind, periods, timeZone, calibrations: calibrations?.(device, field) };
-  let isContradicted = false;
+  let [isHidden, isDoubtful] = [false, false];
   for await (const { fromMs, amount, exported, notes } of consumptionOf(source, query)) {
-    isContradicted ||= amount === null || notes.has('doubtful');
+    isHidden ||= amount === null;
+    isDoubtful ||= notes.has('doubtful');
     const flows = amount === null || exported === undefined ? [null, null] : [amount + exported, exported].map(rounded);
     yield [
       fromMs,
@@ -178,14 +180,14 @@ async function* aggregated(
       null,
     ];
   }
-  if (isContradicted && warnings.length < WARNINGS_MAX) warnings.push(kindWarning(series));
+  if ((isHidden || isDoubtful) && warnings.length < WARNINGS_MAX) warnings.push(kindWarning(series, isHidden));
 }
 
-function kindWarning({ device, metric, isGuess }: Column & FieldRange): string {
+function kindWarning({ device, metric }: Column & FieldRange, isHidden: boolean): string {
   // A name that a shell would interpret is not offered for pasting.
   const names = /^\w[\w./-]* \w[\w./-]*$/.test(`${device} ${metric}`) ? `${device} ${metric}` : 'DEVICE METRIC';
   return (
-    `${JSON.stringify(metric)} of ${JSON.stringify(device)} falls too often for a rising total, so its consumption is ${isGuess ? 'not shown' : 'doubtful'}. ` +
+    `${JSON.stringify(metric)} of ${JSON.stringify(device)} does not behave like a meter's total, so its consumption is ${isHidden ? 'not shown' : 'doubtful'}. ` +
     `Run \`lattice metric set ${names} --kind KIND\` with amount (per interval), net (may fall), daily, total or measurement.`
   );
 }

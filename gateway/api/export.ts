@@ -101,18 +101,25 @@ export async function isStoredNumber(access: StoreAccess, device: string, metric
   }
 }
 
+/** A metric's unit and kind, from its device's entry and the user's setting. */
+export function factsOf(
+  metric: string,
+  { units, roles, kinds, meta }: Partial<DeviceEntry> = {},
+  setting?: MetricSetting,
+): ReturnType<ExportSite['describe']> {
+  const own = <T>(all: Record<string, T> = {}): T | undefined => (Object.hasOwn(all, metric) ? all[metric] : undefined);
+  const hasOtherRole = (own(roles) ?? 'counter') !== 'counter';
+  const kind = own(kinds) ?? statedKindOf(metric, setting, hasOtherRole ? 'measurement' : undefined);
+  // A Modbus device declares nothing itself, and its map makes a counter of any energy unit.
+  const isModbus = meta?.poll !== undefined && !/^https?:/i.test(meta.poll.source);
+  return { unit: own(units) ?? setting?.unit, kind, isGuess: isModbus && statedKindOf(metric, setting) === undefined };
+}
+
 async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
   const { timeZone, calibrations, clock } = api;
   const { source, readers } = openSource(api);
-  const describe: ExportSite['describe'] = (device, metric) => {
-    const { units, roles, kinds } = api.device(device) ?? {};
-    const own = <T>(all: Record<string, T> = {}): T | undefined =>
-      Object.hasOwn(all, metric) ? all[metric] : undefined;
-    const setting = api.setting(device, metric);
-    const hasOtherRole = (own(roles) ?? 'counter') !== 'counter';
-    const kind = own(kinds) ?? statedKindOf(metric, setting, hasOtherRole ? 'measurement' : undefined);
-    return { unit: own(units) ?? setting?.unit, kind };
-  };
+  const describe: ExportSite['describe'] = (device, metric) =>
+    factsOf(metric, api.device(device), api.setting(device, metric));
   try {
     const nowMs = clock.wallMs();
     for await (const event of exportEvents(request, { timeZone, describe, calibrations, source, nowMs })) {

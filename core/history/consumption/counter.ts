@@ -6,7 +6,7 @@
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
 import { type Glitch, glitchAtFall, glitchAtLeap, jitterMax, type Surroundings } from './glitches.ts';
-import { doubtOf, mergeDoubts, type Verdict, verdictAround } from './kind-check.ts';
+import { doubtOf, mergeDoubts, type Verdict, verdictAround, verdictOfLevel } from './kind-check.ts';
 import { isLikePrevious, readStep } from './steps.ts';
 import {
   type Doubt,
@@ -187,6 +187,14 @@ export class Counter {
       if (rise > 0 && first.value <= usual) point.note = 'estimated';
       return;
     }
+    const mayContinue = hasSlept && last.value > 0 && rise >= 0 && (following ?? first).value > last.value;
+    if (mayContinue && this.#continuesYesterday(last, rise > 0 ? first : (following as Sample))) {
+      this.#isRestartDue = true;
+      if (this.#dayAt(last.timeMs).toMs === fromMs)
+        this.#kept.push({ timeMs: fromMs, value: last.value, run: last.run });
+      this.#accept().note = 'estimated';
+      return;
+    }
     // Whole days without a reading are unknown, and so is the rest of a day whose readings end in mid-rise.
     const lastDayEndMs = this.#dayAt(last.timeMs).toMs;
     const [before, run] = [this.#kept.at(-2) ?? last, last.run + 1];
@@ -202,7 +210,17 @@ export class Counter {
     if (isRepeated || isTakenBack) {
       this.#next += following === undefined ? today.length : today.indexOf(following);
       this.#kept.push({ timeMs: first.timeMs, value: 0, run, note: 'glitch' });
-    } else if (rise === 0) this.#accept().note = 'estimated';
+    } else if (rise === 0 || (mayContinue && today.length > 1)) this.#accept().note = 'estimated';
+  }
+
+  /** Whether a morning's first new value is an ordinary step from yesterday's total, and too high to have been reached from 0. */
+  #continuesYesterday(last: Point, next: Sample): boolean {
+    const { fromMs } = this.#dayAt(last.timeMs);
+    const woke = this.#kept.findLastIndex(({ timeMs }) => timeMs <= fromMs) + 1;
+    if (this.#kept.length - woke < 3) return false;
+    const timeMs = (this.#kept[woke] as Point).timeMs - fromMs + this.#dayAt(next.timeMs).fromMs;
+    const usual = usualChange(this.#pace(), { timeMs, value: 0 }, next);
+    return next.value > 2 * usual && next.value - last.value <= Math.min(2 * usual, last.value / 2);
   }
 
   #count(): void {
@@ -212,15 +230,19 @@ export class Counter {
     const [amount, found] = readStep(this.#kept, at, this.#isNet, Math.abs(this.#options.scale ?? 1));
     to.note = found ?? to.note ?? (to.value === from.value ? this.#noteOfStandstill(at) : undefined);
     const period = Math.floor(to.timeMs / CHECK_MS);
-    if (!this.#isNet && this.#check?.period !== period)
-      this.#check = { period, verdict: verdictAround(this.#kept, at) };
+    if (this.#check?.period !== period) {
+      this.#check = { period, verdict: this.#isNet ? undefined : verdictAround(this.#kept, at) };
+      if (this.#options.days === undefined) this.#check.verdict ??= verdictOfLevel(this.#kept, at, this.#isNet);
+    }
+    const { verdict } = this.#check;
     this.#emit({
       fromMs: from.timeMs,
       toMs: to.timeMs,
       amount,
       factor: to.factor,
       note: to.note,
-      verdict: this.#check?.verdict,
+      // Zeros come to the same for every kind.
+      verdict: verdict === 'unproven' && (to.value === 0 || to.note !== undefined) ? undefined : verdict,
     });
   }
 

@@ -1,10 +1,10 @@
 /* Checks that a metric behaves like a rising total, which falls rarely and then far. Amounts and net meters fall as they rise. */
 import type { Glitch } from './glitches.ts';
 import { isNearZero } from './steps.ts';
-import { type Doubt, isInWindow, type Point, type Sample } from './window.ts';
+import { type Doubt, isCollapse, isInWindow, type Point, type Sample } from './window.ts';
 
-/** `unlikely` is enough to reject a guess. `falling` also contradicts a user or a device. */
-export type Verdict = 'unlikely' | 'falling' | undefined;
+/** `unlikely` is enough to reject a guess. `falling` also contradicts a user or a device. `unproven` fits amounts as well as a total. */
+export type Verdict = 'unlikely' | 'falling' | 'unproven' | undefined;
 
 /** A guess is rejected if the doubts in a window weigh this much, and their falls come to this share of the rises. */
 const WEIGHT_MIN = 3;
@@ -13,6 +13,8 @@ const SHARE_MIN = 0.1;
 const DESCENT_MIN = 6;
 /** Falls up to this fraction of the total may be noise. */
 const NOISE = 0.002;
+/** A constant up to this value may be a steady load's amount. A larger one is taken for an idle meter. */
+const CONSTANT_MAX = 2;
 
 export interface Fall {
   /** The accepted points, up to the one before the fall. */
@@ -69,6 +71,29 @@ export function verdictAround(points: readonly Point[], center: number): Verdict
   // A few amounts have few falls, but they vary by much of their size, and fall as far as they rise.
   if (weight > 1 && fallen >= risen && risen > (points[center] as Point).value / 10) return 'unlikely';
   return weight >= WEIGHT_MIN && share >= SHARE_MIN ? 'unlikely' : undefined;
+}
+
+/** A total soon outgrows its steps, whereas amounts stay within a few steps of 0. */
+export function verdictOfLevel(points: readonly Point[], center: number, isNet: boolean): Verdict {
+  let [top, stepMax, risen, fallen, falls, steps, days] = [0, 0, 0, 0, 0, 0, 0];
+  for (const side of [-1, 1]) {
+    for (let at = center + Math.max(0, side); at > 0 && isInWindow(points, center, at); at += side) {
+      const [from, to] = [points[at - 1] as Point, points[at] as Point];
+      const change = to.value - from.value;
+      if (to.value < 0) return undefined;
+      top = Math.max(top, from.value, to.value);
+      stepMax = Math.max(stepMax, change);
+      risen += Math.max(0, change);
+      days += (to.timeMs - from.timeMs) / 86_400_000;
+      steps++;
+      if (change < 0) falls++;
+      if (change < 0 && !isCollapse(from, to)) fallen -= change;
+    }
+  }
+  if (falls === 0) return top > 0 && steps < 8 && top <= (3.5 * stepMax || CONSTANT_MAX) ? 'unproven' : undefined;
+  // A net meter does not keep losing a quarter of its total in a day, or a fiftieth in a step.
+  const fallenMax = top * Math.min(Math.max(1, days) / 4, steps / 50);
+  return isNet && falls > 1 && fallen > Math.max(fallenMax, risen / 4) ? 'falling' : undefined;
 }
 
 /** The doubts of points that are removed as a glitch pass to the point after it. */

@@ -39,11 +39,14 @@ export async function* countTotals(
 ): AsyncGenerator<Consumption> {
   let open: Consumption | undefined;
   let untilMs = Number.NEGATIVE_INFINITY;
+  let spacingMs = Number.POSITIVE_INFINITY;
   const finished = (period: Consumption): Consumption =>
     period.amount === null ? { ...period, notes: new Set(['unknown-kind']) } : period;
   for await (const usages of usagesOf(pages, options)) {
     for (const { fromMs, toMs, amount, factor = 1, note, verdict } of usages) {
-      untilMs = toMs;
+      // A net meter's day may come to little, so even a few missing readings at midnight matter.
+      const gapsPerDay = options.isNet && toMs - fromMs > 1.5 * spacingMs ? 48 : 12;
+      [untilMs, spacingMs] = [toMs, toMs - fromMs];
       if (toMs < range.fromMs || (toMs === fromMs && amount === 0 && note === undefined)) continue;
       const endMs = Math.min(Math.max(toMs, fromMs + 1), range.toMs);
       for (let atMs = Math.max(fromMs, range.fromMs); atMs < endMs; atMs = open.toMs) {
@@ -53,14 +56,15 @@ export async function* countTotals(
           open = { ...period, amount: 0, notes: new Set(atMs > period.fromMs ? ['partial'] : []) };
         }
         const share = toMs === fromMs ? 1 : (Math.min(toMs, open.toMs) - atMs) / (toMs - fromMs);
-        if (verdict !== undefined && options.isGuess) open.amount = null;
+        if (verdict !== undefined && verdict !== 'unproven' && options.isGuess) open.amount = null;
         if (open.amount !== null) open.amount += amount * share * factor;
         if (options.isNet) open.exported = (open.exported ?? 0) + Math.max(0, -amount * share * factor);
         if (verdict === 'falling') open.notes.add('doubtful');
+        if (verdict === 'unproven' && amount === 0 && (options.isGuess || options.isNet)) open.notes.add('doubtful');
         if (factor !== 1 && amount !== 0) open.notes.add('old-scale');
         if (note !== undefined) open.notes.add(note);
         // A net meter may have turned within a gap, so its import and export are uncertain even inside one period.
-        const gapMsMax = (open.toMs - open.fromMs) / (periods.widthMs >= DAY_MS && share < 1 ? 12 : 4);
+        const gapMsMax = (open.toMs - open.fromMs) / (periods.widthMs >= DAY_MS && share < 1 ? gapsPerDay : 4);
         if ((share < 1 || options.isNet) && amount !== 0 && toMs - fromMs > gapMsMax) open.notes.add('estimated');
       }
     }

@@ -6,7 +6,22 @@ import { expect, it, onTestFinished } from 'vitest';
 import { bulkWork } from '../../../core/process/index.ts';
 import { storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { exportRoutes } from '../../../gateway/api/export.ts';
+import { exportRoutes, factsOf } from '../../../gateway/api/export.ts';
+import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
+import { consumption, HOUR_MS, type Reading, START_MS } from '../../core/history/consumption/site.ts';
+
+it.each([
+  ['tcp://meter', -1, undefined, null],
+  ['tcp://meter', 1, undefined, 19],
+  ['tcp://meter', -1, 'total', 0],
+  ['http://meter', -1, undefined, 0],
+] as const)('a counter from %s with steps of %d, set to %s, gives %s', async (source, step, kind, amount) => {
+  const meta = { poll: { source } } as NonNullable<DeviceEntry['meta']>;
+  const describe = () => factsOf('grid', { meta, kinds: { grid: 'total' } }, kind && { kind });
+  const readings = Array.from({ length: 20 }, (_, at): Reading => [START_MS + at * HOUR_MS, 9_000 + at * step]);
+  const { amounts, warning } = await consumption(readings, { metric: 'grid', describe });
+  expect([amounts, warning.includes('--kind')]).toEqual([[amount], step < 0]);
+});
 
 it.each(['ends', 'fails', 'loses its client'])('counts as bulk work until it %s', async (outcome) => {
   const store = createServer().listen(0, '127.0.0.1');

@@ -39,7 +39,7 @@ const NOTES: Record<string, string> = {
   jitter: 'small falls were ignored',
   jump: 'a jump was not counted',
   steep: 'includes an unusually large step',
-  doubtful: 'doubtful, as the meter keeps falling',
+  doubtful: 'doubtful, as this may not be a meter reading',
   'old-scale': 'counted with an earlier scale',
 };
 

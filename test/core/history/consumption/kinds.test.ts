@@ -130,6 +130,50 @@ describe('a total whose kind is guessed', () => {
   });
 });
 
+describe('amounts that are read as a total', () => {
+  it.each<[Options['kind'], number[]]>([
+    [undefined, [0, ...repeated(40, 0.2)]],
+    [undefined, repeated(40, 0.2)],
+    [undefined, [...repeated(20, 200), ...repeated(20, 300)]],
+    ['net', [0, ...repeated(40, 0.2)]],
+    ['net', caseOf('half-hourly').map(([, value]) => value)],
+    ['net', repeated(8, 0.3, 0.31, 0.29, 0.3, 0.32, 0.28)],
+    ['net', series(48, (at) => 300 + 200 * Math.sin(at / 7.6))],
+  ])('are doubtful (kind %s, case %#)', async (kind, values) => {
+    const { days, warning } = await consumption(timed(values), { kind });
+    expect(days).toMatchObject([{ amount: expect.any(Number), note: expect.stringContaining('doubtful') }]);
+    expect(warning).toMatch(/is doubtful.*--kind/);
+  });
+
+  it.each<[Options['kind'], number]>([
+    [undefined, 8_100],
+    [undefined, 0],
+    ['net', 8_100],
+    ['total', 0.2],
+  ])('differ from an idle meter (kind %s, at %d)', async (kind, value) => {
+    expect((await consumption(timed(repeated(600, value)), { kind })).days[1]).toMatchObject({ amount: 0, note: '' });
+  });
+});
+
+it("notes a net meter's short gap across midnight", async () => {
+  const hours = series(200, (at) => at / 2).filter((hour) => Math.abs(hour - 48) >= 1);
+  const { days } = await consumption(
+    timed(
+      hours.map((hour) => 900 + hour),
+      hours,
+    ),
+    { kind: 'net' },
+  );
+  expect(days.slice(1, 4).map(({ note }) => note)).toEqual(['estimated', 'estimated', '']);
+});
+
+it.each([0, 0.1, 1])('counts the rise of a daily total that never restarts, and wakes up %d higher', async (rise) => {
+  const values = [0, 3, 6, 9, 12, 12 + rise, 14, 16, 18, 19, 19 + rise, 21, 22, 23, 24];
+  const hours = series(15, (at) => 24 * Math.floor(at / 5) + 8 + 2 * (at % 5));
+  const { amounts, days } = await consumption(timed(values, hours), { metric: 'energy_today' });
+  expect([amounts, days[1]?.note]).toEqual([[12, 7, 5], 'estimated']);
+});
+
 describe('a daily total', () => {
   it.each<[string, number[], number[], number]>([
     ['repeats yesterday several times', [32, 32.1, 32.2, 32.3, 33, 36, 40], [12, 12, 12, 12, 0.5, 4, 7], 7],

@@ -8,7 +8,7 @@ export const DAY_MS = 24 * HOUR_MS;
 export const START_MS = Date.parse('2026-03-02T00:00Z');
 export type Reading = [timeMs: number, value: number, raw?: number];
 
-export interface Options extends Pick<ExportSite, 'calibrations'> {
+export interface Options extends Partial<Pick<ExportSite, 'calibrations' | 'describe'>> {
   metric?: string | undefined;
   kind?: NumberKind | undefined;
   /** Only hour rollups are left. */
@@ -59,7 +59,7 @@ export async function consumption(
     source: sourceOf(readings, metric, isExpired),
     timeZone: 'UTC',
     nowMs: 0,
-    describe: () => ({ kind }),
+    describe: rest.describe ?? (() => ({ kind })),
   };
   const events = await collect(exportEvents({ every: '1d', onlyCounters: true, ...request }, site));
   const days = events
