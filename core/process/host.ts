@@ -18,7 +18,7 @@ export interface Service {
 }
 
 /** A standalone process exits with code 1 if stopping takes longer. A supervising parent applies a shorter deadline. */
-const STOP_TIMEOUT_MS = 4_000;
+const STOP_TIMEOUT_MS = 8_000;
 
 /**
  * Runs a service as this process and reports readiness to the parent. Stops on SIGINT, SIGTERM, the service's own end, or the
