@@ -62,6 +62,7 @@ export class MeshEffects implements Effects {
 
   use(isNeeded: boolean): boolean {
     const { brokers, clock } = this.#options;
+    if (!this.#options.canIngest()) this.outages.noteRefusal(clock.wallMs());
     const list = this.#switchList();
     const userProperties = { switch: list, ...(!this.#options.canIngest() && { reports: '1' }) };
     const listed = JSON.stringify([userProperties, Math.floor(clock.monotonicMs() / RELIST_MS)]);

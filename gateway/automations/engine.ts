@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
-import { type Clock, type ClockStep, delay, type Timer } from '../../core/time/index.ts';
+import { type Clock, type ClockStep, delay, type Span, type Timer } from '../../core/time/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import { Actor, logged, type Round } from './core/actor.ts';
 import type { Directory } from './core/condition.ts';
@@ -10,6 +10,7 @@ import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
 import { Inputs } from './core/inputs.ts';
 import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
 import { type Output, type Snapshot, Table } from './core/table.ts';
+import type { Outages } from './outages.ts';
 import { fromStored } from './rule-book.ts';
 
 const CHANNEL = 'automations';
@@ -33,17 +34,20 @@ const REPORT_MS = 60_000;
 export interface Saved extends Snapshot {
   wallMs: number;
   rules: Rule[];
+  refusals?: Span[];
 }
 
 interface Frame extends Snapshot, Beat {
   /** The sender ticks, and expects beats. */
   isAwake: boolean;
   digest: number;
+  refusals?: Span[];
   wallMs: number;
 }
 
 /** Sends commands once, or not at all: nothing may be queued. */
 export interface Effects {
+  outages: Outages;
   /** Connects or disconnects, and returns whether commands can be sent. */
   use(isNeeded: boolean): boolean;
   /** Resolves with the state that a GPIO output replied (null without a reply), and with undefined for other switches. */
@@ -148,6 +152,7 @@ export class Engine {
       }
     });
     if (saved === undefined) return;
+    this.#options.effects.outages.merge(saved.refusals ?? [], clock.wallMs());
     // Only the wall clock can measure the downtime. If it went back, the age of the inputs is unknown.
     const downMs = clock.wallMs() - saved.wallMs;
     const isKnown = downMs > -SILENCE_MS;
@@ -248,6 +253,7 @@ export class Engine {
     const isLate = transitMs > SILENCE_MS;
     if (!isLate || frame.isActing) this.election.hear(peer, frame, nowMs);
     if (isLate) return;
+    this.#options.effects.outages.merge(frame.refusals ?? [], this.#options.clock.wallMs());
     if (this.table.merge(frame, nowMs - Math.max(0, transitMs))) {
       void this.#save();
       this.#changed();
@@ -266,6 +272,7 @@ export class Engine {
       isActing,
       isAwake: this.#tickedMs !== undefined,
       digest: this.table.digest,
+      refusals: this.#options.effects.outages.refusals,
       wallMs: this.#options.clock.wallMs(),
     };
     const bytes = Buffer.from(JSON.stringify(frame));
@@ -397,7 +404,13 @@ export class Engine {
     this.#saving = this.#saving
       .then(() => {
         this.#isSaveQueued = false;
-        return save({ ...this.table.snapshot(this.nowMs()), wallMs: clock.wallMs(), rules: [...this.rules.values()] });
+        const { refusals } = this.#options.effects.outages;
+        return save({
+          ...this.table.snapshot(this.nowMs()),
+          wallMs: clock.wallMs(),
+          rules: [...this.rules.values()],
+          refusals,
+        });
       })
       .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the state of automations'));
     return this.#saving;

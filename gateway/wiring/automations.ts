@@ -88,10 +88,7 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     isTimeKnown: () => !['implausible', 'behind'].includes(timeTrust.doubt() ?? ''),
     directory: {
       ...directory,
-      entry: (device) => {
-        if (readings.fault !== undefined) effects.outages.noteRefusal(clock.wallMs());
-        return effects.outages.apply(directory.entry(device));
-      },
+      entry: (device) => effects.outages.apply(directory.entry(device)),
     },
     effects,
     save: (saved) => writeMirrored(path, JSON.stringify(saved)),

@@ -170,6 +170,23 @@ describe('a contact', () => {
     expect(site.toggles).toEqual([true, false]);
   });
 
+  test('goes stale after another gateway refused readings, also through a restart, until it is heard', async () => {
+    await start({ when: 'contact == true', devices: ['door'], staleMs: 10_000 }, 2);
+    site.send('door', { contact: true });
+    site.update('door', { availability: 'online' });
+    await site.pass(40_000);
+    expect([site.toggles, site.actors]).toEqual([[true], ['gateway-1']]);
+    site.nodes.get('gateway-2')?.outages.noteRefusal(site.clock.wallMs());
+    await site.pass(11_000);
+    for (const name of ['gateway-1', 'gateway-2']) site.kill(name);
+    site.boot('gateway-1');
+    await site.pass(20_000);
+    expect(site.toggles).toEqual([true, false]);
+    site.send('door', { contact: true });
+    await site.pass(40_000);
+    expect(site.isOn).toBe(true);
+  });
+
   test('without availability holds while its device sends anything', async () => {
     await startClosed();
     for (let count = 0; count < 10; count++) await site.hold(35, 5_000).then(() => site.send('door', { battery: 90 }));

@@ -20,3 +20,9 @@ it('doubts a device from the first refusal that may have hit it, however many fo
   for (let minute = 1; minute < 300; minute++) outages.noteRefusal(minute * 60_000);
   expect(outages.apply(door(0))).toEqual(doubted(1_000));
 });
+
+it('does not doubt for ever after the clock was set back', () => {
+  const outages = new Outages();
+  outages.merge([[9e9, 9e9 + 1]], 1_000);
+  expect([0, 1_500].map((ms) => outages.apply(door(ms)))).toEqual([doubted(999), door(1_500)]);
+});

@@ -5,6 +5,7 @@ import type { MetricValue } from '../../../core/protocol/index.ts';
 import { type Clock, type Timer, VirtualClock } from '../../../core/time/index.ts';
 import { actionText } from '../../../gateway/automations/actions.ts';
 import { AutomationService, Engine, RuleBook, type Saved, Tap } from '../../../gateway/automations/index.ts';
+import { Outages } from '../../../gateway/automations/outages.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 import { type DeviceEntry, DeviceRegistry } from '../../../gateway/devices/registry/index.ts';
@@ -18,6 +19,7 @@ export const FAN = { name: 'fan', when: 'temperature > 30', devices: ['greenhous
 interface Node {
   engine: Engine;
   tap: Tap;
+  outages: Outages;
   book: RuleBook;
   table: SeriesTable;
   registry: DeviceRegistry;
@@ -230,7 +232,12 @@ export class Site {
 
   boot(name: string, { hasQuorum = true } = {}): void {
     const table = new SeriesTable();
-    const node = { stopped: new AbortController(), table, registry: new DeviceRegistry(table, {}) } as Node;
+    const node = {
+      stopped: new AbortController(),
+      outages: new Outages(),
+      table,
+      registry: new DeviceRegistry(table, {}),
+    } as Node;
     const { signal } = node.stopped;
     const originMs = this.nowMs - (++this.#boots % 3) * 50_000_000;
     const whenRunning = (of: Node, callback: () => void): unknown =>
@@ -243,7 +250,7 @@ export class Site {
     const log = pino({ level: 'warn' }, { write: (line) => this.errors.push(line) });
     const isUp = (peer: string): boolean => this.nodes.has(peer) && this.partition === undefined;
     const directory = {
-      entry: (device: string) => this.devices.get(device),
+      entry: (device: string) => node.outages.apply(this.devices.get(device)),
       entries: () => this.devices.values(),
       locationOf: (device: string) => (device.startsWith('bed') ? 'Tunnel' : undefined),
       ownName: (device: string) =>
@@ -258,6 +265,7 @@ export class Site {
       if (isOn !== undefined) this.setRelay(isOn);
     };
     const effects: ConstructorParameters<typeof Engine>[0]['effects'] = {
+      outages: node.outages,
       use: (isNeeded) => isNeeded && this.hasBroker,
       switch: async ({ ownName, commands }, isOn) => {
         if (ownName === 'plug') command(isOn);
