@@ -11,12 +11,18 @@ const GAP_PAUSES = 3.5;
 /** Nearby pauses are those within this time, and two more on each side. */
 const NEAR_MS = 30 * 60_000;
 const NEAR_EXTRA = 2;
+/** A load is idle at this share of an adjacent reading above `LOAD_MIN`, which no air temperature or percentage reaches. */
+const IDLE_SHARE = 0.002;
+const LOAD_MIN = 150;
+const IDLE_MS_MAX = 25 * 3_600_000;
 
 export interface Hold {
   summary: Summary;
   /** When its last value stops counting. */
   untilMs: number;
   isUneven: boolean;
+  /** Whether it is held through a silence that could also be an outage. */
+  isAssumed: boolean;
 }
 
 /** Whether the rate of readings changes around a summary, so that its own are probably not evenly spaced. */
@@ -36,12 +42,16 @@ export async function* holdsOf(pages: AsyncIterable<Summary[]> | Summary[][], no
   let done = 0;
   const take = (end: number): Hold[] => {
     const holds: Hold[] = [];
-    for (; done < end; done++)
+    for (; done < end; done++) {
+      const dueMs = holdEndMs(all, done, nowMs);
+      const untilMs = Math.max(dueMs, idleEndMs(all, done, nowMs) ?? dueMs);
       holds.push({
         summary: all[done] as Summary,
-        untilMs: holdEndMs(all, done, nowMs),
+        untilMs,
+        isAssumed: untilMs > dueMs,
         isUneven: isUneven(all, done),
       });
+    }
     return holds;
   };
   for await (const page of pages) {
@@ -68,6 +78,14 @@ function holdEndMs(all: Summary[], at: number, nowMs: number): number {
   // Before a gap, a reading counts until the next one was due.
   if (summary.count > 1) return summary.timeMs + summary.widthMs;
   return lastMs + Math.min(usualMs, at > 0 ? pauseMsAfter(all, at - 1) : usualMs);
+}
+
+/** A plug that reports only on change is silent while its load is off, so an idle reading holds for up to a day. */
+function idleEndMs(all: Summary[], at: number, nowMs: number): number | undefined {
+  const { timeMs, last, max } = all[at] as Summary;
+  const load = Math.max(all[at - 1]?.max ?? 0, max, all[at + 1]?.max ?? 0);
+  if (load <= LOAD_MIN || Math.abs(last) > IDLE_SHARE * load) return undefined;
+  return Math.min(all[at + 1]?.timeMs ?? nowMs, timeMs + IDLE_MS_MAX);
 }
 
 function firstNear(all: Summary[], at: number): number {

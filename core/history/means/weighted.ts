@@ -64,7 +64,7 @@ export async function* weightedMeans(
 }
 
 /** A summary counts with its mean for its width, and then with its last value. */
-function integrate(totals: Totals, { summary, untilMs, isUneven }: Hold): void {
+function integrate(totals: Totals, { summary, untilMs, isUneven, isAssumed }: Hold): void {
   const { timeMs, widthMs, min, max, sum, count, last } = summary;
   const overlapMs = (fromMs: number, toMs: number): number =>
     Math.max(0, Math.min(toMs, untilMs, totals.toMs) - Math.max(fromMs, totals.fromMs));
@@ -72,6 +72,7 @@ function integrate(totals: Totals, { summary, untilMs, isUneven }: Hold): void {
   const [ownMs, heldMs] = [overlapMs(timeMs, endMs), overlapMs(endMs, untilMs)];
   totals.integral += (sum / count - totals.base) * ownMs + (last - totals.base) * heldMs;
   totals.coveredMs += ownMs + heldMs;
+  if (isAssumed && heldMs > 0) totals.isEstimated = true;
   if (endMs > totals.toMs || (ownMs > MINUTE_MS && isUneven && min < max)) totals.isEstimated = true;
 }
 
