@@ -5,6 +5,8 @@ import { type Hold, holdsOf } from './holds.ts';
 
 export const MINUTE_MS = 60_000;
 const PARTIAL_BELOW = 0.99;
+/** A summary hides how long each reading lasted. That matters once their ranges exceed this share of their means. */
+const SPREAD_SHARE_MAX = 0.25;
 
 /** A measurement in one period. `min`, `max` and `count` are those of the period's own readings. */
 export interface PeriodMean extends TimeRange, Pick<Summary, 'min' | 'max' | 'count'> {
@@ -20,6 +22,8 @@ interface Totals extends TimeRange, Pick<Summary, 'min' | 'max' | 'sum' | 'count
   integral: number;
   base: number;
   coveredMs: number;
+  /** The integral of the summaries' ranges, less what `SPREAD_SHARE_MAX` allows. */
+  excess: number;
   isEstimated: boolean;
 }
 
@@ -47,6 +51,7 @@ export async function* weightedMeans(
             integral: 0,
             base: min,
             coveredMs: 0,
+            excess: 0,
             isEstimated: false,
           };
           if (previous !== undefined) integrate(open, previous);
@@ -72,6 +77,7 @@ function integrate(totals: Totals, { summary, untilMs, isUneven, isAssumed }: Ho
   const [ownMs, heldMs] = [overlapMs(timeMs, endMs), overlapMs(endMs, untilMs)];
   totals.integral += (sum / count - totals.base) * ownMs + (last - totals.base) * heldMs;
   totals.coveredMs += ownMs + heldMs;
+  totals.excess += (max - min) * ownMs - SPREAD_SHARE_MAX * (Math.abs(sum / count) * ownMs + Math.abs(last) * heldMs);
   if (isAssumed && heldMs > 0) totals.isEstimated = true;
   if (endMs > totals.toMs || (ownMs > MINUTE_MS && isUneven && min < max)) totals.isEstimated = true;
 }
@@ -79,12 +85,12 @@ function integrate(totals: Totals, { summary, untilMs, isUneven, isAssumed }: Ho
 /** Hides the floating-point error of sums. */
 const rounded = (value: number): number => Number(value.toPrecision(12));
 
-function meanOf({ sum, integral, base, coveredMs, isEstimated, ...period }: Totals): PeriodMean {
+function meanOf({ sum, integral, base, coveredMs, excess, isEstimated, ...period }: Totals): PeriodMean {
   const mean = rounded(coveredMs > 0 ? base + integral / coveredMs : sum / period.count);
   const coverage = Number((coveredMs / (period.toMs - period.fromMs)).toFixed(4));
   const notes: PeriodMean['notes'] = [];
   if (coverage < PARTIAL_BELOW) notes.push('partial');
-  if (isEstimated) notes.push('estimated');
+  if (isEstimated || excess > 0) notes.push('estimated');
   if (mean < rounded(period.min) || mean > rounded(period.max)) notes.push('carried');
   return { ...period, mean, coverage, notes };
 }

@@ -65,7 +65,7 @@ describe.each([
   });
 });
 
-it('marks a mean from hour rollups as estimated only if the rate of readings changed', async () => {
+it('marks a mean from hour rollups as estimated if their rate or values vary', async () => {
   const readings = [
     ...dayWithBurst(START),
     ...steady(START + DAY, DAY, 5 * MINUTE, 0).map(([ms], at): Reading => [ms, at % 2]),
@@ -76,7 +76,7 @@ it('marks a mean from hour rollups as estimated only if the rate of readings cha
     coverage: 1,
     notes: ['estimated'],
   };
-  expect(await exported(series, { toMs: START + 2 * DAY })).toMatchObject([burst, { mean: 0.5, notes: [] }]);
+  expect(await exported(series, { toMs: START + 2 * DAY })).toMatchObject([burst, { mean: 0.5, notes: ['estimated'] }]);
   expect((await charted(series)).overall).toMatchObject(burst);
 });
 
