@@ -13,6 +13,7 @@ const HEAD_LINES = 100;
 /** A column for each minute, and some to spare. */
 const COLUMNS_MAX = 1_600;
 const SERIAL_DATE = /^[3-5]\d{4}$/;
+const DATE_PARTS = [/^(?:year|jahr)$/i, /^(?:month|monat)$/i, /^(?:day|tag)$/i];
 const SUMMARY = /total|\bsum|summe|gesamt|\b(?:min|max|mean|average|avg|peak)/i;
 
 /** A table with a row for each day and a column for each time of day. */
@@ -22,6 +23,19 @@ export interface DayTable extends DayHeader {
   header: CsvRecord;
   dayColumn: number;
   sample: CsvRecord[];
+}
+
+/** The columns of the year, month and day, if the date is split and has no time of day. */
+function dateParts({ cells }: CsvRecord): number[] {
+  const parts = DATE_PARTS.map((heading) => cells.findIndex((cell) => heading.test(cell)));
+  return parts.includes(-1) || cells.some((cell) => /^(?:hour|stunde)$/i.test(cell)) ? [] : parts;
+}
+
+/** Puts a split date, whole, in the column of its day. */
+function joinDate(record: CsvRecord, parts: number[]): CsvRecord {
+  const date = parts.map((at) => cellAt(record.cells, at).padStart(2, '0')).join('-');
+  if (!/^\d{4}-\d\d-\d\d$/.test(date)) return record;
+  return { ...record, cells: record.cells.map((cell, at) => (at === parts[2] ? date : cell)) };
 }
 
 export function findDayTable(head: readonly string[], options: TimeOptions, report: FileReport): DayTable | undefined {
@@ -34,7 +48,8 @@ export function findDayTable(head: readonly string[], options: TimeOptions, repo
       const { cells, line } = header;
       const found = cells.length > COLUMNS_MAX ? undefined : dayHeaderOf(cells);
       if (found === undefined || cells.some(parseDate) || (found.labels === 'numbers' && options.keepNames)) continue;
-      const sample = records.slice(at + 1).filter((row) => row.cells.some(isDay));
+      const rows = records.slice(at + 1).map((row) => joinDate(row, dateParts(header)));
+      const sample = rows.filter((row) => row.cells.some(isDay));
       const named = options.timeColumn
         ? namedColumn(cells, options.timeColumn)
         : findColumn(cells, [...HEADINGS.time, 'day', 'tag']);
@@ -43,7 +58,7 @@ export function findDayTable(head: readonly string[], options: TimeOptions, repo
       const dayColumn = [named ?? [], dated].flat().find((column) => isDay(first[column]));
       const isTimed = (row: CsvRecord): boolean => row.cells.some((cell) => /\d:\d/.test(cell) && !isDay(cell));
       // Numbered columns beside a time of day are a logger's channels.
-      const isLogger = found.labels === 'numbers' && (dated.length === 0 || records.slice(at + 1).some(isTimed));
+      const isLogger = found.labels === 'numbers' && (dated.length === 0 || rows.some(isTimed));
       if (dayColumn === undefined || isLogger) continue;
       for (const above of records.slice(0, at))
         report.warn('skipped text above the header', above.line, above.cells.join(separator));
@@ -62,10 +77,12 @@ export async function unpivotDays(
 ): Promise<Layout> {
   const { separator, headerEnd, header, dayColumn, slots, labels, sample } = table;
   const days = new TimeColumn(cellAt(header.cells, dayColumn), options, report);
-  for await (const records of all) for (const { cells, line } of records) days.survey(cellAt(cells, dayColumn), line);
+  const parts = dateParts(header);
+  const dayOf = (record: CsvRecord): string => cellAt(joinDate(record, parts).cells, dayColumn);
+  for await (const records of all) for (const record of records) days.survey(dayOf(record), record.line);
   days.settle();
   const others = [...header.cells.keys()].filter(
-    (at) => at !== dayColumn && !slots.some(({ column }) => column === at),
+    (at) => at !== dayColumn && !parts.includes(at) && !slots.some(({ column }) => column === at),
   );
   // Keep the columns that may name a meter, a register or a unit.
   const kept = others.filter((at) => {
@@ -91,7 +108,7 @@ export async function unpivotDays(
       cells: [...own, ...kept.map((at) => cellAt(cells, at))],
       width: headings.length,
     });
-    const day = cellAt(cells, dayColumn);
+    const day = dayOf(record);
     const dayMs = days.localMs(day);
     if (dayMs === undefined) {
       if (cells.join() === header.cells.join()) return [{ ...rowOf(), cells: headings }];

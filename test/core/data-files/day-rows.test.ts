@@ -110,3 +110,13 @@ it.each([
 ])('leaves channels and depths as metrics (%#)', async (content) => {
   expect((await read(content)).rows).toHaveLength(2);
 });
+
+it.each([
+  ['year,month,day', '2026,10,13', USUAL, 24],
+  ['Tag,Monat,Jahr', '29,3,2026', SHORT, 23],
+])('reads a date that is split into %s', async (headings, date, start, count) => {
+  const hours = counting(24).map((hour) => `h${hour}`);
+  const { values, timesMs } = await read(`${headings},${hours}\n${date},${counting(count)}`, BERLIN);
+  expect(values).toEqual(counting(count).map((value) => ({ value })));
+  expect(timesMs).toEqual(counting(count).map((n) => Date.parse(start) + (n - 1) * 3_600_000));
+});
