@@ -159,7 +159,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
     expect(files.filter((file) => statSync(file).isFile() && readFileSync(file).includes(secret))).toEqual([]);
     await mesh.up();
     await publish('fridge', { temperature: 6.5 });
-    await expect.poll(wallText, POLL).toContain('6.5');
+    await expect.poll(wallText, POLL).toMatch(/6\.5\s*°C/);
     expect(await wallText()).not.toContain('Not connected');
   });
 
@@ -173,7 +173,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
     api = await logIn(mesh);
     await expect.poll(async () => (await api.send('GET', '/api/boards')).body.boards, POLL).toEqual(boards);
     await publish('fridge', { temperature: 7.5 });
-    await expect.poll(wallText, POLL).toContain('7.5');
+    await expect.poll(wallText, POLL).toMatch(/7\.5\s*°C/);
   });
 
   it('follows a renamed device, and does not show a new one in place of a removed one', async () => {
