@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import type { Random } from '../../../../../core/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../../../../core/time/index.ts';
 import type { CallOptions } from '../../types.ts';
@@ -52,6 +52,8 @@ export class Caller {
     const ended = new AbortController();
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     let isInFlight = false;
+    // A retry that runs into the deadline must not hide why the earlier attempts failed.
+    let earlier = '';
     const attempts = async (): Promise<T> => {
       for (let attempt = 0; ; attempt++) {
         try {
@@ -60,6 +62,8 @@ export class Caller {
         } catch (cause) {
           isInFlight = false;
           const { error, isRetrySafe } = faultOf(cause, what, isWrite);
+          if (error.code === 'COORDINATION_TIMEOUT') error.message += earlier;
+          earlier = ` An earlier attempt failed: ${messageOf(cause)}`;
           const waitMs = backoffMs(attempt, this.#deps.random, RETRY_BACKOFF);
           if (!isRetrySafe || clock.monotonicMs() + waitMs >= deadlineMs) throw error;
           await delay(clock, waitMs, ended.signal);
@@ -74,7 +78,7 @@ export class Caller {
       );
     const onAbort = (): void => giveUp('the call was cancelled.');
     const onClosed = (): void => giveUp('the client was closed.');
-    const timer = clock.setTimer(timeoutMs, () => giveUp(`no response within ${timeoutMs} ms.`));
+    const timer = clock.setTimer(timeoutMs, () => giveUp(`no response within ${timeoutMs} ms.${earlier}`));
     signal?.addEventListener('abort', onAbort, { once: true });
     this.closed.addEventListener('abort', onClosed, { once: true });
     if (signal?.aborted) onAbort();
