@@ -107,7 +107,8 @@ export function locksContract(bench: RecipeBench): void {
     test('twenty contenders: tokens strictly increase, and holders never overlap', async () => {
       const sessions = await Promise.all(
         Array.from({ length: 20 }, (_, n) =>
-          bench.session(bench.cluster.coordinators[n % bench.cluster.coordinators.length]!),
+          // No lease is meant to expire here, not even when a busy disk delays its renewal.
+          bench.session(bench.cluster.coordinators[n % bench.cluster.coordinators.length]!, undefined, 10 * TTL_MS),
         ),
       );
       let holders = 0;

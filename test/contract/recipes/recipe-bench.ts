@@ -25,8 +25,8 @@ export class RecipeBench extends Bench {
   }
 
   /** Opens a session, by default on the first client. */
-  session(coordinator: Coordinator = this.store, deps: RecipeDeps = this.deps): Promise<Session> {
-    return Session.open(coordinator, deps, { ttlMs: TTL_MS });
+  session(coordinator: Coordinator = this.store, deps: RecipeDeps = this.deps, ttlMs = TTL_MS): Promise<Session> {
+    return Session.open(coordinator, deps, { ttlMs });
   }
 
   /** The create revisions of a queue's keys, in ascending order. */
