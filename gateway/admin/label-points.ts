@@ -3,10 +3,10 @@ import { oneLine } from '../../core/command/output.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import type { Coordinator } from '../cluster/coordination/index.ts';
+import { type Coordinator, type Followed, follow } from '../cluster/coordination/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
-import { LABELS_PREFIX, readLabels } from './device-labels.ts';
+import { LABELS_PREFIX, labelIn } from './device-labels.ts';
 
 /** `settle` gathers a burst of changes, and gives each version of a label a second of its own. */
 const INTERVAL_MS = { settle: 2_000, retry: 30_000, rewrite: 3_600_000 };
@@ -14,7 +14,7 @@ const BATCH_POINTS = 1_000;
 
 export interface LabelPointsOptions {
   site: string;
-  group: Pick<Coordinator, 'get' | 'range' | 'watch'>;
+  group: Pick<Coordinator, 'range' | 'watch'>;
   devices: Pick<FleetState['devices'], 'lastSeen' | 'meta'>;
   store: Pick<TimeSeriesStore, 'write'>;
   /** A clock whose wallMs() returns mesh time. */
@@ -24,14 +24,23 @@ export interface LabelPointsOptions {
 
 /** Copies labels and locations to a store, for Grafana, until the signal aborts: all of them hourly, and each change. Never rejects. */
 export async function writeLabelPoints(options: LabelPointsOptions, signal: AbortSignal): Promise<void> {
-  const { site, group, devices, store, clock, log } = options;
+  const { site, devices, store, clock, log } = options;
   let written = new Map<string, string>();
   let rewriteMs = Number.NEGATIVE_INFINITY;
+  let records: Followed['records'] | undefined;
+  let changed = new AbortController();
+  const onLabels = (keys: Followed): void => {
+    records = keys.records;
+    changed.abort();
+  };
+  // Points from an outdated copy would supersede the right ones.
+  void follow(options, { prefix: LABELS_PREFIX }, signal, { unloaded: 'wait', saved: 'wait', current: onLabels });
   while (!signal.aborted) {
     try {
       await delay(clock, INTERVAL_MS.settle, signal);
-      const { revision } = await group.range({ key: LABELS_PREFIX }, { signal });
-      const labels = new Map((await readLabels(group)).labels);
+      if (records === undefined) continue;
+      changed = new AbortController();
+      const labels = new Map([...records].map(([key, { value }]) => [key.slice(LABELS_PREFIX.length), labelIn(value)]));
       const isFull = clock.monotonicMs() >= rewriteMs;
       const seen = isFull ? Array.from(devices.lastSeen(site), ([device]) => device) : [];
       const since = Math.floor(clock.wallMs() / 1_000);
@@ -54,14 +63,7 @@ export async function writeLabelPoints(options: LabelPointsOptions, signal: Abor
       }
       written = current;
       if (isFull) rewriteMs = clock.monotonicMs() + INTERVAL_MS.rewrite;
-      const due = new AbortController();
-      const timer = clock.setTimer(Math.max(0, rewriteMs - clock.monotonicMs()), () => due.abort());
-      const watch = { fromRevision: revision + 1, signal: AbortSignal.any([signal, due.signal]) };
-      try {
-        for await (const { events } of group.watch({ prefix: LABELS_PREFIX }, watch)) if (events.length > 0) break;
-      } finally {
-        timer.cancel();
-      }
+      await delay(clock, Math.max(0, rewriteMs - clock.monotonicMs()), AbortSignal.any([signal, changed.signal]));
     } catch (error) {
       log.debug({ reason: messageOf(error) }, 'failed to write device labels; retrying');
       await delay(clock, INTERVAL_MS.retry, signal);

@@ -1,13 +1,11 @@
 import type { DeviceLabel } from '../../core/protocol/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
-import { LABELS_PREFIX, labelIn, readLabels } from '../admin/index.ts';
-import type { Coordinator } from '../cluster/coordination/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import { LABELS_PREFIX, labelIn } from '../admin/index.ts';
+import { type Coordinator, type Followed, follow } from '../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 
-const RETRY_MS = 500;
-
 export interface DirectoryOptions {
-  group: Pick<Coordinator, 'get' | 'range' | 'watch'>;
+  group: Pick<Coordinator, 'range' | 'watch'>;
   clock: Clock;
   entryOf: (device: string) => DeviceEntry | undefined;
   /** Called for each device whose location has changed. */
@@ -36,36 +34,29 @@ export class Directory {
     return this.#labels.get(device)?.location;
   }
 
-  /** Idempotent. Resolves after the first attempt to read the labels, even if that failed. */
+  /** Idempotent. Resolves after the first attempt to read the current labels, even if that failed. */
   load(): Promise<void> {
     this.#loading ??= new Promise((resolve) => void this.#run(resolve));
     return this.#loading;
   }
 
   async #run(onAttempt: () => void): Promise<void> {
-    const { group, clock, signal } = this.#options;
-    // Starts with this gateway's own copy, so that rules for a location also work after a start without a quorum.
-    const stale = await group.range({ prefix: LABELS_PREFIX }, { consistency: 'serializable', signal }).catch(() => {});
-    for (const { key, value } of stale?.keyValues ?? []) this.#set(key.slice(LABELS_PREFIX.length), labelIn(value));
-    while (!signal.aborted) {
-      try {
-        const { revision } = await group.range({ key: LABELS_PREFIX }, { signal });
-        const labels = new Map((await readLabels(group)).labels);
-        for (const device of [...this.#labels.keys(), ...labels.keys()]) this.#set(device, labels.get(device));
+    const apply = ({ records, changed }: Followed): void => {
+      for (const key of changed) {
+        const stored = records.get(key);
+        this.#set(key.slice(LABELS_PREFIX.length), stored && labelIn(stored.value));
+      }
+    };
+    await follow(this.#options, { prefix: LABELS_PREFIX }, this.#options.signal, {
+      unloaded: onAttempt,
+      // With the saved labels, rules for a location also work after a start without a quorum.
+      saved: (keys) => (keys.isReload ? apply(keys) : onAttempt()),
+      current: (keys) => {
+        apply(keys);
         this.isLoaded = true;
         onAttempt();
-        for await (const { events } of group.watch({ prefix: LABELS_PREFIX }, { fromRevision: revision + 1, signal })) {
-          for (const event of events) {
-            const { key, value } = event.type === 'put' ? event.keyValue : { key: event.key, value: undefined };
-            this.#set(key.slice(LABELS_PREFIX.length), value === undefined ? undefined : labelIn(value));
-          }
-        }
-      } catch {
-        // There is no quorum, or the watch was compacted. The labels stay as they are until the retry.
-      }
-      onAttempt();
-      await delay(clock, RETRY_MS, signal);
-    }
+      },
+    });
     onAttempt();
   }
 

@@ -136,10 +136,11 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     const { gateway, group, mirror, clock, log } = this.#options;
     const shared = new Mirror(this.#options);
     const done = new AbortController();
-    const loaded = await shared.read(signal);
-    void shared.run(AbortSignal.any([signal, done.signal]), () => {}, loaded);
-    this.#switchTo('merging');
     try {
+      await new Promise<void>((resolve, reject) => {
+        void shared.run(AbortSignal.any([signal, done.signal]), resolve, reject).then(() => reject(signal.reason));
+      });
+      this.#switchTo('merging');
       const committer = new Committer(group, shared);
       for (const change of mergeChanges({ gateway, base, local: mirror, shared })) {
         for (let conflicts = 0; ; conflicts++) {

@@ -17,8 +17,9 @@ interface Queued {
 interface Batch {
   id: string;
   items: Queued[];
-  /** The KV revision of the batch's write. */
+  /** The KV revision of the batch's write, and the mirror's `loads` at that time. */
   revision?: number;
+  loads?: number;
 }
 
 export interface InboxWriterOptions {
@@ -93,7 +94,7 @@ export class InboxWriter {
         },
         { signal },
       );
-      this.#written.push({ ...batch, revision });
+      this.#written.push({ ...batch, revision, loads: mirror.loads });
       this.#writing = undefined;
     }
   }
@@ -105,7 +106,7 @@ export class InboxWriter {
   forgetApplied(): void {
     const { mirror } = this.#options;
     this.#written = this.#written.filter((batch) => {
-      if (mirror.revision < (batch.revision ?? 0)) return true;
+      if (mirror.loads === batch.loads && mirror.revision < (batch.revision ?? 0)) return true;
       batch.items = batch.items.filter((queued) => {
         const { rule, observation } = queued;
         if (mirror.inbox.get(rule.name)?.has(keyOf(queued, batch))) return true;

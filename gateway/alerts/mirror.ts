@@ -1,12 +1,11 @@
 import type { Logger } from 'pino';
 import { getOrCreate } from '../../core/collections/index.ts';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import type { Coordinator, KeyValue, Operation } from '../cluster/coordination/index.ts';
+import { type Coordinator, follow, type KeyValue, type Operation } from '../cluster/coordination/index.ts';
 import { type Alert, type Rule, type RuleRecord, ruleOf } from './core/index.ts';
 import { type Bucket, type EventRecord, type Head, type InboxEntry, PREFIX } from './records.ts';
 
-const RETRY_MS = 500;
 const CATCH_UP = { pollMs: 5, timeoutMs: 5_000 };
 const BOOKKEEPING = new RegExp(`^${PREFIX}(senders|probes)/`);
 const NO_HEAD: Head = { sequence: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 };
@@ -41,6 +40,8 @@ export class Mirror {
   headRevision = 0;
   /** The KV revision that this local cache reflects; 0 until it has loaded. */
   revision = 0;
+  /** Counts the full loads, at each of which the revision may go back. */
+  loads = 0;
   /** Grows whenever a rule changes. */
   rulesVersion = 0;
   readonly #buckets = new Map<string, Bucket>();
@@ -50,35 +51,19 @@ export class Mirror {
     this.#options = options;
   }
 
-  /** Loads the keys, and resolves with their revision. */
-  async read(signal: AbortSignal): Promise<number> {
-    const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, { signal });
-    signal.throwIfAborted();
-    this.load(keyValues, Math.max(1, revision));
-    return revision;
-  }
-
-  /** Follows the KV store until the signal aborts. `loaded` is the result of `read`, if the caller has just done that. */
-  async run(signal: AbortSignal, onChange: () => void, loaded?: number): Promise<void> {
-    const { group, clock, log } = this.#options;
-    for (let known = loaded; !signal.aborted; known = undefined) {
-      try {
-        const revision = known ?? (await this.read(signal));
+  /** Follows the KV store until the signal aborts. `onUnloaded` gets the errors that precede the first load. */
+  run(signal: AbortSignal, onChange: () => void, onUnloaded?: (error: unknown) => void): Promise<void> {
+    return follow(this.#options, { prefix: PREFIX }, signal, {
+      unloaded: onUnloaded ?? 'wait',
+      // `Fallback` has its own saved copy, which includes the changes made without a quorum.
+      saved: 'wait',
+      current: ({ records, changed, revision, isReload }) => {
+        if (isReload) this.load([...records.values()], revision);
+        else for (const key of changed) this.#apply(key, records.get(key));
+        this.revision = Math.max(1, revision);
         onChange();
-        for await (const batch of group.watch({ prefix: PREFIX }, { fromRevision: revision + 1, signal })) {
-          if (signal.aborted) return;
-          for (const event of batch.events) {
-            if (event.type === 'put') this.#apply(event.keyValue.key, event.keyValue);
-            else this.#apply(event.key, undefined);
-          }
-          this.revision = batch.revision;
-          onChange();
-        }
-      } catch (error) {
-        log.debug({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the alert rules; retrying');
-      }
-      await delay(clock, RETRY_MS, signal);
-    }
+      },
+    });
   }
 
   /** Waits until this local cache has caught up to a KV revision, or for a few seconds at most. */
@@ -124,6 +109,7 @@ export class Mirror {
   }
 
   load(keyValues: readonly KeyValue[], revision: number): void {
+    this.loads++;
     this.records.clear();
     for (const map of [this.rules, this.states, this.inbox, this.open, this.events, this.queue, this.#buckets])
       map.clear();

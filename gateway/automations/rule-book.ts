@@ -1,15 +1,13 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { delay, repeat, type Timer } from '../../core/time/index.ts';
+import { repeat, type Timer } from '../../core/time/index.ts';
 import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
-import type { Coordinator } from '../cluster/coordination/index.ts';
+import { type Coordinator, follow } from '../cluster/coordination/index.ts';
 import { thresholdOf } from './core/condition.ts';
 import type { Rule } from './core/rule.ts';
 
 const PREFIX = 'lattice/automations/v1/rules/';
 /** Written with every change, so that two rules cannot pass their conflict checks at the same time. */
 const HEAD_KEY = 'lattice/automations/v1/head';
-const RETRY_MS = 500;
 /** A watch stays silent while its gateway is cut off, so only a read shows that the rules are current. */
 const CONFIRM_MS = 5_000;
 
@@ -31,27 +29,15 @@ export class RuleBook {
   }
 
   async follow(signal: AbortSignal): Promise<void> {
-    const { group, clock, log } = this.#options;
-    const failed = (error: unknown): void =>
-      log.debug({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the automations; retrying');
     let confirming: Timer | undefined;
-    const load = async (): Promise<number> => {
-      const { rules, revision } = await this.#load(signal);
+    const current = async (): Promise<void> => {
+      const rules = await this.rules(signal);
       confirming?.cancel();
       if (rules.length > 0 && !signal.aborted)
-        confirming = repeat(clock, CONFIRM_MS, () => load().then(() => {}, failed));
-      return revision;
+        confirming = repeat(this.#options.clock, CONFIRM_MS, () => current().catch(() => {}));
     };
-    while (!signal.aborted) {
-      try {
-        const revision = await load();
-        for await (const { events } of group.watch({ key: HEAD_KEY }, { fromRevision: revision + 1, signal }))
-          if (events.length > 0) await load();
-      } catch (error) {
-        failed(error);
-      }
-      await delay(clock, RETRY_MS, signal);
-    }
+    // The engine saves the rules with their state, and reports them as unconfirmed while these reads fail.
+    await follow(this.#options, { key: HEAD_KEY }, signal, { unloaded: 'wait', saved: 'wait', current });
     confirming?.cancel();
   }
 
@@ -60,7 +46,7 @@ export class RuleBook {
     const key = PREFIX + name;
     for (let isDone = false; !isDone; ) {
       const head = await this.#options.group.get(HEAD_KEY);
-      const rule = next((await this.#load()).rules);
+      const rule = next(await this.rules());
       ({ succeeded: isDone } = await auditedTransaction(
         this.#options,
         { act, details: { name, ...details } },
@@ -73,22 +59,20 @@ export class RuleBook {
         },
       ));
     }
-    await this.#load();
+    await this.rules();
   }
 
-  async rules(): Promise<Rule[]> {
-    return (await this.#load()).rules;
-  }
-
-  async #load(signal?: AbortSignal): Promise<{ rules: Rule[]; revision: number }> {
+  async rules(signal?: AbortSignal): Promise<Rule[]> {
+    const before = this.#revision;
     const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, signal && { signal });
     const rules = keyValues.map(({ value }) => fromStored(JSON.parse(value)));
-    if (revision >= this.#revision) {
-      const version = keyValues.map(({ modRevision }) => modRevision).join();
+    // Skips a read that a concurrent one has overtaken. Any other lower revision comes from a restored engine.
+    if (revision >= this.#revision || before === this.#revision) {
+      const version = keyValues.map(({ modRevision, value }) => modRevision + value).join();
       this.#options.onRules(version === this.#version ? undefined : rules);
       [this.#revision, this.#version] = [revision, version];
     }
-    return { rules, revision };
+    return rules;
   }
 }
 

@@ -1,14 +1,9 @@
+import type { Logger } from 'pino';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
-import {
-  type Compare,
-  type Coordinator,
-  type KeyValue,
-  retrying,
-  type WatchEvent,
-} from '../../cluster/coordination/index.ts';
+import { type Compare, type Coordinator, follow, type KeyValue } from '../../cluster/coordination/index.ts';
 import { readCommitted, unlocked } from '../../cluster/transactions/index.ts';
 import { checkDevices, type Desired, desiredIn, nextDesired, SET_DESIRED, type Settings } from './desired.ts';
 import { desiredKey, desiredPrefix } from './keys.ts';
@@ -101,41 +96,17 @@ export class Fleet {
     }
   }
 
-  /** Yields each device's desired state and then every change, in order per device, until the signal aborts. */
-  async *watchDesired(signal: AbortSignal): AsyncGenerator<DesiredEvent, void, void> {
-    const { site, group } = this.#options;
-    const range = { prefix: desiredPrefix(site) };
-    const seen = new Map<string, number>();
-    while (!signal.aborted) {
-      try {
-        const { keyValues, revision } = await retrying(this.#options, signal, () => group.range(range, { signal }));
-        for (const found of keyValues) {
-          if (seen.get(found.key) !== found.modRevision) yield this.#note(seen, { type: 'put', keyValue: found });
-        }
-        const there = new Set(keyValues.map(({ key }) => key));
-        for (const key of seen.keys()) {
-          if (!there.has(key)) yield this.#note(seen, { type: 'delete', key, revision });
-        }
-        for await (const { events } of group.watch(range, { fromRevision: revision + 1, signal })) {
-          for (const event of events) yield this.#note(seen, event);
-        }
-      } catch (error) {
-        if (signal.aborted) return;
-        // After a compaction, the next iteration reads the whole range again.
-        if (codeOf(error) !== 'REVISION_COMPACTED') throw error;
-      }
-    }
-  }
-
-  #note(seen: Map<string, number>, event: WatchEvent): DesiredEvent {
-    const key = event.type === 'put' ? event.keyValue.key : event.key;
-    const device = key.slice(desiredPrefix(this.#options.site).length);
-    if (event.type === 'put') {
-      seen.set(key, event.keyValue.modRevision);
-      return { device, desired: desiredIn(event.keyValue) };
-    }
-    seen.delete(key);
-    return { device, desired: undefined };
+  /** Reports each device's desired state and then every change, until the signal aborts. A reload reports all devices again. */
+  watchDesired(signal: AbortSignal, listener: (event: DesiredEvent) => void, log?: Logger): Promise<void> {
+    const prefix = desiredPrefix(this.#options.site);
+    return follow({ ...this.#options, log }, { prefix }, signal, {
+      unloaded: 'wait',
+      saved: 'wait',
+      current: ({ records, changed, isReload }) => {
+        for (const key of isReload ? new Set([...changed, ...records.keys()]) : changed)
+          listener({ device: key.slice(prefix.length), desired: desiredIn(records.get(key)) });
+      },
+    });
   }
 
   /** Reads the keys once no multi-site transaction locks them. */

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Fleet } from '../desired-config/index.ts';
@@ -9,7 +9,6 @@ import { isNoQuorum } from './shadows.ts';
 import { fateOf, openSettings } from './view.ts';
 
 const POLL_MS = 500;
-const RETRY_MS = 1_000;
 
 export interface ShadowReconcilerOptions {
   site: string;
@@ -70,19 +69,9 @@ export class ShadowReconciler {
   }
 
   /** Copies committed desired state into the CRDT state, including changes by another site or a gateway that died after committing. */
-  async #follow(signal: AbortSignal): Promise<void> {
-    const { site, records, fleet, clock, log } = this.#options;
-    while (!signal.aborted) {
-      try {
-        for await (const { device, desired } of fleet.watchDesired(signal)) {
-          records.noteAgreed(`${site}/${device}`, desired);
-        }
-      } catch (error) {
-        if (signal.aborted) return;
-        log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to watch desired state');
-        await delay(clock, RETRY_MS, signal);
-      }
-    }
+  #follow(signal: AbortSignal): Promise<void> {
+    const { site, records, fleet, log } = this.#options;
+    return fleet.watchDesired(signal, ({ device, desired }) => records.noteAgreed(`${site}/${device}`, desired), log);
   }
 
   async #look(): Promise<void> {

@@ -4,8 +4,8 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type Backups, type BackupsChange, type BackupsView, backupsSchema } from '../../../core/operations/backups.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
-import { type Clock, delay, type Timer } from '../../../core/time/index.ts';
-import type { Coordinator } from '../../cluster/coordination/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
 import { cronSchedule, isCronExpression, type Schedule } from '../scheduler/index.ts';
 import { checkFolder, type WriteBackup, writeAndRotate } from './files.ts';
 
@@ -51,21 +51,16 @@ export class ScheduledBackups {
   }
 
   /** Follows the setting until `stop`. Never rejects. */
-  async start(): Promise<void> {
-    const { group, clock } = this.#options;
-    const { signal } = this.#stopped;
-    while (!signal.aborted) {
-      try {
-        const { keyValues, revision } = await group.range({ key: KEY }, { signal });
-        this.#follow(backupsIn(keyValues[0]?.value), RETRY_MS.min);
-        for await (const { events } of group.watch({ key: KEY }, { fromRevision: revision + 1, signal })) {
-          for (const event of events) if (event.type === 'put') this.#follow(backupsIn(event.keyValue.value));
-        }
-      } catch {
-        // Without a quorum, the last known setting stays in force.
-      }
-      await delay(clock, 1_000, signal);
-    }
+  start(): Promise<void> {
+    const apply = ({ records, changed, isReload }: Followed): void => {
+      if (changed.length > 0) this.#follow(backupsIn(records.get(KEY)?.value), isReload ? RETRY_MS.min : 0);
+    };
+    // Without a quorum, the last known setting stays in force.
+    return follow(this.#options, { key: KEY }, this.#stopped.signal, {
+      unloaded: 'wait',
+      saved: apply,
+      current: apply,
+    });
   }
 
   async stop(): Promise<void> {

@@ -4,7 +4,7 @@ import { encodeShardMap, type FencingToken, type ShardMap } from '../../../core/
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
 import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
-import { type Coordinator, claimFence, isHolder, retrying } from '../../cluster/coordination/index.ts';
+import { type Coordinator, claimFence, follow, isHolder } from '../../cluster/coordination/index.ts';
 import { type Balance, movedShards, NEW_BALANCE, nextMap, updateBalances } from './core/index.ts';
 import { kindOfKey, SHARDS_KEY } from './keys.ts';
 import { readShards, type SharedShards } from './shared-state.ts';
@@ -93,22 +93,14 @@ export class MapReconciler {
   }
 
   /** Reconciles the shard map as soon as a gateway's report or weight changes in the KV store. */
-  async #watch(signal: AbortSignal): Promise<void> {
-    const { group } = this.#options;
-    while (!signal.aborted) {
-      try {
-        const { revision } = await retrying(this.#options, signal, () => readShards(group, { signal }));
-        this.#look();
-        for await (const { events } of group.watch({ prefix: SHARDS_KEY }, { fromRevision: revision + 1, signal })) {
-          const keys = events.map((event) => (event.type === 'put' ? event.keyValue.key : event.key));
-          if (keys.some((key) => kindOfKey(key)?.kind !== 'map')) this.#look();
-        }
-      } catch (error) {
-        if (signal.aborted || codeOf(error) === 'REVISION_COMPACTED') continue;
-        this.#options.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to read gateway reports');
-        await delay(this.#options.clock, RETRY_MS, signal);
-      }
-    }
+  #watch(signal: AbortSignal): Promise<void> {
+    return follow(this.#options, { prefix: SHARDS_KEY }, signal, {
+      unloaded: 'wait',
+      saved: 'wait',
+      current: ({ changed, isReload }) => {
+        if (isReload || changed.some((key) => kindOfKey(key)?.kind !== 'map')) this.#look();
+      },
+    });
   }
 
   async #balance(): Promise<void> {

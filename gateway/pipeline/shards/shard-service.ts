@@ -1,15 +1,16 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { ShardEntry, ShardMap, ShardsStatus, ShardsView } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import type { Coordinator } from '../../cluster/coordination/index.ts';
+import { type Coordinator, follow } from '../../cluster/coordination/index.ts';
 import type { LoadReport } from './core/index.ts';
-import { weightKey } from './keys.ts';
+import { SHARDS_KEY, weightKey } from './keys.ts';
 import { saveMap } from './map-file.ts';
-import { watchMap } from './map-watch.ts';
 import { Reporter } from './reporter.ts';
 import { type RoleChange, Roles } from './roles.ts';
+import { mapIn } from './shared-state.ts';
 
 const LATE_MS = 10_000;
 
@@ -144,12 +145,19 @@ export class ShardService {
     };
   }
 
-  async #watch(): Promise<void> {
-    for await (const map of watchMap(this.#options, this.#stopped.signal)) {
-      if (map.shards.length === 0 || map.epoch <= this.#roles.epoch) continue;
-      this.#latest = map;
-      this.#apply(map);
-    }
+  #watch(): Promise<void> {
+    return follow(this.#options, { key: SHARDS_KEY }, this.#stopped.signal, {
+      // `savedMap` applies in both cases.
+      unloaded: 'wait',
+      saved: 'wait',
+      current: ({ records }) => {
+        const [map] = [...records.values()].map(mapIn);
+        // Epochs are not compared, because they go back when the engine is restored from a snapshot.
+        if (map === undefined || map.shards.length === 0 || isDeepStrictEqual(map, this.#latest)) return;
+        this.#latest = map;
+        this.#apply(map);
+      },
+    });
   }
 
   #apply(map: ShardMap): void {

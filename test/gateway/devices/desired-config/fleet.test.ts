@@ -112,9 +112,7 @@ describe.each(Object.entries(DRIVERS))('the fleet over %s', (_driver, open) => {
     await set('d1', { n: 1 });
     const ended = new AbortController();
     const events: DesiredEvent[] = [];
-    const watching = (async () => {
-      for await (const event of fleet.watchDesired(ended.signal)) events.push(event);
-    })();
+    const watching = fleet.watchDesired(ended.signal, (event) => events.push(event));
     await eventually(() => expect(events).toHaveLength(1));
     await set('d2', { n: 2 });
     await group.put('lattice/fleet/desired/elsewhere/d1', '{"version":1,"settings":{}}');

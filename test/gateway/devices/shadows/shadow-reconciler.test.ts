@@ -30,10 +30,7 @@ test('commits a pending setting once a multi-site change that locked the device 
         if (isHeld) throw new LatticeError('TRANSACTION_IN_DOUBT', 'It is being decided.');
         return [nextDesired(undefined, typeof settings === 'function' ? settings(undefined) : settings, { nowMs: 1 })];
       },
-      async *watchDesired(signal: AbortSignal) {
-        yield* [];
-        await once(signal, 'abort');
-      },
+      watchDesired: (signal: AbortSignal) => once(signal, 'abort'),
     } as never,
     onLeadership: (listener) => {
       listener(1);
