@@ -1,38 +1,17 @@
-import {
-  type BridgeState,
-  type BrokerHealth,
-  HEALTH_INTERVAL_MS,
-  type LinkState,
-  type StreamState,
-} from '../../core/protocol/index.ts';
+import { type BrokerHealth, HEALTH_INTERVAL_MS } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import type { BrokerLimits } from '../config/config.ts';
+import type { BrokerConfig } from '../config/config.ts';
 import type { Counters } from '../counters.ts';
-import { weightOf } from '../load-balancing/index.ts';
-import type { MessageRouter, MqttServer } from '../mqtt/server/index.ts';
+import { loopBusyMeter, weightOf } from '../load-balancing/index.ts';
+import type { MessageRouter } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 
-export interface HealthSources {
-  brokerId: string;
-  startedMs: number;
+interface HealthSources {
+  config: BrokerConfig;
   clock: Clock;
   counters: Counters;
-  server: MqttServer;
   store: BrokerStore;
   messageRouter: MessageRouter;
-  links: () => LinkState[];
-  streams: () => StreamState[];
-  bridges: () => BridgeState[];
-  rssBytes: () => number;
-  /** Event loop utilization since the last call, 0 to 1. */
-  loopBusy: () => number;
-  isDraining: () => boolean;
-  problems: () => NonNullable<BrokerHealth['problems']>;
-  intake: () => BrokerHealth['intake'];
-  replication: () => BrokerHealth['replication'];
-  /** Client-facing URLs. */
-  urls: () => string[];
-  limits: Pick<BrokerLimits, 'connectionsMax' | 'retainedBytesMax' | 'sessionQueueMessagesMax'>;
 }
 
 /** The number of commit latency histograms: one per health interval, covering the last minute. */
@@ -40,52 +19,49 @@ export const HEALTH_WINDOWS = Math.ceil(60_000 / HEALTH_INTERVAL_MS);
 
 const MS_PER_S = 1_000;
 
-export function measureHealth(sources: HealthSources): BrokerHealth {
-  const { clock, counters, server, store, messageRouter, limits } = sources;
-  let queued = 0;
-  for (const { queue } of store.state.sessions.values()) queued += queue.size;
-  const isDraining = sources.isDraining();
-  const problems = sources.problems();
-  const intake = sources.intake();
-  const replication = sources.replication();
-  const commitP99Ms = counters.commitP99Ms();
-  const weight = weightOf({
-    connections: server.connections,
-    connectionsMax: limits.connectionsMax,
-    queued,
-    queuedMax: store.state.sessions.size * limits.sessionQueueMessagesMax,
-    loopBusy: sources.loopBusy(),
-    commitP99Ms,
-  });
-  return {
-    kind: 'broker',
-    node: sources.brokerId,
-    atMs: Math.floor(clock.wallMs()),
-    uptimeS: Math.floor((clock.monotonicMs() - sources.startedMs) / MS_PER_S),
-    rssBytes: sources.rssBytes(),
-    connections: server.connections,
-    sessions: store.state.sessions.size,
-    subscriptions: server.subscriptions,
-    retained: store.state.retained.size,
-    retainedBytes: store.state.retained.bytes,
-    retainedBytesMax: limits.retainedBytesMax,
-    retainedRefusedTotal: store.state.retained.refused,
-    publishedTotal: counters.published,
-    deliveredTotal: counters.delivered,
-    refusedTotal: counters.refused,
-    droppedTotal: counters.dropped + messageRouter.dropped + store.state.retained.refused,
-    queued,
-    journalBytes: store.log.bytes,
-    ...(store.fault === undefined ? {} : { journalFault: store.fault }),
-    ...(problems.length > 0 && { problems }),
-    ...(intake && { intake }),
-    ...(replication && { replication }),
-    commitP99Ms,
-    urls: sources.urls(),
-    weight: isDraining || replication?.state === 'stopped' ? 0 : weight,
-    isDraining,
-    links: sources.links(),
-    streams: sources.streams(),
-    bridges: sources.bridges(),
+/** Returns a function that measures the broker's health, including the fields that its parts report. */
+export function healthMeter(sources: HealthSources, reports: () => Partial<BrokerHealth>[]): () => BrokerHealth {
+  const { config, clock, counters, store, messageRouter } = sources;
+  const { limits } = config;
+  const startedMs = clock.monotonicMs();
+  const loopBusy = loopBusyMeter();
+  return () => {
+    const parts = reports();
+    const reported: BrokerHealth = Object.assign({}, ...parts);
+    const problems = parts.flatMap((part) => part.problems ?? []);
+    let queued = 0;
+    for (const { queue } of store.state.sessions.values()) queued += queue.size;
+    const commitP99Ms = counters.commitP99Ms();
+    const weight = weightOf({
+      connections: reported.connections,
+      connectionsMax: limits.connectionsMax,
+      queued,
+      queuedMax: store.state.sessions.size * limits.sessionQueueMessagesMax,
+      loopBusy: loopBusy(),
+      commitP99Ms,
+    });
+    return {
+      ...reported,
+      kind: 'broker',
+      node: config.id,
+      atMs: Math.floor(clock.wallMs()),
+      uptimeS: Math.floor((clock.monotonicMs() - startedMs) / MS_PER_S),
+      rssBytes: process.memoryUsage.rss(),
+      sessions: store.state.sessions.size,
+      retained: store.state.retained.size,
+      retainedBytes: store.state.retained.bytes,
+      retainedBytesMax: limits.retainedBytesMax,
+      retainedRefusedTotal: store.state.retained.refused,
+      publishedTotal: counters.published,
+      deliveredTotal: counters.delivered,
+      refusedTotal: counters.refused,
+      droppedTotal: counters.dropped + messageRouter.dropped + store.state.retained.refused,
+      queued,
+      journalBytes: store.log.bytes,
+      ...(store.fault === undefined ? {} : { journalFault: store.fault }),
+      problems: problems.length > 0 ? problems : undefined,
+      commitP99Ms,
+      weight: reported.isDraining || reported.replication?.state === 'stopped' ? 0 : weight,
+    };
   };
 }

@@ -7,7 +7,7 @@ import type { FailoverParts } from './parts.ts';
 const handoverSchema = z.object({ key: z.string(), stampMs: z.number(), hasSessionMoved: z.boolean() });
 export type Handovers = Notes<z.infer<typeof handoverSchema>>;
 
-/** What a lost broker must forget if it returns. It deletes each note once it has done so. */
+/** Connections that ended while their broker was offline, so that it does not publish their wills again. It deletes each entry. */
 export function openHandovers({ store, config }: FailoverParts): Handovers {
   return new Notes(store, config.site, 'handovers', handoverSchema);
 }

@@ -25,7 +25,7 @@ export interface FailoverParts {
   lostSessions: LostSessions;
   /** Publishes a will without its connection, if its account may. */
   fireWill: (will: Will, stampMs: number) => Promise<void>;
-  /** Of the clients on the network, not those in this process. */
+  /** The traffic of network clients, excluding those in this process. */
   traffic: { readonly open: number; totals(): { bytesReceived: number } };
   clock: Clock;
   random: Random;

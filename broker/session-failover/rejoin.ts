@@ -6,7 +6,7 @@ import type { FailoverParts } from './parts.ts';
 
 interface HeldWill {
   stored: Will | undefined;
-  /** Undefined for a will from before the start. */
+  /** Undefined for a will that was stored before this process started. */
   publish: (() => void) | undefined;
 }
 
@@ -93,7 +93,7 @@ export class Rejoin {
     }
     this.#rejoining?.resolve();
     this.#rejoining = undefined;
-    // If no client is heard either, it is this broker that is cut off, and they may all be connected to another.
+    // If no client sends data either, this broker has lost its network, and its clients may all be connected to another one.
     const isCutOff =
       store.refusal !== undefined || (isAlone && traffic.totals().bytesReceived === this.#alone?.bytesReceived);
     if (isCutOff && this.#held.size > 0) return this.#timer.arm();
@@ -109,7 +109,7 @@ export class Rejoin {
       else publish?.();
       return;
     }
-    // Only just above what the client published here, so that a retained message which it has published elsewhere wins.
+    // Timestamp the will just after the client's messages here, so that a newer retained message on another broker wins.
     const [retained] = store.state.retained.matching(stored.topic);
     const ownMs = retained?.stampBroker === port.brokerId ? retained.stampMs : 0;
     const stampMs = Math.max(ownMs, this.#claims.at(key, port.brokerId), this.#startMs) + 1 / HLC_COUNTS;

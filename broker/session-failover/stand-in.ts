@@ -59,7 +59,7 @@ export class StandIn {
     this.#adoptions = new Notes(store, config.site, 'adoptions', adoptionSchema);
     this.#timer = new OnDemandTimer(clock, RETRY_MS, () => this.#run());
     copies.use(USER, () => this.#timer.arm());
-    // At once, or the returned broker's claims would fetch the standby sessions.
+    // Drop the standby sessions as soon as their broker is back, or it would fetch them when its clients reconnect.
     federation.onReachableChanged((joined) => {
       if (joined.length > 0) for (const key of store.state.sessions.keys()) this.settle(key);
       this.#timer.arm();
@@ -82,7 +82,7 @@ export class StandIn {
     return false;
   }
 
-  /** Ends a session's standby, once it is known which of it and the original lives on. */
+  /** Clears a session's standby mark, once it is decided whether the adopted session or the original is kept. */
   settle(key: string): void {
     const { store, offline, roaming, copies, federation } = this.#parts;
     for (const name of standbyFor(store.state.sessions.get(key))) {
@@ -151,7 +151,7 @@ export class StandIn {
     const { store, port, federation, roaming, offline, lostSessions, log } = this.#parts;
     const { origin, end } = copy;
     const name = nameOf(copy);
-    // First, or the adopted sessions would get the messages that they already got from the lost broker.
+    // Deliver the lost broker's unsent messages before adopting its sessions, which would otherwise receive them twice.
     await this.#undelivered.fromLost(copy);
     const { state } = await copy.open();
     const sinceMs = sinceMsOf(state);
@@ -253,7 +253,7 @@ export class StandIn {
   async #publishWills(copy: Copy, { sinceMs }: Adoption): Promise<void> {
     const { store, offline, fireWill } = this.#parts;
     const { state } = await copy.open();
-    // Just above the lost broker's retained messages, so that any which the client has published since wins.
+    // Timestamp the will just after the lost broker's retained messages, so that a newer message from the client wins.
     const stampMs = state.retained.latestStampMs + 1 / HLC_COUNTS;
     const fire = async (will: Will): Promise<void> => {
       const left = this.#claims.left(will.clientId, copy.origin, sinceMs);

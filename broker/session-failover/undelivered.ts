@@ -20,12 +20,12 @@ const FILTERS_MAX = 65_536;
 export const nameOf = ({ origin, incarnation }: Pick<Copy, 'origin' | 'incarnation'>): string =>
   `${origin}/${incarnation}`;
 
-/** Recovers the messages that were under way between a lost broker and the survivors, in both directions. */
+/** Recovers the messages that were in flight between a lost broker and the remaining brokers, in both directions. */
 export class Undelivered {
   readonly #parts: FailoverParts;
   readonly #read: (to: string, request: Read) => Promise<Page>;
   readonly #drain: (to: string, lost: z.infer<typeof journalSchema> & { isEnded: boolean }) => Promise<void>;
-  /** Where the stream to each broker stood when its link went down, by `nameOf`. */
+  /** The journal position up to which each broker had received messages when its link went down, keyed by `nameOf`. */
   readonly #streamedUntil = new Map<string, number>();
   /** For each origin, the filters added since its stream last advanced, and the first position that each is entitled to. */
   readonly #added = new Map<string, { accepted: number; from: Map<string, number> }>();
@@ -43,7 +43,7 @@ export class Undelivered {
     });
   }
 
-  /** Gives every survivor the rest of the lost broker's stream. Rejects if one of them still hears that broker. */
+  /** Delivers the lost broker's unsent messages to every remaining broker. Rejects if one of them still gets its heartbeats. */
   async fromLost({ origin, incarnation, state }: Copy): Promise<void> {
     const isEnded = state === 'ended';
     const survivors = livePeers(this.#parts).filter((id) => isEnded || id !== origin);
@@ -66,9 +66,9 @@ export class Undelivered {
     const { port, federation, peers } = this.#parts;
     const { origin, incarnation } = lost;
     if (!isEnded && !peers.isLost(origin)) throw new LatticeError('UNREACHABLE', `${origin} is still heard.`);
-    // If it is only slow, it must not go on streaming by the subscriptions that it knows.
+    // The broker may only be slow. Reset its link, so that it stops filtering its stream by outdated subscriptions.
     if (!isEnded) federation.reconnect?.(origin, 'No heartbeat.');
-    // A successor streams under the origin's name.
+    // If the broker has restarted with a new journal, its id now tracks the new stream, so track the old one under another key.
     const peer = isEnded ? formerPeer(origin) : origin;
     const from = Math.max(port.acceptedUntil(origin, incarnation), port.acceptedUntil(peer, incarnation));
     // The stream's position does not advance over unwanted messages. A client that has moved here since already got them.
@@ -85,13 +85,13 @@ export class Undelivered {
       const messages = all.filter(isDue);
       for (const message of messages)
         message.shares &&= message.shares.filter(({ broker }) => broker === port.brokerId);
-      // The origin has returned, and streams the rest itself.
+      // Stop if the lost broker is back online, because it sends the remaining messages itself.
       if (!isEnded && !peers.isLost(origin)) throw new LatticeError('UNREACHABLE', `${origin} is back.`);
       await port.accept(messages, { origin: peer, incarnation, until });
     }
   }
 
-  /** Where the stream to an unreachable broker stands; otherwise 0. */
+  /** The journal position up to which an unreachable broker has received messages; 0 for a reachable one. */
   #cursorOf(id: string): number {
     const { federation, port } = this.#parts;
     const stream = federation.streams().find(({ to, isReachable }) => to === id && !isReachable);

@@ -9,6 +9,7 @@ import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../..
 import { BRIDGE_SESSION_PREFIX } from '../bridge/index.ts';
 import { type BrokerConfig, PACKET_BYTES_MAX } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
+import type { FederationOptions, LinkFederation } from '../federation/index.ts';
 import { DrainMark } from '../load-balancing/index.ts';
 import { followRetainedAccounts, restrictStoredSessions } from '../mqtt/auth/index.ts';
 import { BrokerStore, checkCheckpointFormat, openIncarnation } from '../persistence/journal/index.ts';
@@ -17,7 +18,7 @@ import { clientIdOf, sessionKey } from '../session-migration/index.ts';
 import { AccountCopy } from './account-copy.ts';
 import type { Replicate } from './replication.ts';
 
-export interface BrokerDataDeps {
+export interface BrokerDeps {
   clock: Clock;
   random: Random;
   log: Logger;
@@ -30,6 +31,8 @@ export interface BrokerDataDeps {
   timeTrust?: TimeTrust | undefined;
   /** Default: the segmented log on disk. */
   openJournal?: (options: LogOptions) => Promise<DurableLog>;
+  /** Default: createFederation. */
+  federate?: (options: FederationOptions) => LinkFederation;
 }
 
 export interface BrokerData {
@@ -47,7 +50,7 @@ export interface BrokerData {
 const RECORD_BYTES_EXTRA = 512 * 1_024;
 
 /** Throws DATA_LOCKED, DATA_DAMAGED, FORMAT_UNSUPPORTED or DISK_FAILED. */
-export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps): Promise<BrokerData> {
+export async function openBrokerData(config: BrokerConfig, deps: BrokerDeps): Promise<BrokerData> {
   const { clock, random, log } = deps;
   const { limits, journal } = config;
   const openJournal = deps.openJournal ?? ((options: LogOptions) => openLog(options, { clock }));

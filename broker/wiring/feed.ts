@@ -2,15 +2,13 @@ import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { LatticeError } from '../../core/errors/index.ts';
+import { discoveryFilters } from '../../core/inputs/index.ts';
 import type { LocalFeed } from '../../core/net/mqtt/index.ts';
 import { isStreamFilter } from '../../core/protocol/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
 import { delay } from '../../core/time/index.ts';
 import { ClockEras, eraFile, lastNtpSyncMs } from '../clock-eras/index.ts';
-import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
-import type { LinkFederation } from '../federation/index.ts';
-import type { FederationPort } from '../federation/port.ts';
 import {
   erasTopic,
   FairIntake,
@@ -18,77 +16,81 @@ import {
   FeedOrigin,
   FeedRecorder,
   FeedRelay,
-  type InputRules,
+  InputRules,
   IntakeMonitor,
   StandIn,
 } from '../feed/index.ts';
+import { DeviceWatch } from '../monitoring/tracing/device-watch.ts';
+import { announcerTest, permissionsOf } from '../mqtt/auth/index.ts';
 import type { Connection } from '../mqtt/server/index.ts';
-import type { BrokerStore } from '../persistence/journal/index.ts';
-import type { HeldCopies } from '../replication/index.ts';
-import type { BrokerDataDeps } from './broker-data.ts';
+import type { Links } from './links.ts';
+import type { BrokerContext, BrokerPart } from './part.ts';
 
-export interface FeedDeps extends BrokerDataDeps {
-  store: BrokerStore;
-  inputs: InputRules;
-  isAnnouncer: (account: string) => boolean;
-  federation: LinkFederation;
-  /** Undefined unless journals are replicated. */
-  copies: HeldCopies | undefined;
-  onRefused: (error: unknown, messages: number) => void;
-  /** Whether a session or a share group has a subscription that matches the topic, outside the gateways' `$shard` space. */
-  isSubscribed: (topic: string) => boolean;
-  /** The filters of this broker's clients and sessions. */
-  filters: Pick<FederationPort, 'localFilters' | 'onLocalFilter'>;
-  inspect: ConstructorParameters<typeof FeedOrigin>[0]['inspect'];
+interface FeedHooks {
+  isConnected: (account: string) => boolean;
+  onRefused: (error: unknown) => void;
+  publishHealth: () => void;
 }
 
-export interface Feed {
+/** Records readings in the journal and serves them to the gateways. Its stop() appends the deferred records to the journal. */
+export interface Feed extends BrokerPart {
+  inputs: InputRules;
+  observer: DeviceWatch;
   recorder: FeedRecorder;
   relay: FeedRelay;
   intake: FairIntake;
-  monitor: IntakeMonitor;
   isClockSynced(): boolean;
   /** Gives a gateway in this process direct access to the feed, over its connection. */
   localFeed(connection: Connection): LocalFeed;
-  /** Appends all deferred records. Call it before the store closes. */
-  stop(): Promise<void>;
 }
 
 const ERAS_RETRY_MS = 1_000;
 
-export function createFeed({ id, site, dataDir, ingest, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
-  const { store, inputs, federation, copies, clock, onRefused, inspect } = deps;
-  const random = deps.random.fork('feed');
+export function createFeed(
+  context: BrokerContext,
+  { port, federation, replication, shares }: Links,
+  hooks: FeedHooks,
+): Feed {
+  const { config, store, directory, messageRouter, counters, clock, log } = context;
+  const { id, site, dataDir, ingest, wear, links } = config;
+  const copies = replication?.copies;
+  const policy = { ...config, directory };
+  const inputs = new InputRules({ config, store, clock, permissionsOf: (user) => permissionsOf(policy, user) });
+  const random = context.random.fork('feed');
   const delaysMs = WRITE_DELAYS_MS[wear];
-  const isClockSynced = (): boolean => Number.isFinite(deps.clockUncertaintyMs?.() ?? 0);
+  const isClockSynced = (): boolean => Number.isFinite(context.clockUncertaintyMs?.() ?? 0);
   const { routeOf } = inputs;
+  const observer = new DeviceWatch({ config, directory, clock, isConnected: hooks.isConnected, routeOf });
   const backlog = new FeedBacklog({ site, feed: store.state.feed, clock });
   const intake = new FairIntake(backlog, clock);
-  const monitor = new IntakeMonitor({ intake, routeOf, clock, log: deps.log });
+  const monitor = new IntakeMonitor({ intake, routeOf, clock, log });
   const eras =
-    deps.timeTrust &&
+    context.timeTrust &&
     new ClockEras({
-      run: randomDigits(deps.random.fork('eras'), 2, 36),
+      run: randomDigits(context.random.fork('eras'), 2, 36),
       clock,
-      trust: deps.timeTrust,
+      trust: context.timeTrust,
       uptimeMs: uptime() * 1_000,
       lastNtpSyncMs,
-      file: eraFile(dataDir, deps.log),
+      file: eraFile(dataDir, log),
     });
   const recorder = new FeedRecorder({
     site,
     topics: ingest.topics,
     distinctTimes: ingest.distinctTimes,
     routeOf,
-    isAnnouncer: deps.isAnnouncer,
+    isAnnouncer: announcerTest(policy, discoveryFilters(config.inputs)),
     store,
     clock,
     isClockSynced,
     eras,
     delayMs: delaysMs.qos0,
-    onRefused,
+    onRefused: (error, messages) => {
+      counters.dropped += messages;
+      hooks.onRefused(error);
+    },
   });
-  const standIn = copies && new StandIn({ site, path: join(dataDir, 'stand-in.json'), copies, log: deps.log });
+  const standIn = copies && new StandIn({ site, path: join(dataDir, 'stand-in.json'), copies, log });
   const origin = new FeedOrigin({
     site,
     store,
@@ -100,10 +102,10 @@ export function createFeed({ id, site, dataDir, ingest, wear, links }: BrokerCon
     standIn,
     commitDelayMs: delaysMs.commit,
     onUrgent: (shards, waitMs) => recorder.hurry(shards, waitMs),
-    inspect,
+    inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
   });
-  const streamFilters = new Set([...deps.filters.localFilters()].filter(isStreamFilter));
-  deps.filters.onLocalFilter((filter, isWanted) => {
+  const streamFilters = new Set([...port.localFilters()].filter(isStreamFilter));
+  port.onLocalFilter((filter, isWanted) => {
     if (isStreamFilter(filter)) streamFilters[isWanted ? 'add' : 'delete'](filter);
   });
   const relay = new FeedRelay({
@@ -126,7 +128,7 @@ export function createFeed({ id, site, dataDir, ingest, wear, links }: BrokerCon
   };
   federation.onReachableChanged(notifyLocals);
   const stopped = new AbortController();
-  // The eras have a file of their own, which a copy of the journal lacks.
+  // Clock eras are stored in a separate file. Write them to the journal too, so that its copies on other brokers have them.
   const journalEras = (): void => {
     if (eras === undefined || copies === undefined || stopped.signal.aborted) return;
     const [topic, payload] = [erasTopic(site, id), Buffer.from(JSON.stringify(eras.all))];
@@ -142,12 +144,15 @@ export function createFeed({ id, site, dataDir, ingest, wear, links }: BrokerCon
       journalEras();
     };
   }
+  /** Whether a session or a share group has a subscription that matches the topic, outside the gateways' `$shard` space. */
+  const isSubscribed = (topic: string): boolean =>
+    messageRouter.clean.match(topic).length + store.state.index.match(topic).length > 0 || shares.isShared(topic);
   const localFeed = (connection: Connection): LocalFeed => {
     const local: LocalFeed = {
       brokerId: federation.brokerId,
       onChange: () => {},
       hasSubscribers: (topic) =>
-        connection.identity?.role !== 'gateway' || deps.isSubscribed(topic) || federation.isWanted(topic),
+        connection.identity?.role !== 'gateway' || isSubscribed(topic) || federation.isWanted(topic),
       hasRetained: (topic) => connection.identity?.role !== 'gateway' || store.state.retained.has(topic),
       async request(request) {
         const { identity, stream } = connection;
@@ -172,6 +177,13 @@ export function createFeed({ id, site, dataDir, ingest, wear, links }: BrokerCon
     origin.stop();
     await eras?.stop();
     await standIn?.stop();
+    observer.stop();
   };
-  return { recorder, relay, intake, monitor, isClockSynced, localFeed, stop };
+  const part: BrokerPart = {
+    ready: () => monitor.start(hooks.publishHealth),
+    health: () => ({ intake: monitor.state(), problems: monitor.problems() }),
+    halt: () => monitor.stop(),
+    stop,
+  };
+  return { ...part, inputs, observer, recorder, relay, intake, isClockSynced, localFeed };
 }

@@ -9,31 +9,33 @@ import type { StateLimits } from '../persistence/state/index.ts';
 import { type HeldCopies, openCopyFolder, Replication } from '../replication/index.ts';
 import type { FailoverParts } from '../session-failover/index.ts';
 import { SessionFailover } from '../session-failover/session-failover.ts';
-import type { BrokerDataDeps } from './broker-data.ts';
+import type { BrokerDeps } from './broker-data.ts';
 
-interface ReplicationDeps extends BrokerDataDeps {
+interface ReplicationDeps extends BrokerDeps {
   store: BrokerStore;
   logOptions: Omit<LogOptions, 'directory'>;
   bounds: StateLimits;
 }
 
-interface BrokerParts {
-  federation: LinkFederation;
-  port: FederationPort;
+export interface ReplicationHooks {
   evictClients: (reason: string) => void;
   publishHealth: () => void;
 }
 
-export interface BrokerReplication extends Pick<Replication, 'peers' | 'start' | 'stop'> {
+export interface BrokerReplication extends Pick<Replication, 'start' | 'stop'> {
   copies: HeldCopies;
   silentPeers(): string[];
-  /** Call before the start. */
-  keepSessions(parts: FailoverParts): SessionFailover;
+  /** Enables the failover of sessions and wills. Call it before start(). */
+  keepSessions(parts: Omit<FailoverParts, 'federation' | 'copies' | 'peers'>): SessionFailover;
   state(): NonNullable<BrokerHealth['replication']>;
   setPeers(peers: readonly LinkPeer[], removed: readonly string[]): void;
 }
 
-export type Replicate = (parts: BrokerParts) => BrokerReplication;
+export type Replicate = (
+  federation: LinkFederation,
+  port: FederationPort,
+  hooks: ReplicationHooks,
+) => BrokerReplication;
 
 /** A peer behind link filters is not meant to see every message, so it holds no copy. */
 const holdersAmong = (peers: readonly LinkPeer[]): string[] =>
@@ -46,14 +48,14 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
   const disk = await openCopyFolder({
     ...deps,
     directory: join(config.dataDir, 'copies'),
-    // The origin's trimming limits a copy. If that fails, refusing records is better than dropping needed ones.
+    // A copy is trimmed when its source journal is. If it fills up anyway, it refuses new records instead of dropping needed ones.
     journal: { ...deps.logOptions, bytesMax: 2 * config.journal.bytesMax, atBound: 'reject' },
   });
   const neededFrom = async (): Promise<number> => {
     const cursors = await Promise.all(journal.cursorNames().map((name) => journal.cursor(name)));
     return Math.min(state.feed.neededFrom(state.position + 1), ...cursors.map(({ position }) => position));
   };
-  return ({ federation, port, evictClients, publishHealth }) => {
+  return (federation, port, { evictClients, publishHealth }) => {
     const replication: Replication = new Replication({
       brokerId: config.id,
       site: config.site,
@@ -96,9 +98,9 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
     };
     return {
       copies: replication.holder,
-      peers: replication.peers,
       silentPeers: () => replication.silentPeers,
-      keepSessions: (parts) => new SessionFailover(parts),
+      keepSessions: (parts) =>
+        new SessionFailover({ ...parts, federation, copies: replication.holder, peers: replication.peers }),
       state: () => replication.state(),
       setPeers: (peers, removed) => replication.setPeers(holdersAmong(peers), removed),
       start: () => replication.start(),

@@ -1,0 +1,74 @@
+import { listenError } from '../../core/process/index.ts';
+import { meshTopic } from '../../core/protocol/index.ts';
+import { createFederation, type LinkFederation } from '../federation/index.ts';
+import { LinkGaps } from '../monitoring/link-gaps.ts';
+import { type Ingress, LinkPacer } from '../mqtt/server/index.ts';
+import { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
+import { renewIncarnation } from '../persistence/journal/index.ts';
+import type { Session } from '../persistence/state/index.ts';
+import { BrokerFederationPort } from './federation-port.ts';
+import type { BrokerContext, BrokerPart } from './part.ts';
+import type { BrokerReplication, ReplicationHooks } from './replication.ts';
+
+/** The connections to the other brokers. */
+export interface Links extends BrokerPart {
+  port: BrokerFederationPort;
+  federation: LinkFederation;
+  /** Undefined unless `ack` is `replicated`. */
+  replication: BrokerReplication | undefined;
+  shares: ShareRouter<Session>;
+}
+
+export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pick<Ingress, 'publishOwn'>): Links {
+  const { config, brokerId, site, store, messageRouter, clock, random, log, federate = createFederation } = context;
+  const { siteKey, links } = config;
+  const shares = new ShareRouter<Session>({
+    brokerId,
+    groups: store.state.shares,
+    clientIdOf: ({ clientId }) => clientId,
+    isConnected: (session) => messageRouter.isConnected(session),
+    loadOf: ({ queue }) => queue.size,
+    shareNodes: (topic) => federation.shareNodes(topic),
+  });
+  const gaps = new LinkGaps({
+    ...context,
+    publish: (gap, onRefused) =>
+      hooks.publishOwn(meshTopic(site, brokerId, 'linkgap'), Buffer.from(JSON.stringify(gap)), { qos: 1, onRefused }),
+  });
+  const pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
+  const port = new BrokerFederationPort({
+    ...context,
+    renewIncarnation: () => {
+      // Reset the feed epoch too: a peer has seen a newer journal than this one, so feed offsets would be reused.
+      store.state.feed.epoch = undefined;
+      return renewIncarnation(config.dataDir, random);
+    },
+    pacer,
+    shares,
+    noteGap: (to, cause, count) => gaps.note(to, cause, count),
+  });
+  if (context.replicate !== undefined) port.gate = { onAdvanced: () => {} };
+  const limits = { backlogAgeMsMax: links.backlogAgeMsMax };
+  const federation: LinkFederation = federate({ port, config: links, siteKey, clock, random, log, limits });
+  const replication = context.replicate?.(federation, port, hooks);
+  return {
+    port,
+    federation,
+    replication,
+    shares,
+    async start() {
+      replication?.start();
+      await federation.start().catch((error: unknown) => {
+        throw links.listen === undefined ? error : listenError(error, links.listen.host, links.listen.port);
+      });
+    },
+    health: () => ({ links: federation.states(), streams: federation.streams(), replication: replication?.state() }),
+    tick: () => gaps.flush(),
+    halt: () => pacer.stop(),
+    async stop() {
+      await replication?.stop();
+      await federation.stop();
+      gaps.flush();
+    },
+  };
+}

@@ -1,0 +1,68 @@
+import { type BrokerHealth, meshTopic } from '../../core/protocol/index.ts';
+import { Balancer, followHealths } from '../load-balancing/index.ts';
+import { healthMeter } from '../monitoring/health.ts';
+import { MetricsServer } from '../monitoring/metrics/server.ts';
+import { MosquittoTopics } from '../monitoring/mosquitto-topics.ts';
+import { SystemTopics } from '../monitoring/system-topics.ts';
+import type { Ingress, MqttServer } from '../mqtt/server/index.ts';
+import type { BrokerContext, BrokerPart } from './part.ts';
+
+interface MonitoringOptions extends Pick<MqttServer, 'drainableClients'> {
+  ingress: Ingress;
+  /** Every part's fields of the health report. */
+  reports: () => Partial<BrokerHealth>[];
+}
+
+/** Publishes the broker's health over MQTT and HTTP, and directs clients to brokers according to it. */
+export interface Monitoring extends BrokerPart {
+  balancer: Balancer;
+  metrics: MetricsServer | undefined;
+}
+
+export function createMonitoring(context: BrokerContext, options: MonitoringOptions): Monitoring {
+  const { config, brokerId, site, store, messageRouter, traffic } = context;
+  const { ingress, reports, drainableClients } = options;
+  const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
+  const systemTopics = new SystemTopics(publishSystem);
+  const mosquittoTopics = new MosquittoTopics(publishSystem);
+  const measureHealth = healthMeter(context, reports);
+  const balancer = new Balancer({
+    ...context,
+    random: context.random.fork('balance'),
+    healths: followHealths(store.state.retained, site),
+    publishHealth() {
+      const health = measureHealth();
+      ingress.publishOwn(meshTopic(site, brokerId, 'health'), Buffer.from(JSON.stringify(health)), { retain: true });
+      systemTopics.update(health);
+      const offline = [...store.state.sessions.values()].filter((each) => each.offlineSinceMs !== undefined).length;
+      mosquittoTopics.update(health, { ...traffic.totals(), offline });
+      return health;
+    },
+    publishSystem,
+    publish: (topic, payload) => ingress.publishOwn(topic, payload),
+    drainableClients,
+    remember: (isDraining) => context.drainMark.set(isDraining),
+  });
+  const metrics =
+    config.metrics &&
+    new MetricsServer({
+      ...context,
+      tls: config.tls,
+      config: config.metrics,
+      // Prometheus scrapes get their own meter, because each measurement restarts the interval of the event loop utilization.
+      health: healthMeter(context, reports),
+      stamps: store.hlc,
+      retained: () => store.state.retained.entries(),
+      alive: () => ({ id: brokerId, isDraining: balancer.isDraining, journalFault: store.fault }),
+    });
+  return {
+    balancer,
+    metrics,
+    start: async () => metrics?.start(),
+    ready: () => balancer.start(),
+    health: () => ({ isDraining: balancer.isDraining }),
+    tick: () => balancer.publishHealth(),
+    halt: () => balancer.stop(),
+    stop: async () => metrics?.stop(),
+  };
+}

@@ -1,0 +1,47 @@
+import type { Identity } from '../../core/auth/index.ts';
+import { meshTopic } from '../../core/protocol/index.ts';
+import { WRITE_DELAYS_MS } from '../config/ingest.ts';
+import { FastPath } from '../mqtt/fast-path/fast-path.ts';
+import { HOLD_MS, Ingress, ShareDispatch } from '../mqtt/server/index.ts';
+import type { BatchMessage, ShareTarget, VolatileMessage } from '../persistence/state/index.ts';
+import type { Feed } from './feed.ts';
+import type { Links } from './links.ts';
+import type { BrokerContext } from './part.ts';
+
+/** Creates the general PUBLISH handler (`ingress`) and, unless it is disabled, the fast path. */
+export function createPublishPaths(
+  { config, brokerId, site, store, messageRouter, counters, clock, log }: BrokerContext,
+  { port, federation, shares }: Links,
+  { recorder, relay, inputs, observer }: Feed,
+  onCommand: (identity: Identity, payload: Buffer) => void,
+): { ingress: Ingress; hotPath: FastPath | undefined } {
+  const dispatch = new ShareDispatch({ store, router: shares, counters, log });
+  messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
+  messageRouter.onDetached = (session, isPersistent) => dispatch.memberGone(session, isPersistent);
+  const shared = { site, store, messageRouter, counters, clock, recorder, inputs, observer, shares };
+  const forwarding = {
+    onVolatile: (message: VolatileMessage, targets?: readonly ShareTarget[]) => port.emitVolatile(message, targets),
+    mustFollow: (topic: string) => federation.mustFollow(topic),
+    isWantedElsewhere: (topic: string) => federation.isWanted(topic),
+  };
+  const { limits } = config;
+  const ingress = new Ingress({ ...shared, ...forwarding, feed: relay, brokerId, log, limits, onCommand });
+  const isWanted = ({ retain, shares: targets, topic }: Pick<BatchMessage, 'retain' | 'shares' | 'topic'>): boolean =>
+    retain || targets !== undefined || federation.isWanted(topic);
+  store.onPublished = (position, record) => {
+    const messages = record.kind === 'batch' ? record.messages : [record];
+    if (messages.some(isWanted)) port.noteWanted(position);
+    for (const { qos, topic } of messages) if (qos === 0) port.emitJournalledVolatile(topic, position);
+  };
+  if (!config.hotPath) return { ingress, hotPath: undefined };
+  const hotPath = new FastPath({
+    ...shared,
+    ...forwarding,
+    delaysMs: WRITE_DELAYS_MS[config.wear],
+    commandTopic: meshTopic(site, brokerId, 'cmd'),
+    onWanted: (position) => port.noteWanted(position),
+    onRefused: (error) => ingress.noteRefusal(error),
+    holdMs: HOLD_MS,
+  });
+  return { ingress, hotPath };
+}
