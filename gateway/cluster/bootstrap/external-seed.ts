@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Coordinator } from '../coordination/index.ts';
+import type { Coordinator, KeyValue } from '../coordination/index.ts';
 import { readSnapshot } from '../coordination/state/index.ts';
 
 /**
@@ -23,17 +23,28 @@ export async function seedEtcd(etcd: Coordinator, seed: Buffer): Promise<boolean
   const state = (await etcd.get(LOADING_KEY))?.value;
   if (state === hash) {
     const keys = readSnapshot(seed).settled.filter(({ key }) => key !== LOADING_KEY);
-    const compare = [{ key: LOADING_KEY, target: 'value', op: '=', value: hash } as const];
-    for (let at = 0; at < keys.length; at += KEYS_IN_FLIGHT) {
-      await Promise.all(
-        keys
-          .slice(at, at + KEYS_IN_FLIGHT)
-          .map(({ key, value }) => etcd.transaction({ compare, success: [{ op: 'put', key, value }], failure: [] })),
-      );
+    const isLoading = { key: LOADING_KEY, target: 'value', op: '=', value: hash } as const;
+    for (const writes of [earlierVersions(keys), keys.values()]) {
+      const load = async (): Promise<void> => {
+        for (const { key, value, version } of writes) {
+          const compare = [isLoading, { key, target: 'version', op: '<', value: version } as const];
+          await etcd.transaction({ compare, success: [{ op: 'put', key, value }], failure: [] });
+        }
+      };
+      await Promise.all(Array.from({ length: KEYS_IN_FLIGHT }, load));
     }
     await etcd.put(LOADING_KEY, `loaded ${hash}`);
   }
   return state === hash || state === `loaded ${hash}`;
+}
+
+/**
+ * etcd counts a key's version itself, so an empty write stands in for each earlier one. Lattice's own keys are skipped: users cannot
+ * write them, nothing saves their versions, and some change every minute.
+ */
+function* earlierVersions(keys: readonly KeyValue[]): Generator<Pick<KeyValue, 'key' | 'value' | 'version'>> {
+  for (const { key, version } of keys.filter((each) => !each.key.startsWith('lattice/')))
+    for (let count = 1; count < version; count++) yield { key, value: '', version: version - 1 };
 }
 
 /** Waits for the driver, which starts an empty log from the seed. Returns false if the log had other data. */
