@@ -399,6 +399,10 @@ export const ERROR_CODES = {
     what: 'The ZooKeeper ensemble given with --zookeeper is unreachable or refused access.',
     remedy: 'Check its hosts, path and credentials; see docs/zookeeper.md.',
   },
+  COORDINATION_ROLLED_BACK: {
+    what: 'etcd or ZooKeeper went back to an earlier state, as after the restore of a snapshot.',
+    remedy: 'Repeat the lost changes, then run `lattice gap ack damage`; see docs/etcd.md.',
+  },
   STORE_MEMBER_AWAY: {
     what: 'The request needs a member of the store group that is offline.',
     remedy: 'Start it. DELETE and DROP need every store online; otherwise repair would restore the data.',

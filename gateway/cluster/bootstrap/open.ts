@@ -1,8 +1,15 @@
+import { join } from 'node:path';
+import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { messageOf } from '../../../core/errors/index.ts';
+import { loadMirrored, recordDamage, writeMirrored } from '../../../core/files/index.ts';
 import { type Coordinator, openEtcdCoordinator, openZooKeeperCoordinator } from '../coordination/index.ts';
 import type { ConsensusConfig, ExternalConsensusConfig } from './config.ts';
 import { ExternalConsensus } from './external-consensus.ts';
 import { seedEtcd, seedZooKeeper } from './external-seed.ts';
+import { guardEngine } from './guarded-engine.ts';
 import { RaftConsensus } from './raft-consensus.ts';
+import { progressSchema, RollbackDetector } from './rollback-detector.ts';
 import { readSeed, removeSeed } from './seed.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
 
@@ -10,9 +17,36 @@ export async function openConsensus(config: ConsensusConfig, options: ConsensusO
   const agreement =
     config.driver === 'raft'
       ? new RaftConsensus(config, options)
-      : new ExternalConsensus(await openEngine(config, options), config, options);
+      : new ExternalConsensus(await openGuarded(config, options), config, options);
   await agreement.start();
   return agreement;
+}
+
+async function openGuarded(config: ExternalConsensusConfig, options: ConsensusOptions): Promise<Coordinator> {
+  const { dataDir, name, log } = options;
+  const file = join(dataDir, 'engine-progress.json');
+  // Progress that was saved for another engine, prefix or gateway name does not apply.
+  const scope = `${config.driver} ${config.driver === 'etcd' ? config.prefix : config.path} ${name}`;
+  const schema = progressSchema.extend({ scope: z.literal(scope) });
+  const saved = await loadMirrored(file, (bytes) => tryParseJson(bytes, schema), { log });
+  const engine = await openEngine(config, options);
+  let saving = Promise.resolve();
+  const detector = new RollbackDetector(engine, {
+    ...options,
+    driver: config.driver,
+    saved,
+    save(progress) {
+      saving = saving
+        .then(() => writeMirrored(file, JSON.stringify({ version: 1, scope, ...progress })))
+        .catch((error: unknown) => log.warn({ file, reason: messageOf(error) }, 'failed to save the KV revision'));
+      return saving;
+    },
+    onLoss(lost) {
+      log.error({ code: 'COORDINATION_ROLLED_BACK' }, lost);
+      return recordDamage(dataDir, { code: 'COORDINATION_ROLLED_BACK', file: '', lost });
+    },
+  });
+  return guardEngine(engine, detector, options);
 }
 
 async function openEngine(config: ExternalConsensusConfig, options: ConsensusOptions): Promise<Coordinator> {

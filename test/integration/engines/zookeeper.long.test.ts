@@ -3,8 +3,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openSite } from '../../../cli/clients/site.ts';
 import { coordinatorContract } from '../../contract/coordinator.ts';
 import { recipesContract } from '../../contract/recipes.ts';
+import { rollbackContract } from '../../contract/rollback.ts';
 import {
   inspect,
+  restorableZooKeeper,
   zooKeeperCluster,
   zooKeeperDriverTests,
 } from '../../gateway/cluster/coordination/zookeeper-driver.ts';
@@ -25,6 +27,7 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
   coordinatorContract('ZooKeeper', () => zooKeeperCluster(ensemble));
   recipesContract('ZooKeeper', () => zooKeeperCluster(ensemble));
   zooKeeperDriverTests(() => ensemble);
+  rollbackContract('ZooKeeper', () => restorableZooKeeper(ensemble));
 
   describe('a site', () => {
     const readings = new Readings();

@@ -1,8 +1,9 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { eventually } from '../../../support/eventually.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { freeze } from '../../../support/freeze.ts';
@@ -16,6 +17,9 @@ export interface EtcdServer {
   kill(): Promise<void>;
   /** Restarts on the same port and files. */
   start(): Promise<void>;
+  etcdctl(...args: string[]): Promise<unknown>;
+  /** Resolves with a function that restarts etcd from the snapshot. */
+  snapshot(): Promise<() => Promise<void>>;
   stop(): Promise<void>;
 }
 
@@ -23,6 +27,7 @@ export interface EtcdServer {
 export async function startEtcd(flags: (url: string) => string[] = () => []): Promise<EtcdServer> {
   const folder = mkdtempSync(join(tmpdir(), 'lattice-etcd-'));
   const [url, peerUrl] = [await freeUrl(), await freeUrl()];
+  const dataDir = join(folder, 'data');
   let child: ChildProcess | undefined;
   const server: EtcdServer = {
     url,
@@ -35,11 +40,30 @@ export async function startEtcd(flags: (url: string) => string[] = () => []): Pr
       await exit;
     },
     async start() {
-      child = spawn('etcd', [...etcdArguments(folder, url, peerUrl), ...flags(url)], { stdio: 'ignore' });
+      child = spawn('etcd', [...etcdArguments(dataDir, url, peerUrl), ...flags(url)], { stdio: 'ignore' });
       await eventually(async () => {
         const response = await fetch(`${url}/health`);
         if (!(await response.text()).includes('"true"')) throw new Error('etcd is not healthy yet');
       });
+    },
+    etcdctl: (...args) => promisify(execFile)('etcdctl', ['--endpoints', url, ...args]),
+    async snapshot() {
+      const file = join(folder, 'snapshot');
+      await server.etcdctl('snapshot', 'save', file);
+      return async () => {
+        await server.kill();
+        rmSync(dataDir, { recursive: true });
+        const member = [
+          '--name',
+          'one',
+          '--initial-cluster',
+          `one=${peerUrl}`,
+          '--initial-advertise-peer-urls',
+          peerUrl,
+        ];
+        await server.etcdctl('snapshot', 'restore', file, '--data-dir', dataDir, ...member);
+        await server.start();
+      };
     },
     async stop() {
       await server.kill();

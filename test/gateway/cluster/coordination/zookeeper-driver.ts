@@ -14,6 +14,8 @@ import {
 } from '../../../../gateway/cluster/coordination/index.ts';
 import { FaultyProxy } from '../../../contract/proxy.ts';
 import type { RecipeCluster } from '../../../contract/recipes.ts';
+import type { RestorableEngine } from '../../../contract/rollback.ts';
+import { eventually } from '../../../support/eventually.ts';
 import type { Ensemble } from './zookeeper-server.ts';
 
 const LOGIN = { username: 'lattice', password: 'secret' };
@@ -54,6 +56,23 @@ export async function inspect({ endpoints }: Ensemble) {
     return call('getChildren', path);
   };
   return { call, children };
+}
+
+export function restorableZooKeeper(ensemble: Ensemble): RestorableEngine {
+  const config = (site: string) => configOf({ endpoints: ensemble.endpoints, path: `/${site}` });
+  return {
+    config,
+    connect: (site) => connect(config(site)),
+    snapshot: () => ensemble.snapshot(),
+    async erase(site) {
+      const { call, children } = await inspect(ensemble);
+      // A gateway may append an entry meanwhile.
+      await eventually(async () => {
+        for (const name of await children(`/${site}`)) await call('remove', `/${site}/${name}`);
+        await call('remove', `/${site}`);
+      });
+    },
+  };
 }
 
 /** What the contract suite does not cover. */
@@ -171,6 +190,19 @@ export function zooKeeperDriverTests(ensemble: () => Ensemble): void {
       expect((await first.put('b', '1', PATIENT)).revision).toBeGreaterThan(7_000);
       const second = await open({}, seedState([{ ...key, value: 'other' }], 7_000));
       expect((await second.get('a', PATIENT))?.value).toBe('saved');
+    });
+
+    test('reloads a log that was rewritten and has grown past its position while it was disconnected', async () => {
+      const { open, path } = site();
+      const { proxy, endpoints } = await proxied();
+      const [store, { call, children }] = [await open({ endpoints }), await inspect(ensemble())];
+      await store.put('lost', '1', PATIENT);
+      await proxy.stop();
+      for (const name of await children(path))
+        if (name.startsWith('entry-')) await call('setData', `${path}/${name}`, Buffer.alloc(0));
+      await (await open()).put('later', '1', PATIENT);
+      await proxy.start();
+      expect((await store.range({ prefix: '' }, PATIENT)).keyValues).toMatchObject([{ key: 'later' }]);
     });
 
     test('reports a deleted log instead of serving its old state', async () => {

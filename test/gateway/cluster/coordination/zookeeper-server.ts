@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -58,6 +58,22 @@ export class Ensemble {
     await Promise.all(this.#children.map(({ pid }) => freeze(pid as number)));
     return async () => {
       for (const child of this.#children) child.kill('SIGCONT');
+    };
+  }
+
+  /** Copies the members' files. Resolves with a function that restarts the ensemble from that copy. */
+  async snapshot(): Promise<() => Promise<void>> {
+    const copy = mkdtempSync(join(this.#folder, 'copy-'));
+    const resume = await this.hang();
+    for (const at of MEMBERS) cpSync(join(this.#folder, `${at}`), join(copy, `${at}`), { recursive: true });
+    await resume();
+    return async () => {
+      await Promise.all(MEMBERS.map((at) => this.#kill(at)));
+      for (const at of MEMBERS) {
+        rmSync(join(this.#folder, `${at}`), { recursive: true });
+        cpSync(join(copy, `${at}`), join(this.#folder, `${at}`), { recursive: true });
+      }
+      await this.heal();
     };
   }
 

@@ -130,6 +130,7 @@ export class ZooKeeperLog extends EventEmitter<LogEvents> implements ReplicatedL
     };
     await znodes.sync();
     if (this.#replica.position < 0) await znodes.createRoot().then(() => znodes.restrict());
+    else await this.#replica.resume(znodes);
     await this.#replica.catchUp(znodes);
     this.#outage = undefined;
     this.#changes.resend();

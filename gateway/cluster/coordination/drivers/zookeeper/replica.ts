@@ -1,9 +1,12 @@
 import { unknownCommandFormat } from '../../state/index.ts';
 import type { GroupMachine } from '../log/index.ts';
 import { type Child, childrenOf, readStoredSnapshot, requestsIn, writeSnapshot } from './stored-log.ts';
+import { ignoring, NO_NODE } from './wire.ts';
 import type { Znodes } from './znodes.ts';
 
 const READS_IN_FLIGHT = 32;
+
+const dataLoss = ({ root }: Znodes): Error => new Error(`${root} has lost data: it was deleted; see docs/zookeeper.md`);
 
 export interface ReplicaListener {
   applied(applied: ReturnType<GroupMachine['apply']>): void;
@@ -18,11 +21,24 @@ export class Replica {
   readonly #seed: Uint8Array | undefined;
   readonly #listener: ReplicaListener;
   #rootId: string | undefined;
+  #lastEntry: { name: string; entry: Buffer } | undefined;
 
   constructor(machine: GroupMachine, seed: Uint8Array | undefined, listener: ReplicaListener) {
     this.#machine = machine;
     this.#seed = seed;
     this.#listener = listener;
+  }
+
+  /**
+   * Call after connecting. A restored ensemble reuses positions, so the state is reloaded from the snapshot unless the last applied
+   * entry is still there. Rejects if the log was deleted.
+   */
+  async resume(znodes: Znodes): Promise<void> {
+    const last = this.#lastEntry;
+    const { names = [], rootId } = (await znodes.list().catch(ignoring(NO_NODE))) ?? {};
+    if (!childrenOf(names).some(({ kind }) => kind === 'snapshot')) throw dataLoss(znodes);
+    const isSame = rootId === this.#rootId && last && (await znodes.read(last.name))?.equals(last.entry);
+    if (!isSame) this.position = -1;
   }
 
   /** Applies everything that the member has, and sets a watch for more. Rejects if the log cannot continue this state. */
@@ -40,7 +56,7 @@ export class Replica {
       }
       // A znode disappears only once a newer snapshot exists, so a second failure with the same one is a loss.
       if (snapshot === undefined || snapshot.name === failedAt || newest < this.position || rootId !== this.#rootId)
-        throw new Error(`${znodes.root} has lost data: it was deleted or rolled back; see docs/zookeeper.md`);
+        throw dataLoss(znodes);
       const isBehindLog =
         snapshot.position > this.position && !entries.some(({ position }) => position === this.position);
       if ((!isBehindLog || (await this.#restore(znodes, snapshot))) && (await this.#apply(znodes, entries))) return;
@@ -53,6 +69,7 @@ export class Replica {
     if (state === undefined) return false;
     this.#machine.restore(state);
     this.position = snapshot.position;
+    this.#lastEntry = undefined;
     this.#listener.restored();
     return true;
   }
@@ -72,6 +89,7 @@ export class Replica {
         for (const request of requests)
           this.#listener.applied(this.#machine.apply(request, this.#machine.state.appliedIndex + 1));
         this.position = position;
+        this.#lastEntry = { name, entry };
       }
     }
     return true;

@@ -1,0 +1,164 @@
+import { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { CallOptions, Coordinator, KeyValue } from '../coordination/index.ts';
+
+/*
+ * An operator can restore etcd or ZooKeeper from a snapshot. A lower revision shows that, but other clients may have raised it again.
+ * So a gateway also rewrites a marker key after its changes, and saves the marker's revision on its own disk.
+ *
+ * Revisions are fencing tokens and must not repeat. After a rollback, the gateway therefore writes one key until the engine has passed
+ * the lost revisions, and then revokes the older leases.
+ */
+
+/** Covers the two kinds of key below and the gateways' addresses, so it is never empty on a site that has run. Backups omit it. */
+const PREFIX = 'lattice/gateways';
+const MARKER_PREFIX = `${PREFIX}-marker/`;
+/** Holds the revision that the engine must reach after the latest rollback. */
+const FLOOR_KEY = `${PREFIX}-floor`;
+/** How far the saved revision may lag. Recovery adds it, so that not every revision needs a write to disk. */
+const REVISION_MARGIN = 1_000;
+const WRITES_IN_FLIGHT = 48;
+
+export const progressSchema = z.object({
+  /** The highest revision that this gateway has seen. */
+  revision: z.int(),
+  markerRevision: z.int(),
+  /** The revision of this gateway's latest change, by group of keys. */
+  changed: z.record(z.string(), z.int()),
+});
+type Progress = z.infer<typeof progressSchema>;
+
+export interface RollbackOptions {
+  driver: string;
+  name: string;
+  clock: Clock;
+  saved: Progress | undefined;
+  /** Never rejects. */
+  save(progress: Progress): Promise<void>;
+  onLoss(description: string): Promise<void>;
+}
+
+export class RollbackDetector {
+  /** False before the first check, and from a loss until the recovery. */
+  isVerified = false;
+  /** The history up to this revision may differ from what a watcher has seen. */
+  floor = 0;
+  #history = new AbortController();
+  readonly #engine: Coordinator;
+  readonly #options: RollbackOptions;
+  readonly #markerKey: string;
+  readonly #progress: Progress;
+  #savedRevision: number;
+  #hasChanges = true;
+  #recovery: { floor: number; loss?: string } | undefined;
+
+  constructor(engine: Coordinator, options: RollbackOptions) {
+    this.#engine = engine;
+    this.#options = options;
+    this.#markerKey = MARKER_PREFIX + options.name;
+    this.#progress = options.saved ?? { revision: 0, markerRevision: 0, changed: {} };
+    this.#savedRevision = this.revision;
+  }
+
+  get revision(): number {
+    return this.#progress.revision;
+  }
+
+  /** Aborts at the next loss of history. */
+  get lost(): AbortSignal {
+    return this.#history.signal;
+  }
+
+  /** Await it before passing a revision on to a caller. */
+  async observe(revision: number, changedKeys: readonly string[] = []): Promise<void> {
+    this.#progress.revision = Math.max(this.revision, revision);
+    for (const key of changedKeys)
+      this.#progress.changed[/^lattice\/[^/]+/.exec(key)?.[0] ?? 'user keys or locks'] = revision;
+    this.#hasChanges ||= changedKeys.length > 0;
+    if (revision > this.#savedRevision + REVISION_MARGIN) await this.save();
+  }
+
+  async save(): Promise<void> {
+    const { revision } = this;
+    await this.#options.save(this.#progress);
+    this.#savedRevision = revision;
+  }
+
+  /** Rejects with COORDINATION_UNAVAILABLE while the engine lacks data that it had, and with the engine's own errors. */
+  async verify(options?: CallOptions): Promise<void> {
+    const { revision: seen, markerRevision } = this.#progress;
+    const { keyValues, revision } = await this.#engine.range({ prefix: PREFIX }, options);
+    const [marker, storedFloor] = [this.#markerKey, FLOOR_KEY].map((name) => keyValues.find(({ key }) => key === name));
+    const floor = Number(storedFloor?.value ?? 0);
+    if (keyValues.length === 0 && markerRevision > 0)
+      this.#refuse("has lost all of this site's keys; restore a snapshot or a backup");
+    if (revision < seen || (marker?.modRevision ?? 0) < markerRevision)
+      this.#recovery ??= { floor: Math.max(floor, this.revision + REVISION_MARGIN), loss: this.#describe(marker) };
+    else if (revision < floor) this.#recovery ??= { floor };
+    if (this.#recovery !== undefined)
+      this.#refuse(`was rolled back; raising its revision from ${revision} to ${this.#recovery.floor}`);
+    // Another gateway has already recovered from a rollback.
+    if (floor !== this.floor) this.#endHistory();
+    this.floor = floor;
+    this.isVerified = true;
+    await this.observe(revision);
+  }
+
+  /** Checks the engine, recovers from a rollback, and updates the marker. Call it periodically, one call at a time. */
+  async maintain(): Promise<void> {
+    if (this.#recovery !== undefined) await this.#recover(this.#recovery);
+    await this.verify();
+    if (this.#hasChanges) await this.#mark(this.#progress.markerRevision);
+  }
+
+  async #recover({ floor, loss }: { floor: number; loss?: string }): Promise<void> {
+    const engine = this.#engine;
+    if (loss !== undefined) await this.#options.onLoss(loss);
+    const raise = async (): Promise<void> => {
+      for (let revision = 0; revision < floor; ) ({ revision } = await engine.put(FLOOR_KEY, String(floor)));
+    };
+    await Promise.all(Array.from({ length: WRITES_IN_FLIGHT }, raise));
+    const { keyValues } = await engine.range({ prefix: '' });
+    const stale = keyValues.filter(({ leaseId, createRevision }) => leaseId !== '' && createRevision <= floor);
+    for (const leaseId of new Set(stale.map((each) => each.leaseId))) await engine.revokeLease(leaseId);
+    await this.#mark(0);
+    this.#recovery = undefined;
+  }
+
+  /** The write is conditional, so that it cannot hide a rollback that happened since the last check. */
+  async #mark(revisionMin: number): Promise<void> {
+    const key = this.#markerKey;
+    const { succeeded, revision } = await this.#engine.transaction({
+      compare: revisionMin > 0 ? [{ key, target: 'modRevision', op: '>', value: revisionMin - 1 }] : [],
+      success: [{ op: 'put', key, value: new Date(this.#options.clock.wallMs()).toISOString() }],
+      failure: [],
+    });
+    if (!succeeded) return;
+    this.#hasChanges = Object.values(this.#progress.changed).some((changed) => changed > revision);
+    this.#progress.markerRevision = revision;
+    this.#progress.revision = Math.max(this.revision, revision);
+    await this.save();
+  }
+
+  #describe(marker: KeyValue | undefined): string {
+    const groups = Object.entries(this.#progress.changed).flatMap(([group, at]) =>
+      at > (marker?.modRevision ?? 0) ? [group] : [],
+    );
+    const state = marker ? `about revision ${marker.modRevision} of ${marker.value}` : 'an earlier state';
+    const own = groups.length > 0 ? `, including this gateway's to ${groups.sort().join(', ')}` : '';
+    return `${this.#options.driver} went back from revision ${this.revision} to ${state}. Later changes are lost${own}.`;
+  }
+
+  #refuse(reason: string): never {
+    const { driver } = this.#options;
+    this.isVerified = false;
+    this.#endHistory();
+    throw new LatticeError('COORDINATION_UNAVAILABLE', `${driver} ${reason}. See docs/${driver}.md.`);
+  }
+
+  #endHistory(): void {
+    this.#history.abort();
+    this.#history = new AbortController();
+  }
+}
