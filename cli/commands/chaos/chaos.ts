@@ -3,9 +3,11 @@ import { count, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { statusText } from '../status/status.ts';
 import { EXIT_INTERRUPTED, runDrill } from './drill.ts';
+import { type ModelOptions, runModel } from './model/run.ts';
 import { type PlanOptions, planFaults } from './plan.ts';
 
-export interface ChaosOptions extends Omit<PlanOptions, 'seed'> {
+export interface ChaosOptions extends Omit<PlanOptions, 'seed'>, ModelOptions {
+  model?: boolean;
   entry: string;
   seed?: string;
   tempDir?: string;
@@ -23,6 +25,15 @@ export async function chaos({
 }: ChaosOptions): Promise<number> {
   const print = (text: string): void => void (json ? process.stderr : process.stdout).write(`${text}\n`);
   print(`Repeat these faults with --seed ${seed}`);
+  if (options.model) {
+    const run = await runModel(seed, { ...options, tempDir, onEvent: print });
+    if (run === undefined) return EXIT_INTERRUPTED;
+    const ok = run.failure === undefined;
+    if (ok) print(`\nPassed: the site matched the model after every step, with ${count(run.readings)} readings.`);
+    else print(`\nFAILED with --seed ${seed}: ${run.failure}`);
+    if (json) process.stdout.write(`${JSON.stringify({ ok, seed, ...run })}\n`);
+    return ok ? EXIT.ok : EXIT.failed;
+  }
   const faults = planFaults({ ...options, seed });
   const result = await runDrill(faults, { ...options, tempDir, onEvent: print });
   if (result === undefined) return EXIT_INTERRUPTED;

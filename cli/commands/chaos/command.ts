@@ -1,5 +1,17 @@
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { jsonOption, run, whole } from '../../../core/command/options.ts';
+import { durationMs } from '../../arguments/duration.ts';
+import { MODEL_FAULTS } from './model/fault-kinds.ts';
+
+const modelOption = (flags: string, description: string): Option =>
+  new Option(flags, description)
+    .implies({ model: true })
+    .conflicts(['freezeEvery', 'wipeEvery', 'damageEvery', 'clockEvery']);
+
+function parseDuration(text: string): number {
+  if (durationMs(text) > 0) return durationMs(text);
+  throw new InvalidArgumentError('It must be a duration such as 90s or 20m.');
+}
 
 /** `entry` is the script that the mesh's processes run. */
 export function addChaosCommand(program: Command, entry: string): void {
@@ -17,6 +29,12 @@ export function addChaosCommand(program: Command, entry: string): void {
     .option('--wipe-every <n>', "every Nth fault deletes a broker's or gateway's data; 0 for none", whole(0, 200), 5)
     .option('--damage-every <n>', 'every Nth fault flips a bit in a data file; 0 for none', whole(0, 200), 7)
     .option('--clock-every <n>', "every Nth fault steps a process's system clock for 8 s; 0 for none", whole(0, 200), 4)
+    .addOption(modelOption('--model', 'test a site of `serve` nodes against a model, while a seeded user changes it'))
+    .addOption(modelOption('--nodes <n>', 'model: the most nodes, 1 to 3 (default: 3)').argParser(whole(1, 3)))
+    .addOption(modelOption('--duration <time>', 'model: run this long, instead of --faults').argParser(parseDuration))
+    .addOption(modelOption('--only <faults...>', 'model: the kinds of fault to inject').choices(MODEL_FAULTS))
+    .addOption(modelOption('--etcd <urls>', 'model: coordinate through this etcd, under a new prefix'))
+    .addOption(modelOption('--zookeeper <hosts>', 'model: coordinate through this ZooKeeper, under a new path'))
     .option('--temp-dir <dir>', "where to create the mesh's folder (default: the system's temporary folder)")
     .option('--port-base <n>', 'first port to allocate (default: a free range)', whole(1, 65_000))
     .option('--logs <dir>', "copy the mesh's logs to this folder")
@@ -33,11 +51,14 @@ Exit code 1 if an acknowledged reading is missing, duplicated or mistimed, or if
 store. Readings that only a wiped broker or a damaged journal record held are counted separately; with --ack replicated,
 a wipe excuses nothing. With --json, progress goes to standard error.
 
+With --model, exit code 1 if a stored value, login, alert or switch differs from the model; see docs/operating.md.
+
 Examples:
   $ lattice chaos
   $ lattice chaos --faults 30 --seed 7 --logs chaos-logs
   $ lattice chaos --ack replicated --wipe-every 3
-  $ lattice chaos --wipe-every 0 --damage-every 1 --json`,
+  $ lattice chaos --wipe-every 0 --damage-every 1 --json
+  $ lattice chaos --model --duration 20m --seed 7`,
     )
     .action(run(async (options) => (await import('./chaos.ts')).chaos({ ...options, entry })));
 }

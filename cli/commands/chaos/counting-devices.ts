@@ -101,26 +101,27 @@ export class CountingDevices {
     if (isNumbered && v % 10 === 0) await retry();
   }
 
-  /** Returns the shared connection to a broker. It neither reconnects nor retransmits; the next call opens a new one. */
+  /** Returns the shared connection to a broker. Once it has closed, the next call opens a new one. */
   #connect(broker: number): Promise<MqttClient> {
     const known = this.#clients.get(broker);
     if (known !== undefined) return known;
-    const { username, password } = this.#mesh.endpoints;
-    const { host, port } = this.#mesh.endpoints.brokers[broker]!;
-    const connecting = connectAsync(`mqtt://${host}:${port}`, { username, password, reconnectPeriod: 0 }, false);
+    const connecting = connectOnce(this.#mesh.endpoints.brokers[broker]!, this.#mesh.endpoints);
     this.#clients.set(broker, connecting);
-    connecting.then(
-      (client) => {
-        client.on('error', () => {});
-        client.once('close', () => {
-          this.#clients.delete(broker);
-          // Rejects the publishes that await a PUBACK.
-          for (const id of Object.keys(client.outgoing)) client.removeOutgoingMessage(Number(id));
-          client.end(true);
-        });
-      },
-      () => this.#clients.delete(broker),
-    );
+    const forget = (): boolean => this.#clients.delete(broker);
+    connecting.then((client) => client.once('close', forget), forget);
     return connecting;
   }
+}
+
+/** Opens a connection that neither reconnects nor retransmits. When it closes, the publishes that await a PUBACK reject. */
+export async function connectOnce(
+  { host = '127.0.0.1', port }: { host?: string; port: number },
+  { username, password }: { username: string; password: string },
+): Promise<MqttClient> {
+  const client = await connectAsync(`mqtt://${host}:${port}`, { username, password, reconnectPeriod: 0 }, false);
+  client.on('error', () => {});
+  return client.once('close', () => {
+    for (const id of Object.keys(client.outgoing)) client.removeOutgoingMessage(Number(id));
+    client.end(true);
+  });
 }

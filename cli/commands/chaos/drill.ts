@@ -25,15 +25,9 @@ export interface DrillResult {
  * Resolves with undefined after a signal. The mesh is gone either way, and the caller is expected to exit.
  */
 export async function runDrill(faults: readonly Fault[], options: ThrowawayOptions): Promise<DrillResult | undefined> {
-  const startMs = performance.now();
   let isOver = false;
-  const onEvent = (text: string): void => {
-    if (!isOver) options.onEvent(`${((performance.now() - startMs) / 1_000).toFixed(1).padStart(6)} s  ${text}`);
-  };
-  const interrupted = new Promise<undefined>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve(undefined));
-    for (const output of [process.stdout, process.stderr]) output.on('error', () => resolve(undefined));
-  });
+  const onEvent = timestamped((text) => isOver || options.onEvent(text));
+  const interrupted = interruption();
   const mesh = await ThrowawayMesh.create({ ...options, onEvent });
   try {
     return await Promise.race([new Drill(mesh, onEvent).run(faults), interrupted]);
@@ -44,6 +38,20 @@ export async function runDrill(faults: readonly Fault[], options: ThrowawayOptio
     isOver = true;
     await mesh.destroy();
   }
+}
+
+/** Prefixes each line with the seconds since this call. */
+export function timestamped(print: (text: string) => void): (text: string) => void {
+  const startMs = performance.now();
+  return (text) => print(`${((performance.now() - startMs) / 1_000).toFixed(1).padStart(6)} s  ${text}`);
+}
+
+/** Resolves on a signal, or when the output is closed. */
+export function interruption(): Promise<undefined> {
+  return new Promise((resolve) => {
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve(undefined));
+    for (const output of [process.stdout, process.stderr]) output.on('error', () => resolve(undefined));
+  });
 }
 
 class Drill {

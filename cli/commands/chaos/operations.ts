@@ -17,17 +17,18 @@ export interface LocalMesh {
   readonly endpoints: Endpoints;
   /** The script that runs `lattice`. */
   readonly entry: string;
+  readonly env?: NodeJS.ProcessEnv;
 }
 
 export function runCommand(
-  { entry, dataDir }: LocalMesh,
+  { entry, dataDir, env }: LocalMesh,
   ...args: string[]
 ): Promise<{ code: number | null; stdout: string; stderr: string }> {
   return new Promise((resolve) => {
     const child = execFile(
       process.execPath,
       [entry, ...args, '--data', dataDir],
-      { maxBuffer: 2 ** 26 },
+      { maxBuffer: 2 ** 26, env },
       (_error, stdout, stderr) => resolve({ code: child.exitCode, stdout, stderr }),
     );
   });

@@ -3,7 +3,14 @@ import { join } from 'node:path';
 
 /** Preloaded into each process: adds the offset that the file lists for it to `Date.now()`. Monotonic time is unaffected. */
 const PRELOAD = `
-import { readFileSync } from 'node:fs';
+import fs, { readFileSync } from 'node:fs';
+import { flushCompileCache, syncBuiltinESMExports } from 'node:module';
+// Hides the machine's NTP service, which would vouch for the wrong clock.
+const exists = fs.existsSync;
+fs.existsSync = (path) => !['/run/systemd/timesync/synchronized', '/run/chrony'].includes(path) && exists(path);
+syncBuiltinESMExports();
+// Speeds up restarts: a process that is killed would never save its compile cache.
+setInterval(flushCompileCache, 10_000).unref();
 const name = /([^/]+)\\.yaml$/.exec(process.argv.at(-1))?.[1] ?? process.env.LATTICE_CHAOS_PROCESS;
 process.env.LATTICE_CHAOS_PROCESS = name;
 const now = Date.now;

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { checkPorts, type Endpoints, type MeshChoice, planMesh } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, isPortFree, type MeshChoice } from '../../../core/local-mesh/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../clients/eventually.ts';
@@ -19,7 +19,7 @@ const shapeOf = (ack?: Ack): MeshChoice => ({
   demo: false,
 });
 /** The port range is below the ephemeral range, so that no outgoing connection takes the port of a killed process. */
-const PORTS = { min: 22_000, max: 32_000 };
+const PORTS = { min: 22_000, max: 32_000, count: 40 };
 
 export interface ThrowawayOptions {
   entry: string;
@@ -42,18 +42,11 @@ export class ThrowawayMesh implements LocalMesh {
   readonly #clocks: SteppedClocks;
 
   static async create(options: ThrowawayOptions): Promise<ThrowawayMesh> {
-    return new ThrowawayMesh({
-      ...options,
-      portBase: options.portBase ?? (await eventually(() => randomFreePorts(options.ack), 5_000)),
-    });
+    return new ThrowawayMesh({ ...options, portBase: options.portBase ?? (await freePorts()) });
   }
 
   private constructor({ entry, ack = 'local', tempDir, portBase, logs, onEvent }: ThrowawayOptions) {
-    try {
-      this.dataDir = mkdtempSync(resolve(tempDir, 'lattice-chaos-'));
-    } catch (cause) {
-      throw new LatticeError('USAGE', `Cannot create a folder in ${tempDir}: ${messageOf(cause)}.`, { cause });
-    }
+    this.dataDir = createFolder(tempDir);
     this.entry = entry;
     this.ack = ack;
     if (ack !== 'local') writeFileSync(join(this.dataDir, 'settings.yaml'), `broker: { ack: ${ack} }\n`);
@@ -84,12 +77,7 @@ export class ThrowawayMesh implements LocalMesh {
   /** Stops every process, frozen or not, and deletes the folder. */
   async destroy(): Promise<void> {
     await this.#run.stop();
-    const logs = join(this.dataDir, 'logs');
-    try {
-      if (this.#logs !== undefined && existsSync(logs)) cpSync(logs, this.#logs, { recursive: true });
-    } finally {
-      rmSync(this.dataDir, { recursive: true, force: true, maxRetries: 5 });
-    }
+    removeFolder(this.dataDir, this.#logs);
   }
 
   /** Resolves with the pid once the process serves HTTP. Killing it earlier, while it loads its code, would test nothing. */
@@ -137,8 +125,29 @@ export class ThrowawayMesh implements LocalMesh {
   }
 }
 
-async function randomFreePorts(ack?: Ack): Promise<number> {
-  const portBase = randomInt(PORTS.min, PORTS.max);
-  await checkPorts(planMesh({ ...shapeOf(ack), portBase }));
-  return portBase;
+export function createFolder(tempDir: string): string {
+  try {
+    return mkdtempSync(resolve(tempDir, 'lattice-chaos-'));
+  } catch (cause) {
+    throw new LatticeError('USAGE', `Cannot create a folder in ${tempDir}: ${messageOf(cause)}.`, { cause });
+  }
+}
+
+export function removeFolder(folder: string, copyLogsTo: string | undefined): void {
+  const logs = join(folder, 'logs');
+  try {
+    if (copyLogsTo !== undefined && existsSync(logs)) cpSync(logs, copyLogsTo, { recursive: true });
+  } finally {
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
+
+/** The first port of a random range that is free. */
+export function freePorts(): Promise<number> {
+  return eventually(async () => {
+    const base = randomInt(PORTS.min, PORTS.max);
+    for (let port = base; port < base + PORTS.count; port++)
+      if (!(await isPortFree('127.0.0.1', port))) throw new LatticeError('PORT_TAKEN', `Port ${port} is in use.`);
+    return base;
+  }, 5_000);
 }

@@ -1,0 +1,104 @@
+import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { ALERTS } from '../../../../core/operations/alerts.ts';
+import { DELIVERY } from '../../../../core/operations/delivery.ts';
+import { EDITS } from '../../../../core/operations/edits.ts';
+import { askNodes } from '../../../../server/client.ts';
+import { nodeListSchema } from '../../../../server/messages.ts';
+import { eventually } from '../../../clients/eventually.ts';
+import { queryStore } from '../../../clients/store-query.ts';
+import { fullStatus, statusText } from '../../status/status.ts';
+import { connectOnce } from '../counting-devices.ts';
+import { RECOVERY_TIMEOUT_MS } from '../operations.ts';
+import { differences, meeting } from './model.ts';
+import type { Scene } from './scene.ts';
+
+/** The CONNACK return codes for a wrong password and a refused account. */
+const REFUSED = [4, 5];
+/** Brokers throttle an address after many failed logins, so only the latest revocations are tried. */
+const REVOKED_MAX = 3;
+
+export const until = (check: () => unknown): Promise<unknown> => eventually(check, RECOVERY_TIMEOUT_MS, 700);
+
+/** Waits until every node agrees with the model on readings, alerts and the switch. Throws the difference that remains. */
+export async function compare(scene: Scene): Promise<void> {
+  const { model, nodes, devices } = scene;
+  const startMs = Date.now();
+  await until(() => {
+    const fresh = [...model.points.values()].filter(({ sentMs, isDurable }) => isDurable && sentMs >= startMs);
+    const stuck = model.sensors.filter(({ name }) => !fresh.some(({ device }) => device === name));
+    expect(
+      'sensors that cannot publish',
+      stuck.map(({ name }) => name),
+      [],
+    );
+  });
+  const dueMs = Date.now();
+  const { endpoints } = nodes;
+  const firing = [...model.alerts].flatMap(([name, rule]) => meeting(model, rule).map((each) => `${name} on ${each}`));
+  for (const at of endpoints.gateways) {
+    await until(async () => {
+      const { edits } = await callGateways(endpoints, EDITS.list, { at });
+      expect(
+        `unfinished edits at ${at.id}`,
+        edits.filter(({ state }) => state !== 'done'),
+        [],
+      );
+      const { rules, active } = await callGateways(endpoints, ALERTS.view, { at });
+      expect(`alert rules at ${at.id}`, rules.map(({ name }) => name).sort(), [...model.alerts.keys()].sort());
+      const found = active.filter(({ state }) => state === 'firing').map(({ rule, device }) => `${rule} on ${device}`);
+      expect(`alerts at ${at.id}`, found.sort(), firing.sort());
+    });
+  }
+  for (const { url } of endpoints.stores ?? [endpoints.store]) {
+    const only = { ...endpoints, store: { ...endpoints.store, url }, stores: [] };
+    await until(async () => {
+      const rows = (await queryStore(only, 'SELECT "n", "level", "device" FROM "reading"'))
+        .flatMap(({ values }) => values)
+        .map(([time, n, level, device]) => ({ timeMs: Number(time), n: Number(n), level, device: String(device) }));
+      const kinds = Map.groupBy(differences(model, rows, dueMs), (text) => text.replace(/[# ]-?\d+/g, ''));
+      const lines = [...kinds.values()].map((texts) => `\n  ${texts[0]} (${texts.length} such readings)`);
+      if (lines.length > 0) throw new Error(`the store at ${url} differs from the model:${lines.join('')}`);
+    });
+  }
+  const isOn = model.automation !== undefined && meeting(model, model.automation).length > 0;
+  await until(() => expect('the switch', devices.plugState, isOn ? 'ON' : 'OFF'));
+}
+
+export async function compareLogins({ model, nodes }: Scene): Promise<void> {
+  const valid = [...model.sensors, ...model.users];
+  for (const node of nodes.running) {
+    for (const login of [...valid, ...model.revoked.slice(-REVOKED_MAX)]) {
+      await until(async () => {
+        const result = await connectOnce(node, login).then(
+          (client) => client.end() && 'accepted',
+          (error) => (REFUSED.includes(error.code) ? 'refused' : error.message),
+        );
+        expect(`a login of ${login.username} at ${node.name}`, result, valid.includes(login) ? 'accepted' : 'refused');
+      });
+    }
+  }
+}
+
+/** Waits until every node has the history and `lattice status` succeeds, and checks its count of deleted readings. */
+export async function compareStatus({ model, nodes }: Scene, mayHaveGaps: boolean): Promise<void> {
+  await until(async () => {
+    const list = await askNodes(nodes.endpoints, '/v1/nodes', { schema: nodeListSchema });
+    const found = list.nodes.map(({ name, online, history }) => `${name} ${online ? history : 'offline'}`);
+    expect('the nodes', found.sort(), nodes.all.map(({ name }) => `${name} complete`).sort());
+  });
+  await until(async () => {
+    for (const at of mayHaveGaps ? nodes.endpoints.gateways : [])
+      await callGateways(nodes.endpoints, DELIVERY.acknowledgeGaps, { at, body: { ids: 'all' } });
+    const status = await fullStatus(nodes.dataDir);
+    const isSettled = status.delivery?.origins.every(({ state }) => state === 'up' || state === 'lost');
+    if (!status.closed || !isSettled) throw new Error(`\`lattice status\` fails:\n${statusText(status)}`);
+    const deleted = [...model.points.values()].filter(({ isDeleted }) => isDeleted);
+    const [counted, least] = [status.storeDeleted?.points ?? 0, deleted.filter(({ isDurable }) => isDurable).length];
+    expect('readings counted as deleted', counted, Math.min(Math.max(counted, least), deleted.length));
+  });
+}
+
+function expect(subject: string, found: unknown, predicted: unknown): void {
+  const [a, b] = [JSON.stringify(found), JSON.stringify(predicted)];
+  if (a !== b) throw new Error(`${subject}: ${a}, but the model predicts ${b}`);
+}
