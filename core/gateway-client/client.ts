@@ -3,6 +3,7 @@ import { tryGateways } from './failover.ts';
 import type { Input, Operation, Output, PathParams } from './operation.ts';
 import { gatewayRequest } from './request.ts';
 import { readResponse } from './responses.ts';
+import { urlOf } from './url.ts';
 
 /** The default request timeout; longer than a multi-site transaction may take. */
 const TIMEOUT_MS = 30_000;
@@ -52,9 +53,7 @@ export function openAtGateways<Op extends Operation>(account: Account, op: Op, c
 }
 
 function send(account: Account, { http }: Gateway, op: Operation, call: Call<Operation>): Promise<Response> {
-  const { params = {}, query = {}, body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
-  const path = op.path.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(params, name)));
-  const url = new URL(http.replace(/\/$/, '') + path);
-  for (const [name, value] of Object.entries(query)) if (value !== undefined) url.searchParams.set(name, String(value));
+  const { body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
+  const url = new URL(http.replace(/\/$/, '') + urlOf(op, call));
   return gatewayRequest(url, { account, method: op.method, body, timeoutMs, signal });
 }

@@ -1,5 +1,6 @@
 export { type Call, callGateways, findAtGateways, openAtGateways } from './client.ts';
 export { neverSent, tryGateways } from './failover.ts';
-export { type Input, type Operation, type Output, operation, type PathParams } from './operation.ts';
+export { type Input, type Operation, type Output, objectOf, operation, type PathParams } from './operation.ts';
 export { gatewayRequest } from './request.ts';
 export { errorOf, errorSchema, readResponse } from './responses.ts';
+export { urlOf } from './url.ts';

@@ -1,4 +1,4 @@
-import type { z } from 'zod';
+import { z } from 'zod';
 
 type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
@@ -66,3 +66,6 @@ export function operation<Name extends `${Method} /${string}`, const Given exten
   const access = isRead ? 'reader' : 'operator';
   return { name, method, path, summary, access, isIdempotent: isRead, ...(details as Given) };
 }
+
+/** The schema of a response that has a TypeScript type only. Clients check that it is an object, but not its fields. */
+export const objectOf = <Type>() => z.looseObject({}) as unknown as z.ZodType<Type>;

@@ -30,7 +30,15 @@ export const DELIVERY = {
     }),
     response: z.object({ total: z.number(), letters: z.array(letter) }),
   }),
-  replay: operation('POST /dead-letters/replay', 'Retry dead letters.', { ...ofLetters, audit: 'dead-letter.replay' }),
+  replay: operation('POST /dead-letters/replay', 'Retry dead letters.', {
+    ...ofLetters,
+    audit: 'dead-letter.replay',
+    response: z.object({
+      stored: z.number(),
+      refused: z.array(z.object({ id: z.number(), reason: z.string() })),
+      withoutStore: z.number(),
+    }),
+  }),
   discard: operation('POST /dead-letters/discard', 'Delete dead letters.', {
     ...ofLetters,
     audit: 'dead-letter.discard',

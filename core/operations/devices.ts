@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
-import { CONVENTIONS, HTTP_KIND_NAMES } from '../inputs/index.ts';
+import { objectOf, operation } from '../gateway-client/index.ts';
+import { CONVENTIONS, type Convention, type Explanation, HTTP_KIND_NAMES, type HttpKindName } from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';
 import { QUICK_READ } from './gateway.ts';
 
@@ -15,16 +15,75 @@ const kind = z.strictObject({
 });
 const { method, params, id } = protocol.deviceCommandSchema.shape;
 
+/** A device's live state, merged from all gateways. */
+export interface DeviceSnapshot {
+  site: string;
+  device: string;
+  /** undefined for a device that publishes no `availability`. */
+  availability: 'online' | 'offline' | undefined;
+  meta: protocol.DeviceMeta | undefined;
+  /** Receive time of the last reading, in epoch ms. */
+  lastSeenMs: number | undefined;
+  /** The newest value of every metric seen; null while its sensor is unavailable. */
+  metrics: Record<string, protocol.MetricValue | null>;
+  /** The name of the decoder for a device that publishes on its firmware's own topics rather than Lattice's. */
+  input?: string;
+  /** Where the device takes switch commands, if it has reported an output. */
+  address?: string;
+  /** Units by metric name, only for metrics that are not in the built-in metric table. */
+  units?: Record<string, string>;
+  /** The labels that the user has set, and otherwise the original names of renamed metrics. */
+  labels?: Record<string, string>;
+  /** Each metric's role (diagnostic, counter or state) by name. Ordinary measurements have no entry. */
+  roles?: Record<string, protocol.FieldRole>;
+  /** The kinds of number that the user has set or the device declares. The others are guessed from their names. */
+  kinds?: Record<string, protocol.NumberKind>;
+  /** Fields that were not stored as they were sent, the latest first. */
+  issues?: protocol.CountedIssue[];
+  /** What the user has set, by metric. `units`, `labels` and `roles` include it. */
+  settings?: Record<string, protocol.MetricSetting>;
+  /** The latest values that calibration or a valid range changed, as they were before. */
+  raw?: Record<string, number>;
+  /** The counts of values outside their valid range, by metric. `issues` includes them. */
+  outOfRange?: Record<string, protocol.CountedIssue>;
+}
+
+/** A gateway's response to adding or rotating a device. */
+export interface Credentials {
+  device: string;
+  username: string;
+  password: string;
+  urls: string[];
+  topic?: string;
+  /** Set if the device sends HTTP requests to `urls`. */
+  token?: string;
+  ca?: string;
+  kind?: Convention | HttpKindName;
+  /** Where to enter the settings. */
+  place: string;
+  settings: string;
+  notes: string[];
+  isLoopback: boolean;
+}
+
 export const DEVICES = {
   list: operation(
     'GET /devices',
     'List devices with their latest values: the first 1,000, unless `all=true`, which also adds `tsMs` where known.',
-    { ...QUICK_READ, query: z.object({ all: z.preprocess((text) => text === 'true', z.boolean()).optional() }) },
+    {
+      ...QUICK_READ,
+      query: z.object({ all: z.preprocess((text) => text === 'true', z.boolean()).optional() }),
+      response: z.array(objectOf<DeviceSnapshot & { tsMs?: number }>()),
+    },
   ),
-  get: operation('GET /devices/:site/:device', 'Get one device.', QUICK_READ),
+  get: operation('GET /devices/:site/:device', 'Get one device.', {
+    ...QUICK_READ,
+    response: objectOf<DeviceSnapshot>(),
+  }),
   add: operation('POST /devices/:site/:device', "Add a device, and return its login and its firmware's settings.", {
     ...ofAccount,
     audit: 'device.add',
+    response: objectOf<Credentials>(),
     body: z.strictObject({
       kind: z
         .enum([...CONVENTIONS, ...HTTP_KIND_NAMES])
@@ -47,10 +106,12 @@ export const DEVICES = {
     ...ofAccount,
     audit: 'device.rotate',
     body: kind,
+    response: objectOf<Credentials>(),
   }),
   call: operation('POST /devices/:site/:device/call', 'Call a method and return its result.', {
     ...change,
     audit: 'device.call',
+    response: z.object({ device: z.string(), id: z.string(), result: z.unknown().optional() }),
     body: z.strictObject({
       method,
       params,
@@ -76,6 +137,7 @@ export const DEVICES = {
       topic: z.string().regex(/^[^+#]+$/, 'must be a topic without wildcards'),
       payloadBase64: z.base64(),
     }),
+    response: objectOf<Explanation>(),
   }),
   rejections: operation(
     'GET /devices/:site/:device/rejections',

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { objectOf, operation } from '../gateway-client/index.ts';
 import { addedRuleSchema, type Explanation, ruleSchema, unreadTopicSchema } from '../inputs/index.ts';
 
 const unreachable = z.array(z.string()).describe('Brokers that did not respond, or are too old.');
@@ -22,12 +22,12 @@ export type AddRequest = z.output<typeof addRequestSchema>;
 const addResultSchema = z.object({
   rule: ruleSchema,
   isReplacement: z.boolean(),
-  previews: z.array(z.object({ topic: z.string(), result: z.any() })).describe('As `POST /decode` gives them.'),
+  previews: z
+    .array(z.object({ topic: z.string(), result: objectOf<Explanation>() }))
+    .describe('As `POST /decode` gives them.'),
   unreachable,
 });
-export type AddResult = Omit<z.output<typeof addResultSchema>, 'previews'> & {
-  previews: { topic: string; result: Explanation }[];
-};
+export type AddResult = z.output<typeof addResultSchema>;
 
 const change = { console: true, isSelfAudited: true } as const;
 

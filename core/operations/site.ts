@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { objectOf, operation } from '../gateway-client/index.ts';
 import { siteDescriptionSchema } from '../local-mesh/index.ts';
 
 const whole = z.coerce.number().int().min(0);
@@ -20,6 +20,7 @@ export const SITE = {
       revision: whole.exactOptional(),
       consistency: z.enum(['linearizable', 'lease', 'serializable']).exactOptional(),
     }),
+    response: objectOf<{ keyValues: { key: string; value: string }[] }>(),
   }),
   auditLog: operation('GET /v1/coordination/ledger', 'Export the audit log.', {
     console: true,

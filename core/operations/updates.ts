@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import * as artifacts from '../device/artifacts/manifest.ts';
-import { operation } from '../gateway-client/index.ts';
+import { objectOf, operation } from '../gateway-client/index.ts';
 
 const { artifactNameSchema: name, releaseSchema } = artifacts;
 const version = z.union([z.literal('newest'), z.coerce.number().int().min(1).max(artifacts.ARTIFACT_VERSION_MAX)]);
@@ -58,10 +58,27 @@ const pattern = z
 const device = z.string().regex(/^[\w.-]{1,64}\/[\w.-]{1,64}$/, 'SITE/DEVICE');
 const wave = z.strictObject({ share: z.number().gt(0).max(1).exactOptional(), count: z.int().min(1).exactOptional() });
 
+export interface RolloutView {
+  id: string;
+  name: string;
+  version: number;
+  failingMax: number;
+  by: string;
+  startedAtMs: number;
+  phase: 'telling' | 'watching' | 'halting' | 'halted' | 'done';
+  reason?: string;
+  /** 1-based. */
+  wave: number;
+  waves: Record<'devices' | 'updated' | 'failed' | 'away' | 'waiting', number>[];
+  failures: { device: string; reason: string }[];
+}
+const response = objectOf<RolloutView>();
+
 export const ROLLOUTS = {
-  list: operation('GET /rollouts', 'List OTA rollouts.', { console: true }),
+  list: operation('GET /rollouts', 'List OTA rollouts.', { console: true, response: z.array(response) }),
   start: operation('POST /rollouts', 'Start a staged rollout.', {
     audit: 'rollout.start',
+    response,
     body: z.strictObject({
       name,
       version: artifacts.artifactVersionSchema.exactOptional(),
@@ -72,9 +89,10 @@ export const ROLLOUTS = {
       patienceMs: z.int().min(1_000).max(604_800_000),
     }),
   }),
-  halt: operation('POST /rollouts/:id/halt', 'Halt a rollout.', { console: true, audit: 'rollout.halt' }),
+  halt: operation('POST /rollouts/:id/halt', 'Halt a rollout.', { console: true, audit: 'rollout.halt', response }),
   resume: operation('POST /rollouts/:id/resume', 'Resume a halted rollout.', {
     console: true,
     audit: 'rollout.resume',
+    response,
   }),
 };

@@ -2,8 +2,7 @@ import { resolve } from 'node:path';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { ROLLOUTS } from '../../../core/operations/updates.ts';
-import type { RolloutView } from '../../../gateway/devices/rollouts/index.ts';
+import { ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { callAudited } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
@@ -38,13 +37,13 @@ export async function startRollout(options: StartOptions): Promise<number> {
     failingMax: failingMax / 100,
     patienceMs: patienceS * 1_000,
   };
-  print(json, (await callAudited(options, ROLLOUTS.start, { body }, body)) as RolloutView);
+  print(json, await callAudited(options, ROLLOUTS.start, { body }, body));
   return EXIT.ok;
 }
 
 /** Exit code 1 if a listed rollout was halted. Throws ROLLOUT_UNKNOWN, UNREACHABLE. */
 export async function showRollouts({ data, json, id }: Options & { id?: string }): Promise<number> {
-  const all = (await callSite({ data }, ROLLOUTS.list)) as RolloutView[];
+  const all = await callSite({ data }, ROLLOUTS.list);
   const isShown = (one: RolloutView): boolean =>
     id === undefined ? one === all.at(-1) || !['done', 'halted'].includes(one.phase) : one.id === id;
   const shown = all.filter(isShown);
@@ -56,7 +55,7 @@ export async function showRollouts({ data, json, id }: Options & { id?: string }
 
 export async function changeRollout(options: Options & { id: string; change: 'halt' | 'resume' }): Promise<number> {
   const params = { id: options.id };
-  print(options.json, (await callAudited(options, ROLLOUTS[options.change], { params }, params)) as RolloutView);
+  print(options.json, await callAudited(options, ROLLOUTS[options.change], { params }, params));
   return EXIT.ok;
 }
 

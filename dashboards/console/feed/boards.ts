@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type ActiveAlert, alertsViewSchema } from '../../../core/protocol/alert-rules.ts';
-import { type Board, type BoardList, boardListSchema } from '../../../core/protocol/boards.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
+import { BOARDS } from '../../../core/operations/boards.ts';
+import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
+import type { Board, BoardList } from '../../../core/protocol/boards.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
 
@@ -22,16 +24,16 @@ export class BoardFeed {
     this.#gateways = gateways;
     this.#refreshBoards = throttled(clock, () => this.read());
     this.#refreshAlerts = throttled(clock, async () => {
-      this.#alerts = alertsViewSchema.pick({ active: true }).parse(await gateways.read('/alerts')).active;
+      this.#alerts = (await gateways.read(ALERTS.view)).active;
     });
   }
 
   /** Falls back to a gateway's own copy without a quorum. Throws COORDINATION_UNAVAILABLE if no boards were ever read. */
   async read(): Promise<Board[]> {
-    const get = (url: string) => this.#gateways.read(url).then(boardListSchema.parse, () => undefined);
+    const get = (local?: 'true') => this.#gateways.read(BOARDS.list, { query: { local } }).catch(() => undefined);
     const known = this.#list;
-    const agreed = await get('/boards');
-    const list = agreed ?? (await get('/boards?local=true'));
+    const agreed = await get();
+    const list = agreed ?? (await get('true'));
     // An older copy must not bring a revoked link back. Only a quorum can lower the revision, as after a restore.
     if (list && (list.revision >= (this.#list?.revision ?? 0) || (agreed && this.#list === known))) this.#list = list;
     return this.#boards();

@@ -1,6 +1,14 @@
 import { DELEGATION_HEADER, type Delegation, type KeySource, signDelegation } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { gatewayRequest, readResponse, tryGateways } from '../../../core/gateway-client/index.ts';
+import {
+  type Call,
+  gatewayRequest,
+  type Operation,
+  type Output,
+  readResponse,
+  tryGateways,
+  urlOf,
+} from '../../../core/gateway-client/index.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -49,10 +57,15 @@ export class GatewayClient {
     }).catch((error: unknown) => unavailable ?? Promise.reject(error));
   }
 
-  /** GETs JSON as the read-only console user. Rejects as `send` does, or with the gateway's error. */
-  async read(url: string): Promise<unknown> {
+  /** Calls an operation as the read-only console user. Rejects as `send` does. */
+  open<Op extends Operation>(op: Op, call: Omit<Call<Op>, 'at' | 'timeoutMs'> = {}): Promise<Response> {
     const user = { username: 'console', role: 'reader', isLocal: false } as const;
-    return readResponse(await this.send({ user, method: 'GET', url }));
+    return this.send({ ...call, user, method: op.method, url: urlOf(op, call), body: JSON.stringify(call.body) });
+  }
+
+  /** Like `open`, but checks and returns the JSON response. Also rejects with the gateway's error. */
+  async read<Op extends Operation>(op: Op, call?: Call<Op>): Promise<Output<Op, 'response'>> {
+    return op.response?.parse(await readResponse(await this.open(op, call))) as Output<Op, 'response'>;
   }
 
   #sendTo(http: string, { user, method, url, body, signal }: UserRequest): Promise<Response> {

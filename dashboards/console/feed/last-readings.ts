@@ -1,26 +1,14 @@
-import { z } from 'zod';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { decodedSchema, isProbe, NUMBER_KINDS } from '../../../core/protocol/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { isProbe } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
-import { chartRolesOf } from '../model/metric-order.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const RETRY_MS = 1_000;
 /** The pause between polls doubles, as each response holds the whole fleet. Polls repeat since a gateway may be catching up. */
 const PAUSE_MS_MIN = 5_000;
 const PAUSE_MS_MAX = 600_000;
-
-const entrySchema = decodedSchema.pick({ units: true, availability: true, meta: true, settings: true }).extend({
-  site: z.string(),
-  device: z.string(),
-  lastSeenMs: z.number().optional(),
-  tsMs: z.number().optional(),
-  input: z.string().optional(),
-  roles: z.record(z.string(), z.enum(['diagnostic', 'counter', 'state'])).optional(),
-  kinds: z.record(z.string(), z.enum(NUMBER_KINDS).optional().catch(undefined)).optional(),
-  metrics: decodedSchema.shape.values,
-});
 
 export interface LastReadingsOptions {
   site: string;
@@ -47,17 +35,15 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
 /** Copies the gateways' last readings into the device table. Returns false if a retry is needed. */
 async function restore({ site, directory, gateways, devices, clock }: LastReadingsOptions): Promise<boolean> {
   const { removals } = devices;
-  const entries = await gateways.read('/devices?all=true').catch(() => undefined);
+  const entries = await gateways.read(DEVICES.list, { query: { all: true } }).catch(() => undefined);
   // Retries if a device was removed during the request, since the response may still contain it.
-  if (!Array.isArray(entries) || devices.removals !== removals) return false;
+  if (entries === undefined || devices.removals !== removals) return false;
   const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-  for (const each of entries) {
-    const entry = entrySchema.safeParse(each).data;
-    if (entry?.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
+  for (const entry of entries) {
+    if (entry.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
     // Skips a device with neither a reading nor an input decoder: its state arrives in retained MQTT messages.
     if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
-    const roles = entry.kinds ? { ...entry.roles, ...chartRolesOf(entry.kinds, entry.roles) } : entry.roles;
-    devices.restore(entry.device, { ...entry, roles, values: entry.metrics }, now);
+    devices.restore(entry, now);
   }
   return true;
 }

@@ -1,16 +1,13 @@
-import { z } from 'zod';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { alertsViewSchema, type DeviceLabel, deviceLabelsSchema } from '../../../core/protocol/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import type { DeviceLabel } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import { DEVICES_MAX, type DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const POLL_MS = 1_000;
 const ALERTS_POLL_MS = 3_000;
-const alertsSchema = z.object({
-  rules: z.array(z.object({ name: z.string(), when: z.string() })),
-  active: alertsViewSchema.shape.active,
-});
 const NO_LABEL: DeviceLabel = {};
 
 export interface RosterOptions {
@@ -62,7 +59,7 @@ export class DeviceRoster {
 
   async pollAlerts(): Promise<void> {
     const { gateways, devices } = this.#options;
-    const view = alertsSchema.safeParse(await gateways.read('/alerts').catch(() => undefined)).data;
+    const view = await gateways.read(ALERTS.view).catch(() => undefined);
     if (view === undefined) return;
     const rules = new Set(view.rules.filter(({ when }) => /^\s*silent\s*$/i.test(when)).map(({ name }) => name));
     const firing = view.active.filter(({ rule, state }) => state === 'firing' && rules.has(rule));
@@ -74,9 +71,11 @@ export class DeviceRoster {
     if (this.#isPolling) return;
     this.#isPolling = true;
     // If the request fails, as without a quorum, the previous labels stay; the overview page reports the cause.
-    const response = await gateways.read(`/device-labels?revision=${this.#revision}`).catch(() => undefined);
+    const response = await gateways
+      .read(DEVICES.labels, { query: { revision: this.#revision } })
+      .catch(() => undefined);
     this.#isPolling = false;
-    const { revision, labels, renamed = [] } = deviceLabelsSchema.safeParse(response).data ?? {};
+    const { revision, labels, renamed = [] } = response ?? {};
     if (revision !== undefined) this.#rename(new Map(renamed));
     const before = this.#labels;
     if (revision !== undefined && labels !== undefined) [this.#revision, this.#labels] = [revision, new Map(labels)];

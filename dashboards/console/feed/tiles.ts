@@ -1,5 +1,5 @@
 import { periodsOf } from '../../../core/history/periods.ts';
-import { automationsViewSchema } from '../../../core/protocol/automations.ts';
+import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { bucketStart, type Clock } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 import { trendMetricOf } from '../model/metric-order.ts';
@@ -44,9 +44,7 @@ export class Tiles {
 
   async #addDays(byMetric: Map<string | undefined, TileData[]>, nowMs: number): Promise<void> {
     const { site, store, gateways } = this.#sources;
-    this.#timeZone ??= automationsViewSchema
-      .pick({ timeZone: true })
-      .parse(await gateways.read('/automations')).timeZone;
+    this.#timeZone ??= (await gateways.read(AUTOMATIONS.view)).timeZone;
     const today = periodsOf('1d', this.#timeZone).at(nowMs);
     const fromMs = Math.min(today.fromMs, bucketStart(nowMs - TREND_MS, BUCKET_MS));
     for (const [metric, tiles] of byMetric) {

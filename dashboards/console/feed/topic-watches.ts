@@ -12,6 +12,7 @@ import {
 } from '../../../core/inputs/index.ts';
 import { connectBroker } from '../../../core/net/mqtt/index.ts';
 import { INPUTS } from '../../../core/operations/inputs.ts';
+import { SITE } from '../../../core/operations/site.ts';
 import { parseMeshTopic } from '../../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
@@ -109,8 +110,8 @@ export class TopicWatches {
     const { gateways, clock } = this.#options;
     if (clock.monotonicMs() - this.#settingsMs < (this.#router ? SETTINGS_MS : RECONNECT_MS)) return;
     this.#settingsMs = clock.monotonicMs();
-    const site = siteSchema.safeParse(await gateways.read('/v1/admin/site').catch(() => undefined)).data;
-    const view = INPUTS.list.response.safeParse(await gateways.read(INPUTS.list.path).catch(() => undefined)).data;
+    const site = siteSchema.safeParse(await gateways.read(SITE.describe).catch(() => undefined)).data;
+    const view = await gateways.read(INPUTS.list).catch(() => undefined);
     const added = view?.rules.map(({ rule }) => rule) ?? [];
     if (site !== undefined) this.#router = createInputRouter(withRules(site.settings.inputs, added));
   }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { DECODERS, HTTP_KINDS } from '../../../core/inputs/index.ts';
 import { prebuilt } from '../../../core/prebuilt.ts';
 
@@ -13,21 +13,6 @@ export interface Asset {
 }
 
 const WEB_DIR = fileURLToPath(new URL('../web/', import.meta.url));
-
-/** The routes that serve index.html; web/app.tsx picks the page. */
-export const PAGE_ROUTES = [
-  '/',
-  '/boards',
-  '/boards/*',
-  '/devices',
-  '/devices/*',
-  '/explore',
-  '/topics',
-  '/alerts',
-  '/automations',
-  '/cluster',
-  '/cluster/*',
-] as const;
 
 /** Loads all assets but the script, keyed by URL path. Serving only these rules out path traversal. */
 export function loadAssets(): Map<string, Asset> {
@@ -65,6 +50,9 @@ export async function bundleScript(): Promise<{ code: string; moduleIds: string[
     platform: 'browser',
     tsconfig: false,
     transform: { jsx: { runtime: 'automatic', importSource: 'preact' }, define: { DECODER_TITLES, HTTP_TITLES } },
+    plugins: [
+      { name: 'operations', load: { filter: { id: /core[\\/]operations[\\/][\w-]+\.ts$/ }, handler: routesOnly } },
+    ],
     write: false,
     onLog(_level, { code, message }) {
       if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
@@ -72,6 +60,15 @@ export async function bundleScript(): Promise<{ code: string; moduleIds: string[
     output: { format: 'esm', minify: true, codeSplitting: false },
   });
   return output[0];
+}
+
+/** A module of core/operations with only each operation's method and path, which keeps zod and the schemas out of the browser. */
+async function routesOnly(file: string): Promise<string> {
+  const exported: Record<string, object> = await import(pathToFileURL(file).href);
+  return Object.entries(exported)
+    .filter(([, area]) => Object.values(area).some((op) => op?.console))
+    .map(([name, area]) => `export const ${name} = ${JSON.stringify(area, [...Object.keys(area), 'method', 'path'])};`)
+    .join('\n');
 }
 
 function assetOf(body: string, contentType: string): Asset {

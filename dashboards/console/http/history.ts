@@ -3,6 +3,8 @@ import { z } from 'zod';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
 import { readEvents } from '../../../core/history/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
+import { EXPORT } from '../../../core/operations/export.ts';
 import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
@@ -15,7 +17,6 @@ const HISTORY_MS_MAX = 9e12;
 /** Consumption over a longer range is computed from hourly summaries, since reading every value would take seconds. */
 const EXACT_MS_MAX = 70 * 86_400_000;
 const PERIODS_MAX = 2_000;
-const READER = { username: 'console', role: 'reader', isLocal: false } as const;
 
 export const metricQuery = z.object({
   device: z.string().refine(isMeshName, 'not a valid device name'),
@@ -35,7 +36,7 @@ export const consumptionQuery = rangeQuery.extend({ every: z.enum(['5m', '1h', '
 interface HistoryOptions {
   site: string;
   store: StoreReader;
-  gateways: Pick<GatewayClient, 'send'>;
+  gateways: Pick<GatewayClient, 'open'>;
   clock: Clock;
 }
 
@@ -55,32 +56,17 @@ export function historyRoutes({ site, store, gateways, clock }: HistoryOptions):
       return { device: query.device, metric: query.metric, bucketMs, ...history };
     });
     app.get('/api/history/alerts', async (request) => {
-      const url = `/alerts/metric?${new URLSearchParams(checked(metricQuery, request.query))}`;
-      return readResponse(await gateways.send({ user: READER, method: 'GET', url }));
+      return readResponse(await gateways.open(ALERTS.ofMetric, { query: checked(metricQuery, request.query) }));
     });
     app.get('/api/history/consumption', async (request, reply): Promise<Consumption> => {
       const query = checked(consumptionQuery, request.query);
       const { device, metric, fromMs, toMs } = rangeOf(query);
       const [from, to] = [fromMs, toMs].map((timeMs) => new Date(timeMs).toISOString());
       const approximate = toMs - fromMs > EXACT_MS_MAX || undefined;
-      const body = JSON.stringify({
-        device: [device],
-        metric: [metric],
-        from,
-        to,
-        every: query.every,
-        counter: true,
-        approximate,
-      });
+      const body = { device: [device], metric: [metric], from, to, every: query.every, counter: true, approximate };
       const closed = new AbortController();
       reply.raw.once('close', () => closed.abort());
-      const response = await gateways.send({
-        user: READER,
-        method: 'POST',
-        url: '/data/export',
-        body,
-        signal: closed.signal,
-      });
+      const response = await gateways.open(EXPORT.readings, { body, signal: closed.signal });
       if (!response.ok) await readResponse(response);
       const found: Consumption = { timeZone: 'UTC', periods: [] };
       for await (const event of readEvents(response)) {

@@ -1,12 +1,13 @@
-import { PAGE_ROUTES } from './assets.ts';
-
-const PAGE_PATH = new RegExp(`^(${PAGE_ROUTES.join('|').replaceAll('*', '.*')})$`);
 const BASE = 'http://console';
+
+/** Whether a path serves index.html. The list of pages is in web/app.tsx, which also reports an unknown one. */
+export const isPagePath = (path: string): boolean =>
+  /^\/(?!(api|login|logout)(\/|$))([a-z][a-z\d-]*(\/.*)?)?$/.test(path);
 
 /** The redirect target after login: this URL without its token, or `/`. Never another site. */
 export function pageUrlOf(url: unknown): string {
   const parsed = typeof url === 'string' ? URL.parse(url, BASE) : null;
-  if (parsed?.origin !== BASE || !PAGE_PATH.test(parsed.pathname)) return '/';
+  if (parsed?.origin !== BASE || !isPagePath(parsed.pathname)) return '/';
   if (parsed.searchParams.has('token')) parsed.searchParams.delete('token');
   return parsed.pathname + parsed.search;
 }

@@ -14,14 +14,14 @@ import type { Trends } from '../feed/trends.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import { type ApiFault, DEVICE_SORTS, type DeviceList, type DeviceView, type MeshSnapshot } from '../model/types.ts';
-import { type Asset, loadAssets, loadScript, PAGE_ROUTES } from './assets.ts';
+import { type Asset, loadAssets, loadScript } from './assets.ts';
 import { admitLink } from './boards.ts';
 import { checked } from './checked.ts';
 import { forwardRoutes } from './forward.ts';
 import { historyRoutes } from './history.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
-import { pageUrlOf } from './page-url.ts';
+import { isPagePath, pageUrlOf } from './page-url.ts';
 import type { Sessions } from './sessions.ts';
 import { StreamHub } from './stream.ts';
 
@@ -67,7 +67,7 @@ export interface ConsoleServerOptions {
   poller: Pick<Poller, 'refresh'>;
   demand: Pick<Demand, 'use'>;
   trends: Pick<Trends, 'load'>;
-  gateways: Pick<GatewayClient, 'send'>;
+  gateways: Pick<GatewayClient, 'send' | 'open'>;
   boards: Pick<BoardFeed, 'ofLink'>;
   login: Login;
   sessions: Sessions;
@@ -106,7 +106,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     if (OPEN_PATHS.includes(pathOf(request))) return;
     if (request.headers[LINK_HEADER] !== undefined) return admitLink(options.boards, request);
     const token = z.object({ token: z.string() }).safeParse(request.query);
-    if (PAGE_ROUTES.some((route) => route === request.routeOptions.url) && token.success) {
+    if (!isChange && isPagePath(pathOf(request)) && token.success) {
       if (!login.isToken(token.data.token)) {
         throw new LatticeError('AUTH_FAILED', 'This login link is invalid or has expired.');
       }
@@ -152,9 +152,10 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     return reply.header('set-cookie', cookie).redirect(nextPageOf(request), 303);
   });
   app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));
-  for (const route of PAGE_ROUTES) {
-    app.get(route, async (_request, reply) => sendHtml(reply, (assets.get('/index.html') as Asset).body));
-  }
+  for (const route of ['/', '/*'])
+    app.get(route, async (request, reply) =>
+      isPagePath(pathOf(request)) ? sendHtml(reply, (assets.get('/index.html') as Asset).body) : reply.callNotFound(),
+    );
   app.get(WALL_PATH, async (_request, reply) =>
     sendHtml(reply, (assets.get('/index.html') as Asset).body.replace('/app.js', '/wall.js')),
   );

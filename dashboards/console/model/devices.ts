@@ -1,3 +1,4 @@
+import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import {
   type Decoded,
   type DeviceMeta,
@@ -36,13 +37,6 @@ export interface DeviceDetails {
   hasAccount?: boolean;
 }
 
-/** A device's last state, as cached by the gateways. */
-export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta' | 'settings'> {
-  lastSeenMs?: number | undefined;
-  tsMs?: number | undefined;
-  roles?: DeviceRow['roles'] | undefined;
-}
-
 interface Device {
   id: string;
   details: DeviceDetails;
@@ -54,10 +48,8 @@ interface Device {
   tsMs: number | undefined;
   intervalMs: number | undefined;
   readings: number;
-  /** The metrics that have arrived since the console last subscribed to readings; undefined before the first reading. */
-  liveMetrics: Set<string> | undefined;
-  /** Whether an availability or meta message has arrived since that subscription. */
-  hasLiveReport: boolean;
+  /** The messages that the gateways' entry may not include yet. */
+  live: Partial<Pick<Decoded, 'values' | 'availability' | 'meta'>> & { hasReading?: true };
   values: Record<string, MetricValue | null>;
   /** Only the values in the last reading, whereas `values` also keeps metrics from earlier readings. */
   lastValues: Decoded['values'];
@@ -115,8 +107,7 @@ export class DeviceTable {
   resume(): void {
     this.#rate = new RateMeter();
     for (const device of this.#devices.values()) {
-      device.liveMetrics = undefined;
-      device.hasLiveReport = false;
+      device.live = {};
       device.spark = new Spark();
     }
   }
@@ -133,53 +124,46 @@ export class DeviceTable {
     const device = this.#device(id, now);
     for (const name in device.settings) {
       const isRemoved = device.settings[name]?.formula !== undefined && settings?.[name]?.formula === undefined;
-      if (isRemoved) delete device.values[name];
+      if (isRemoved) for (const each of [device.values, device.live.values]) delete each?.[name];
     }
     device.settings = settings;
-    if (mergeValues(device, values, units) || settings !== undefined) chooseSpark(device);
+    if (showValues(device, values, units) || settings !== undefined) chooseSpark(device);
     // Zero readings means that a hub changed a value without hearing from the device, so the device does not count as seen.
     if (readings === 0) return;
     this.#rate.add(now.monotonicMs, readings);
     // Measures the interval only between live readings; the console may have missed some since a gateway's cached reading.
-    if (device.seen !== undefined && device.liveMetrics !== undefined)
+    if (device.seen !== undefined && device.live.hasReading)
       device.intervalMs = meanInterval(device.intervalMs, now.monotonicMs - device.seen.monotonicMs);
     device.seen = now;
+    device.live.hasReading = true;
     device.tsMs = ts;
     device.lastValues = values;
     device.readings += readings;
-    device.liveMetrics ??= new Set();
-    for (const name in values) if (Object.hasOwn(device.values, name)) device.liveMetrics.add(name);
     const sparkValue = device.sparkMetric === undefined ? undefined : values[device.sparkMetric];
     if (typeof sparkValue === 'number') device.spark.add(sparkValue, now.monotonicMs);
   }
 
-  /** Merges a gateway's cached state; live messages take precedence. */
-  restore(
-    id: string,
-    { lastSeenMs, tsMs, values, units, availability, meta, settings, roles }: LastReading,
-    now: Instant,
-  ): void {
-    if (!this.#devices.has(id) && this.#devices.size >= this.#max) return;
-    const device = this.#device(id, now);
-    device.settings = settings;
-    device.roles = roles;
-    device.meta = device.hasLiveReport ? (device.meta ?? meta) : (meta ?? device.meta);
-    device.availability = device.hasLiveReport
-      ? (device.availability ?? availability)
-      : (availability ?? device.availability);
+  /** Replaces a device's state with the gateways' entry. Only the messages that may be newer than the entry still apply. */
+  restore(entry: DeviceSnapshot & { tsMs?: number }, now: Instant): void {
+    if (!this.#devices.has(entry.device) && this.#devices.size >= this.#max) return;
+    const device = this.#device(entry.device, now);
+    const { lastSeenMs, settings, units, kinds, roles } = entry;
+    const { meta = entry.meta ?? device.meta, availability = entry.availability ?? device.availability } = device.live;
+    Object.assign(device, {
+      meta,
+      availability,
+      settings,
+      roles: kinds ? { ...roles, ...chartRolesOf(kinds, roles) } : roles,
+    });
     this.#renamed(device);
     if (lastSeenMs === undefined) return;
-    const { liveMetrics } = device;
-    const isNewer = liveMetrics === undefined && lastSeenMs >= (device.seen?.wallMs ?? Number.NEGATIVE_INFINITY);
-    if (isNewer) {
+    device.values = { ...entry.metrics, ...device.live.values };
+    if (units !== undefined) device.units = units;
+    if (!device.live.hasReading) {
       device.seen = { wallMs: lastSeenMs, monotonicMs: now.monotonicMs - Math.max(0, now.wallMs - lastSeenMs) };
-      device.tsMs = tsMs;
+      device.tsMs = entry.tsMs;
       device.lastValues = {};
     }
-    // Takes cached values for metrics with no live value yet, since they may have changed while the console was unsubscribed.
-    const isOutdated = (name: string): boolean => (liveMetrics === undefined ? isNewer : !liveMetrics.has(name));
-    const added = Object.entries(values).filter(([name]) => isOutdated(name) || !Object.hasOwn(device.values, name));
-    mergeValues(device, Object.fromEntries(added), units);
     chooseSpark(device);
     device.lastMessageMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
@@ -224,8 +208,7 @@ export class DeviceTable {
 
   meta(id: string, meta: DeviceMeta, now: Instant): void {
     const device = this.#device(id, now);
-    device.hasLiveReport = true;
-    device.meta = meta;
+    device.meta = device.live.meta = meta;
     this.#renamed(device);
   }
 
@@ -249,8 +232,7 @@ export class DeviceTable {
 
   availability(id: string, availability: 'online' | 'offline', now: Instant): void {
     const device = this.#device(id, now);
-    device.hasLiveReport = true;
-    device.availability = availability;
+    device.availability = device.live.availability = availability;
   }
 
   remove(id: string): void {
@@ -309,8 +291,7 @@ export class DeviceTable {
         tsMs: undefined,
         intervalMs: undefined,
         readings: 0,
-        liveMetrics: undefined,
-        hasLiveReport: false,
+        live: {},
         values: {},
         lastValues: {},
         hasMembers: this.#prefixes.has(id),
@@ -369,12 +350,13 @@ function meanInterval(meanMs: number | undefined, latestMs: number): number {
 }
 
 /** Metrics that a reading omits keep their last value. Returns whether a metric is new or has changed its type. */
-function mergeValues(device: Device, values: Decoded['values'], units: Decoded['units']): boolean {
+function showValues(device: Device, values: Decoded['values'], units: Decoded['units']): boolean {
   let isChanged = false;
+  device.live.values ??= {};
   for (const name in values) {
     if (!Object.hasOwn(device.values, name) && Object.keys(device.values).length >= PAYLOAD_LIMITS.fieldsMax) continue;
     isChanged ||= typeof device.values[name] !== typeof values[name];
-    device.values[name] = values[name] ?? null;
+    device.values[name] = device.live.values[name] = values[name] ?? null;
     const unit = units?.[name];
     if (typeof unit === 'string' && unit !== device.units?.[name]) device.units = { ...device.units, [name]: unit };
   }

@@ -1,3 +1,5 @@
+import type { Call, Operation, Output } from '../../../core/gateway-client/index.ts';
+import { urlOf } from '../../../core/gateway-client/url.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import type { ApiFault } from '../model/types.ts';
 
@@ -24,7 +26,7 @@ export class ApiError extends Error {
   }
 }
 
-export interface RequestOptions {
+interface RequestOptions {
   /** Default: POST with a body, otherwise GET. */
   method?: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   body?: unknown;
@@ -47,9 +49,20 @@ export async function api<Result = unknown>(path: string, options: RequestOption
   return (text === '' ? undefined : JSON.parse(text)) as Result;
 }
 
-/** Calls a gateway route, such as `/shards`, as the logged-in user. */
-export function gateway<Result = unknown>(route: string, options?: RequestOptions): Promise<Result> {
-  return api(`/api/gateway${route}`, options);
+/** The console forwards only these. In the browser, an operation has only its method and path: see `bundleScript`. */
+export type ConsoleOperation = Operation & { console: true };
+/** `gateway` is the id of the only gateway to ask. */
+export type ConsoleCall<Op extends Operation> = Omit<Call<Op>, 'at' | 'timeoutMs'> & { gateway?: string };
+export type ResponseOf<Op> = Output<Op, 'response'>;
+export type DeviceParams = { site: string; device: string };
+
+export function gatewayUrl<Op extends ConsoleOperation>(op: Op, call: ConsoleCall<Op> = {}): string {
+  return `/api/gateway${urlOf(op, { ...call, query: { ...(call.query as object), gateway: call.gateway } })}`;
+}
+
+/** Calls an operation as the logged-in user. */
+export function gateway<Op extends ConsoleOperation>(op: Op, call: ConsoleCall<Op> = {}): Promise<ResponseOf<Op>> {
+  return api(gatewayUrl(op, call), { ...call, method: op.method });
 }
 
 /** Like `api`, for responses that are not JSON. */

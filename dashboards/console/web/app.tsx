@@ -17,7 +17,7 @@ import { TopicsPage } from './pages/topics/index.tsx';
 import { startRouter, useUrl } from './router.ts';
 import { loadSession, useSession } from './session.ts';
 
-/** Each page also handles the URLs below its path. The server lists the same paths in http/assets.ts. */
+/** The one list of pages, for routing and navigation. A path is one lower-case word; its page also handles the URLs below it. */
 const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
   { path: '/', label: 'Home', View: HomePage },
   { path: '/boards', label: 'Boards', View: BoardsPage },

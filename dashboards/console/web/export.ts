@@ -1,6 +1,7 @@
 import { type ExportEvent, readEvents } from '../../../core/history/events.ts';
 import type { ExportRequest } from '../../../core/history/export.ts';
-import { ApiError, request } from './api.ts';
+import { EXPORT } from '../../../core/operations/export.ts';
+import { ApiError, gatewayUrl, request } from './api.ts';
 
 /** Runs an export at a gateway, and resolves with its warnings. Rejects with ApiError, also if it is cut short. */
 export async function runExport(
@@ -8,7 +9,7 @@ export async function runExport(
   onEvent: (event: ExportEvent) => void,
   signal?: AbortSignal,
 ): Promise<string[]> {
-  for await (const event of readEvents(await request('/api/gateway/data/export', { body, signal }))) {
+  for await (const event of readEvents(await request(gatewayUrl(EXPORT.readings), { body, signal }))) {
     if (event.type === 'error') throw new ApiError({ code: event.code, message: event.detail, remedy: '' });
     if (event.type === 'end') return event.warnings;
     onEvent(event);

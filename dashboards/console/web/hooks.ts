@@ -1,6 +1,6 @@
 import type { RefObject } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { api } from './api.ts';
+import { api, type ConsoleCall, type ConsoleOperation, gatewayUrl, type ResponseOf } from './api.ts';
 
 export interface Resource<Data> {
   /** Undefined until the first response. A failed refresh keeps the last data. */
@@ -47,9 +47,14 @@ export function useResource<Data>(
   return { data, error, reload: () => setReloads((count) => count + 1) };
 }
 
-/** GETs a path of the console's API, such as `/api/gateway/shards`. */
+/** GETs a path of the console's API, such as `/api/devices`. */
 export function useApi<Data>(path: string | undefined, refreshMs?: number): Resource<Data> {
   return useResource(path, (signal) => api<Data>(path!, { signal }), refreshMs);
+}
+
+/** Loads the response of a GET operation. An undefined call loads nothing. */
+export function useGateway<Op extends ConsoleOperation>(op: Op, call: ConsoleCall<Op> | undefined, refreshMs?: number) {
+  return useApi<ResponseOf<Op>>(call && gatewayUrl(op, call), refreshMs);
 }
 
 export interface Action {

@@ -1,13 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type {
-  CountedIssue,
-  DeviceMeta,
-  FieldRole,
-  MetricSetting,
-  MetricValue,
-  NumberKind,
-  Values,
-} from '../../../core/protocol/index.ts';
+import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
+import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
 import {
   type BatteryScale,
   Column,
@@ -18,39 +11,9 @@ import {
   Shape,
 } from '../../series/index.ts';
 
-/** A snapshot of what is known of a device. */
-export interface DeviceEntry {
-  site: string;
-  device: string;
-  /** undefined for a device that publishes no `availability`. */
-  availability: 'online' | 'offline' | undefined;
-  meta: DeviceMeta | undefined;
-  /** Receive time of the last reading, in epoch ms. */
-  lastSeenMs: number | undefined;
-  /** The newest value of every metric seen; null while its sensor is unavailable. */
-  metrics: Record<string, MetricValue | null>;
-  /** The name of the decoder for a device that publishes on its firmware's own topics rather than Lattice's. */
-  input?: string;
-  /** Where the device takes switch commands, if it has reported an output. */
-  address?: string;
-  /** Units by metric name, only for metrics that are not in the built-in metric table. */
-  units?: Record<string, string>;
-  /** The labels that the user has set, and otherwise the original names of renamed metrics. */
-  labels?: Record<string, string>;
-  /** Each metric's role (diagnostic, counter or state) by name. Ordinary measurements have no entry. */
-  roles?: Record<string, FieldRole>;
-  /** The kinds of number that the user has set or the device declares. The others are guessed from their names. */
-  kinds?: Record<string, NumberKind>;
+export interface DeviceEntry extends DeviceSnapshot {
   /** The scale of each battery whose latest value alone would be ambiguous. */
   batteries?: Record<string, BatteryScale>;
-  /** Fields that were not stored as they were sent, the latest first. */
-  issues?: CountedIssue[];
-  /** What the user has set, by metric. `units`, `labels` and `roles` include it. */
-  settings?: Record<string, MetricSetting>;
-  /** The latest values that calibration or a valid range changed, as they were before. */
-  raw?: Record<string, number>;
-  /** The counts of values outside their valid range, by metric. `issues` includes them. */
-  outOfRange?: Record<string, CountedIssue>;
 }
 
 /** Bit flags for what a reading changed. `state`: a boolean, a string or a sensor's availability. `toggle`: a boolean. */

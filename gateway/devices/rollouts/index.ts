@@ -1,2 +1,2 @@
 export { outcomeIn } from './outcomes.ts';
-export { type RolloutRequest, Rollouts, type RolloutsOptions, type RolloutView } from './rollouts.ts';
+export { type RolloutRequest, Rollouts, type RolloutsOptions } from './rollouts.ts';

@@ -1,4 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { RolloutView } from '../../../core/operations/updates.ts';
 import { delay } from '../../../core/time/index.ts';
 import type { SiteChange } from '../../cluster/transactions/index.ts';
 import { type Artifacts, gatewayAddresses, planPublish } from '../artifacts/index.ts';
@@ -8,7 +9,6 @@ import {
   deviceStatuses,
   halted,
   type Outcome,
-  type Plan,
   type Progress,
   planWaves,
   resumed,
@@ -37,23 +37,6 @@ export interface RolloutRequest {
   waves: { share?: number; count?: number }[];
   failingMax: number;
   patienceMs: number;
-}
-
-interface WaveView {
-  devices: number;
-  updated: number;
-  failed: number;
-  away: number;
-  waiting: number;
-}
-
-export interface RolloutView extends Pick<Plan, 'id' | 'name' | 'version' | 'failingMax' | 'by' | 'startedAtMs'> {
-  phase: Progress['phase'];
-  reason?: string;
-  /** 1-based. */
-  wave: number;
-  waves: WaveView[];
-  failures: { device: string; reason: string }[];
 }
 
 const DEVICES_MAX = 5_000;
@@ -220,7 +203,7 @@ export class Rollouts {
   }
 }
 
-function countsOf(told: readonly DeviceStatus[]): Omit<WaveView, 'devices'> {
+function countsOf(told: readonly DeviceStatus[]): Omit<RolloutView['waves'][number], 'devices'> {
   const counts = { updated: 0, failed: 0, away: 0, waiting: 0 };
   for (const { is } of told) counts[is]++;
   return counts;

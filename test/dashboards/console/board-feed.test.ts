@@ -12,11 +12,11 @@ const revoked = (revision: number): BoardList => ({ revision, boards: [] });
 function open() {
   const clock = new VirtualClock();
   const site: { agreed?: BoardList | Promise<BoardList>; local?: BoardList; reads: number } = { reads: 0 };
-  const read = async (url: string) => {
+  const read = async (_op: unknown, { query }: { query: { local?: string } }) => {
     site.reads++;
-    return (url === '/boards' ? site.agreed : site.local) ?? Promise.reject(new Error('unavailable'));
+    return (query.local ? site.local : site.agreed) ?? Promise.reject(new Error('unavailable'));
   };
-  const feed = new BoardFeed({ read }, clock);
+  const feed = new BoardFeed({ read } as never, clock);
   const outcome = (secret = 'secret') =>
     feed.ofLink(secret).then(
       ({ name }) => name,

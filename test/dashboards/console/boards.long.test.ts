@@ -5,7 +5,6 @@ import mqtt from 'mqtt';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { OPERATIONS } from '../../../core/operations/index.ts';
-import { PAGE_ROUTES } from '../../../dashboards/console/http/assets.ts';
 import { type BoardView, LINK_HEADER } from '../../../dashboards/console/model/boards.ts';
 import { APIS } from '../../docs/reference/routes.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
@@ -130,7 +129,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
       access === 'public' ? [] : name,
     );
     const forwarded = OPERATIONS.map(({ method, path }) => `${method} /api/gateway${path.replace(/:\w+/g, 'x')}`);
-    const others = ['GET /app.js', 'POST /api/wall', 'HEAD /api/history', ...PAGE_ROUTES.map((path) => `GET ${path}`)];
+    const others = ['GET /app.js', 'POST /api/wall', 'HEAD /api/history', 'GET /', 'GET /boards/a', 'GET /cluster'];
     const allowed: string[] = [];
     for (const name of [...routes, ...forwarded, ...others]) {
       const [method, path] = name.split(' ');

@@ -2,6 +2,7 @@ import { request as httpRequest } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
+import { bundleScript } from '../../../dashboards/console/http/assets.ts';
 import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/origin.ts';
 import { Sessions } from '../../../dashboards/console/http/sessions.ts';
 import type { MeshDelta, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
@@ -261,4 +262,10 @@ describe("the console's guards", () => {
     clock.setWallMs(clock.wallMs() - 365 * 86_400_000);
     expect(sessions.usernameOf(cookie)).toBeUndefined();
   });
+});
+
+it('bundles the operations without their schemas', async () => {
+  const { code, moduleIds } = await bundleScript();
+  expect(code).toContain('/alerts/rules/:name/silence');
+  expect(moduleIds.filter((id) => id.includes('/zod/'))).toEqual([]);
 });

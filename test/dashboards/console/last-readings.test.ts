@@ -6,13 +6,13 @@ import { DeviceTable } from '../../../dashboards/console/model/devices.ts';
 function started(max?: number) {
   const clock = new VirtualClock();
   const devices = new DeviceTable(max);
-  const read = vi.fn<(url: string) => Promise<unknown>>();
+  const read = vi.fn<() => Promise<unknown>>();
   const now = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
   const pass = async (seconds: number): Promise<void> => {
     const timer = followLastReadings({
       site: 'home',
       directory: { records: new Map() },
-      gateways: { read },
+      gateways: { read } as never,
       devices,
       clock,
     });
@@ -70,7 +70,7 @@ it('follows a gateway that catches up, and asks ever less often', async () => {
   const { devices, read, now, pass, entry } = started();
   read.mockResolvedValueOnce([entry('a', 9_000)]).mockResolvedValue([{ ...entry('a'), metrics: { t: 7 } }]);
   await pass(60);
-  expect(devices.row('a', now())?.values).toEqual({ t: 7, h: 2 });
+  expect(devices.row('a', now())?.values).toEqual({ t: 7 });
   expect(read).toHaveBeenCalledTimes(4);
 });
 

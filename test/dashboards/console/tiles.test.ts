@@ -25,7 +25,7 @@ function site() {
     site: 'home',
     devices,
     store: { extremes: (range, ...rest) => readExtremes(reader, { ...range, measurement: 'reading' }, ...rest) },
-    gateways: { read: async () => ({ timeZone: 'Asia/Kathmandu' }) },
+    gateways: { read: async () => ({ timeZone: 'Asia/Kathmandu' }) as never },
     clock: Object.assign(new VirtualClock(), { wallMs: () => NOW_MS }),
   });
   return { tiles, query };

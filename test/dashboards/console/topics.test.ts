@@ -41,7 +41,12 @@ it('samples a flood, and disconnects once nobody watches', async () => {
   await once(broker, 'listening');
   const clock = new VirtualClock();
   const brokers = [`mqtt://127.0.0.1:${(broker.address() as AddressInfo).port}`];
-  const watches = new TopicWatches({ brokers, password: 'p', clock, gateways: { read: async () => undefined } });
+  const watches = new TopicWatches({
+    brokers,
+    password: 'p',
+    clock,
+    gateways: { read: () => Promise.reject(new Error('offline')) },
+  });
   onTestFinished(() => {
     watches.stop();
     broker.close();

@@ -1,12 +1,11 @@
 import { z } from 'zod';
 import { errorSchema, type Operation } from '../../../core/gateway-client/index.ts';
-import { DELIVERY } from '../../../core/operations/delivery.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { GATEWAY as STATE } from '../../../core/operations/gateway.ts';
 import { OPERATIONS } from '../../../core/operations/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
-import { ARTIFACTS, ROLLOUTS } from '../../../core/operations/updates.ts';
+import { ARTIFACTS, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { gatewayStatusSchema } from '../../../core/protocol/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
@@ -18,9 +17,7 @@ import type { CopiesReport } from '../../../gateway/devices/artifacts/artifacts.
 import { desiredSchema } from '../../../gateway/devices/desired-config/desired.ts';
 import type { RolledOut } from '../../../gateway/devices/multi-site/roll-out.ts';
 import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
-import type { RolloutView } from '../../../gateway/devices/rollouts/rollouts.ts';
 import { jobsViewSchema } from '../../../gateway/jobs/scheduler/view.ts';
-import type { ReplayResult } from '../../../gateway/pipeline/dead-letters/replay.ts';
 import { type Api, outline, type Route } from './api.ts';
 
 const device = outline<DeviceEntry>({
@@ -77,7 +74,6 @@ const RESPONSES = new Map<Operation, z.ZodType>([
   [STATE.jobs, jobsViewSchema],
   [DEVICES.list, z.array(device)],
   [DEVICES.get, device],
-  [DELIVERY.replay, outline<ReplayResult>({ stored: 'number', refused: 'array', withoutStore: 'number' })],
   [ARTIFACTS.chunk, z.unknown()],
   [ARTIFACTS.check, outline<CopiesReport>({ chunks: 'number', copiesMin: 'number', gateways: 'array' })],
   [ROLLOUTS.list, z.array(rollout)],

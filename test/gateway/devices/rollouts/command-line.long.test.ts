@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { RolloutView } from '../../../../gateway/devices/rollouts/index.ts';
+import type { RolloutView } from '../../../../core/operations/updates.ts';
 import { lattice } from '../../../support/mesh.ts';
 import { UpdatingSite } from './updating-site.ts';
 

@@ -1,24 +1,23 @@
 import { useState } from 'preact/hooks';
-import type { AlertTestResult } from '../../../../../core/protocol/alert-rules.ts';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { HeartbeatView } from '../../../../../core/protocol/heartbeat.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Badge, Card, ErrorMessage, FormDialog, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
-import { useAction, useApi } from '../../hooks.ts';
+import { useAction, useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { durationMsOf } from './duration.ts';
 
-const PATH = '/alerts/heartbeat';
 const REFRESH_MS = 4_000;
 
 export function Heartbeat() {
-  const { data, reload } = useApi<{ heartbeat?: HeartbeatView }>(`/api/gateway${PATH}`, REFRESH_MS);
+  const { data, reload } = useGateway(ALERTS.heartbeat, {}, REFRESH_MS);
   const [isSetting, setSetting] = useState(false);
   const [tested, setTested] = useState<string>();
   const action = useAction();
   const heartbeat = data?.heartbeat;
   const test = async (): Promise<void> => {
-    const [result] = (await gateway<AlertTestResult>(`${PATH}/test`, { method: 'POST' })).results;
+    const [result] = (await gateway(ALERTS.testHeartbeat)).results;
     setTested(result?.ok ? 'The test call succeeded.' : `The test call failed: ${result?.reason}`);
   };
   const button = (label: string, onClick: () => void) => (
@@ -30,7 +29,7 @@ export function Heartbeat() {
     <>
       {heartbeat && button('Test', () => action.run(test))}
       {button('Set', () => setSetting(true))}
-      {heartbeat && button('Remove', () => action.run(() => gateway(PATH, { method: 'DELETE' }).then(reload)))}
+      {heartbeat && button('Remove', () => action.run(() => gateway(ALERTS.removeHeartbeat).then(reload)))}
     </>
   );
   return (
@@ -78,7 +77,7 @@ function SetDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => v
       intervalMs: durationMsOf('Every', every),
       idleMs: durationMsOf('Idle limit', idle),
     };
-    await gateway(PATH, { body });
+    await gateway(ALERTS.setHeartbeat, { body });
     onSaved();
   };
   return (

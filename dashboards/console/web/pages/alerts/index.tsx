@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
-import type { AlertDeliveries, AlertEvent, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import type { AlertDeliveries, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
 import { count, metricLabel } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { Heartbeat } from './heartbeat.tsx';
 import { RuleDialog } from './rule-form.tsx';
@@ -100,7 +101,7 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
 }
 
 function History() {
-  const history = useApi<AlertEvent[]>(`/api/gateway/alerts/history?limit=${HISTORY_MAX}`, REFRESH_MS);
+  const history = useGateway(ALERTS.history, { query: { limit: HISTORY_MAX } }, REFRESH_MS);
   return (
     <Card title="History" hint={history.data?.length === HISTORY_MAX && `the latest ${HISTORY_MAX} events`}>
       <Loaded resource={history}>

@@ -1,10 +1,6 @@
 import { useState } from 'preact/hooks';
-import type {
-  ALERT_CONDITIONS,
-  AlertRule,
-  AlertRuleChange,
-  AlertRuleRequest,
-} from '../../../../../core/protocol/alert-rules.ts';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import type { ALERT_CONDITIONS, AlertRule, AlertRuleRequest } from '../../../../../core/protocol/alert-rules.ts';
 import type { DeviceList } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
@@ -61,7 +57,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       locations: isAboutDevices ? locations : [],
       destinations: destinationsOf(destinations),
     };
-    if (rule === undefined) await gateway('/alerts/rules', { body: { name: form.name.trim(), ...settings } });
+    if (rule === undefined) await gateway(ALERTS.add, { body: { name: form.name.trim(), ...settings } });
     else {
       const removeDestinations = labels.filter((label) => !kept.includes(label));
       const change = {
@@ -72,7 +68,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
         hysteresis: settings.hysteresis ?? null,
         removeDestinations,
       };
-      await gateway(`/alerts/rules/${rule.name}`, { body: change satisfies AlertRuleChange });
+      await gateway(ALERTS.edit, { params: rule, body: change });
     }
     onSaved();
   };

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
-import type { AlertRule, AlertsView, AlertTestResult } from '../../../../../core/protocol/alert-rules.ts';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import type { AlertRule, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
 import { selectionText } from '../../../../../core/protocol/alert-selection.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Dialog, Empty, ErrorMessage, FormDialog, Loaded, Table, Time } from '../../components/index.ts';
@@ -17,7 +18,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
   const [open, setOpen] = useState<{ dialog: 'Edit' | 'Test' | 'Silence' | 'Remove'; rule: string }>();
   const action = useAction();
   const close = (): void => setOpen(undefined);
-  const remove = (path: string): Promise<void> => gateway(`/alerts/rules/${path}`, { method: 'DELETE' }).then(onChange);
+  const remove = (name: string) => gateway(ALERTS.remove, { params: { name } }).then(onChange);
   const active = Map.groupBy(view.active, ({ rule }) => rule);
   const edited = open?.dialog === 'Edit' && view.rules.find(({ name }) => name === open.rule);
   const button = (label: string, name: string, onClick: () => void) => (
@@ -30,7 +31,9 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
       {button('Edit', name, () => setOpen({ dialog: 'Edit', rule: name }))}
       {button('Test', name, () => setOpen({ dialog: 'Test', rule: name }))}
       {silences.length > 0
-        ? button('Unsilence', name, () => action.run(() => remove(`${name}/silence`)))
+        ? button('Unsilence', name, () =>
+            action.run(() => gateway(ALERTS.unsilence, { params: { name } }).then(onChange)),
+          )
         : button('Silence', name, () => setOpen({ dialog: 'Silence', rule: name }))}
       {button('Remove', name, () => setOpen({ dialog: 'Remove', rule: name }))}
     </>
@@ -130,7 +133,7 @@ function State({ alerts }: { alerts: AlertsView['active'] }) {
 }
 
 function TestDialog({ rule, onClose }: { rule: string; onClose: () => void }) {
-  const test = useResource(rule, () => gateway<AlertTestResult>(`/alerts/rules/${rule}/test`, { method: 'POST' }));
+  const test = useResource(rule, () => gateway(ALERTS.test, { params: { name: rule } }));
   return (
     <Dialog title={`Test notification for ${rule}`} onClose={onClose}>
       <div class="form" aria-live="polite">

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertSilenceRequest } from '../../../../../core/protocol/alert-rules.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';
@@ -14,7 +15,7 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
       device: device.trim() || undefined,
       reason: reason.trim() || undefined,
     };
-    await gateway(`/alerts/rules/${props.rule}/silence`, { body });
+    await gateway(ALERTS.silence, { params: { name: props.rule }, body });
     props.onSaved();
   };
   return (

@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
+import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import { protectionText, triggerText } from '../../../../../core/protocol/automation-text.ts';
-import type { Automation, AutomationEvent, AutomationsView } from '../../../../../core/protocol/automations.ts';
+import type { Automation } from '../../../../../core/protocol/automations.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time } from '../../components/index.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { NewAutomationDialog } from './new-automation.tsx';
 import { SwitchState } from './switch.tsx';
@@ -14,7 +15,7 @@ const TONES = { on: 'ok', off: 'idle', fault: 'bad', recovered: 'ok' } as const;
 type Verb = 'Pause' | 'Resume' | 'Remove';
 
 export function AutomationsPage() {
-  const view = useApi<AutomationsView>('/api/gateway/automations', REFRESH_MS);
+  const view = useGateway(AUTOMATIONS.view, {}, REFRESH_MS);
   const [isAdding, setAdding] = useState(false);
   const [asked, setAsked] = useState<[Verb, Automation]>();
   const [changed, setChanged] = useState<Automation>();
@@ -95,12 +96,7 @@ function Confirm({
   onDone: (changed: Automation) => void;
   onClose: () => void;
 }) {
-  const path = `/automations/${row.name}`;
-  const submit = (): Promise<void> =>
-    (verb === 'Remove'
-      ? gateway<Automation>(path, { method: 'DELETE' })
-      : gateway<Automation>(`${path}/${verb.toLowerCase()}`, { body: {} })
-    ).then(onDone);
+  const submit = () => gateway(AUTOMATIONS[verb.toLowerCase() as Lowercase<Verb>], { params: row }).then(onDone);
   const effect = row.switch
     ? `${row.switch} is switched ${row.safe}, and then left alone.`
     : 'If it is on, its leave actions run.';
@@ -118,7 +114,7 @@ function Confirm({
 }
 
 function History() {
-  const history = useApi<AutomationEvent[]>('/api/gateway/automations/history?limit=200', REFRESH_MS);
+  const history = useGateway(AUTOMATIONS.history, { query: { limit: 200 } }, REFRESH_MS);
   return (
     <Card title="History">
       <Loaded resource={history}>

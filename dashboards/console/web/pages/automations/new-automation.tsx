@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { Automation } from '../../../../../core/protocol/automations.ts';
 import { ApiError, gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
@@ -28,7 +29,7 @@ export function NewAutomationDialog({
   const [safe, setSafe] = useState<'on' | 'off'>('off');
   const save = async (): Promise<void> => {
     try {
-      onSaved(await gateway<Automation>('/automations', { body: requestOf(form, safe) }));
+      onSaved(await gateway(AUTOMATIONS.add, { body: requestOf(form, safe) }));
     } catch (error) {
       const isRefusal = error instanceof ApiError && /^(AUTOMATION|ALERT_RULE)_/.test(error.code);
       throw isRefusal ? new Error(withLabels(error.message)) : error;

@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks';
+import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations.ts';
-import { gateway } from '../../api.ts';
+import { type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { durationMsOf } from '../alerts/duration.ts';
 
@@ -33,8 +34,8 @@ export function SwitchState(props: Omit<SwitchView, 'switch'> & { warnings?: str
 }
 
 /** Shows nothing for a device without outputs. */
-export function SwitchCard({ route }: { route: string }) {
-  const outputs = useApi<SwitchView[]>(`/api/gateway${route}/switch`, 2_000);
+export function SwitchCard({ params }: { params: DeviceParams }) {
+  const outputs = useGateway(AUTOMATIONS.outputs, { params }, 2_000);
   const [asked, setAsked] = useState<Asked>();
   const isOperator = useIsOperator();
   if (!outputs.data?.length) return null;
@@ -74,7 +75,7 @@ export function SwitchCard({ route }: { route: string }) {
           },
         ]}
       />
-      {asked && <SwitchDialog {...asked} route={route} onDone={outputs.reload} onClose={() => setAsked(undefined)} />}
+      {asked && <SwitchDialog {...asked} params={params} onDone={outputs.reload} onClose={() => setAsked(undefined)} />}
     </Card>
   );
 }
@@ -90,7 +91,7 @@ export function SwitchToggle({
   ...props
 }: {
   row: SwitchView;
-  route: string;
+  params: DeviceParams;
   isOn: boolean;
   onDone: () => void;
 }) {
@@ -113,15 +114,15 @@ export function SwitchToggle({
 function SwitchDialog({
   row,
   state,
-  route,
+  params,
   onDone,
   onClose,
-}: Asked & { route: string; onDone: () => void; onClose: () => void }) {
+}: Asked & { params: DeviceParams; onDone: () => void; onClose: () => void }) {
   const [duration, setDuration] = useState(row.automation && state !== 'auto' ? '1h' : '');
   const submit = async (): Promise<void> => {
     const forMs = duration.trim() ? durationMsOf('Duration', duration) : undefined;
     const body: SwitchRequest = { state, output: outputOf(row), forMs };
-    const { problem } = await gateway<SwitchView>(`${route}/switch`, { body });
+    const { problem } = await gateway(AUTOMATIONS.switch, { params, body });
     onDone();
     if (problem !== undefined) throw new Error(`${problem}.`);
   };

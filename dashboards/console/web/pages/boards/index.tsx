@@ -1,4 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { BOARDS } from '../../../../../core/operations/boards.ts';
 import type { Board } from '../../../../../core/protocol/boards.ts';
 import type { BoardView, PinView } from '../../../model/boards.ts';
 import { api, gateway, queryString } from '../../api.ts';
@@ -30,7 +31,8 @@ export function BoardsPage() {
   const [said, say] = useState('');
   const action = useAction();
   const close = (): void => setDialog(undefined);
-  const post = (path: string, body: object) => gateway(`/boards/${id}${path}`, { body }).finally(resource.reload);
+  const params = { id };
+  const rename = () => gateway(BOARDS.rename, { params, body: { name } }).finally(resource.reload);
 
   // The browser drops the focus when its element moves or is removed.
   const focused = useRef<Element | null>(null);
@@ -44,7 +46,10 @@ export function BoardsPage() {
       const isPossible = position === undefined || view?.pins[position] !== undefined;
       const change = async (): Promise<void> => {
         focused.current = document.activeElement;
-        await post(position === undefined ? '/unpin' : '/move', { item, position });
+        const op = position === undefined ? BOARDS.unpin : BOARDS.move;
+        await gateway(op, { params, body: { item, ...(position !== undefined && { position }) } }).finally(
+          resource.reload,
+        );
         say(`${describeItem(item)} is ${position === undefined ? 'unpinned' : `now number ${position + 1}`}`);
       };
       return (
@@ -84,7 +89,7 @@ export function BoardsPage() {
     </>
   );
   const loadDays = async () => (await api<Boards>(`/api/boards${queryString({ id, days: true })}`)).view;
-  const remove = () => gateway(`/boards/${id}`, { method: 'DELETE' }).then(() => navigate('/boards'));
+  const remove = () => gateway(BOARDS.remove, { params }).then(() => navigate('/boards'));
   const empty = board ? 'Nothing is pinned to this board.' : id ? 'This board does not exist.' : 'No boards yet.';
   const hint = board?.links.length ? 'Shared by link: whatever is pinned here needs no login' : undefined;
   return (
@@ -115,7 +120,7 @@ export function BoardsPage() {
       </p>
       {board && dialog === 'Links' && <LinksDialog board={board} onDone={resource.reload} onClose={close} />}
       {dialog === 'Rename' && (
-        <FormDialog title="Rename the board" submitLabel="Rename" onSubmit={() => post('', { name })} onClose={close}>
+        <FormDialog title="Rename the board" submitLabel="Rename" onSubmit={rename} onClose={close}>
           <TextField label="Board name" value={name} onInput={setName} required maxLength={100} />
         </FormDialog>
       )}

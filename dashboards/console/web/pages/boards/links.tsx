@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { BOARDS } from '../../../../../core/operations/boards.ts';
 import type { Board } from '../../../../../core/protocol/boards.ts';
 import { WALL_PATH } from '../../../model/boards.ts';
 import { gateway } from '../../api.ts';
@@ -9,18 +10,17 @@ export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: 
   const [name, setName] = useState('');
   const [url, setUrl] = useState<string>();
   const action = useAction();
-  const route = `/boards/${board.id}/links`;
   const create = (event: Event): void => {
     event.preventDefault();
     action.run(async () => {
-      const { secret } = await gateway<{ secret: string }>(route, { body: { name } }).finally(onDone);
+      const { secret } = await gateway(BOARDS.link, { params: board, body: { name } }).finally(onDone);
       setUrl(`${location.origin}${WALL_PATH}#${secret}`);
       setName('');
     });
   };
   const revoke = (hash: string, form: HTMLFormElement | null): void =>
     action.run(async () => {
-      await gateway(`${route}/${hash}`, { method: 'DELETE' }).finally(onDone);
+      await gateway(BOARDS.revoke, { params: { id: board.id, hash } }).finally(onDone);
       setUrl(undefined);
       form?.querySelector('input')?.focus();
     });

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
-import { gateway, queryString } from '../../api.ts';
+import { SITE } from '../../../../../core/operations/site.ts';
+import { gateway, gatewayUrl } from '../../api.ts';
 import { Card, Empty, Loaded, Pager, Table, Time } from '../../components/index.ts';
 import { useResource } from '../../hooks.ts';
 
@@ -33,7 +34,7 @@ export function AuditLog() {
     REFRESH_MS,
   );
   const download = (
-    <a class="quiet" href="/api/gateway/v1/coordination/ledger" download="audit-log.ndjson">
+    <a class="quiet" href={gatewayUrl(SITE.auditLog)} download="audit-log.ndjson">
       Download
     </a>
   );
@@ -70,10 +71,7 @@ export function AuditLog() {
 }
 
 async function readValues<Value>(range: Record<string, string>, signal: AbortSignal): Promise<Value[]> {
-  const { keyValues } = await gateway<{ keyValues: { value: string }[] }>(
-    `/v1/coordination/range${queryString(range)}`,
-    { signal },
-  );
+  const { keyValues } = await gateway(SITE.range, { query: range, signal });
   return keyValues.map(({ value }) => JSON.parse(value));
 }
 

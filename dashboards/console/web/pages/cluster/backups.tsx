@@ -1,21 +1,24 @@
 import { useState } from 'preact/hooks';
-import type { BackupsView } from '../../../../../core/operations/backups.ts';
+import { BACKUPS } from '../../../../../core/operations/backups.ts';
 import { gateway } from '../../api.ts';
 import { Card, FormDialog, TextField } from '../../components/index.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 
 type Edits = { schedule?: string; folder?: string; keep?: string };
 
 export function Backups() {
-  const { data: { backups, problem } = {}, error, reload } = useApi<BackupsView>('/api/gateway/backups', 5_000);
+  const { data: { backups, problem } = {}, error, reload } = useGateway(BACKUPS.get, {}, 5_000);
   // Only edited fields are sent, because sending the folder moves the backups to the gateway that responds.
   const [edits, setEdits] = useState<Edits>();
   const bind = (key: keyof Edits, initial: string) => ({
     value: edits?.[key] ?? String(backups?.[key] ?? initial),
     onInput: (value: string) => setEdits((old) => ({ ...old, [key]: value })),
   });
-  const save = () => gateway('/backups', { body: { ...edits, keep: edits?.keep && Number(edits.keep) } }).then(reload);
+  const save = () =>
+    gateway(BACKUPS.set, { body: { ...edits, keep: edits?.keep === undefined ? undefined : Number(edits.keep) } }).then(
+      reload,
+    );
   const button = useIsOperator() && (
     <button type="button" class="quiet" onClick={() => setEdits({})}>
       Change schedule

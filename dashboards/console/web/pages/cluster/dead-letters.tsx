@@ -1,5 +1,7 @@
 import { useState } from 'preact/hooks';
+import { DELIVERY } from '../../../../../core/operations/delivery.ts';
 import type { Overview } from '../../../model/types.ts';
+import type { ResponseOf } from '../../api.ts';
 import { Card, Empty, ErrorMessage, FormDialog, Loaded, Table, Time } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useAction, useResource } from '../../hooks.ts';
@@ -10,32 +12,14 @@ const REFRESH_MS = 5_000;
 const PER_GATEWAY_MAX = 200;
 const PREVIEW_LENGTH_MAX = 200;
 
-/** An item of the gateway's GET /dead-letters. */
-interface Letter {
-  id: number;
-  atMs: number;
-  reason: string;
-  tags?: Record<string, string>;
-  record: unknown;
-  code?: string;
-  topic?: string;
-}
-
-type Row = Letter & { gateway: string };
-
-interface Outcome {
-  stored?: number;
-  refused?: { reason: string }[];
-  withoutStore?: number;
-  discarded?: number;
-}
+type Row = ResponseOf<typeof DELIVERY.deadLetters>['letters'][number] & { gateway: string };
+type Outcome = Partial<ResponseOf<typeof DELIVERY.replay> & ResponseOf<typeof DELIVERY.discard>>;
 
 export function DeadLetters({ overview: { gateways } }: { overview: Overview }) {
   const isOperator = useIsOperator();
   const pages = useResource(
     gateways.map(({ id }) => id).join(),
-    (signal) =>
-      eachGateway<{ total: number; letters: Letter[] }>(gateways, `/dead-letters?limit=${PER_GATEWAY_MAX}`, { signal }),
+    (signal) => eachGateway(gateways, DELIVERY.deadLetters, { query: { limit: PER_GATEWAY_MAX }, signal }),
     REFRESH_MS,
   );
   const replay = useAction();
@@ -50,7 +34,7 @@ export function DeadLetters({ overview: { gateways } }: { overview: Overview }) 
   const act = async (verb: 'replay' | 'discard', choice: Row | 'all'): Promise<void> => {
     const targets = choice === 'all' ? results.filter(({ result }) => result.total > 0) : [{ id: choice.gateway }];
     const body = { ids: choice === 'all' ? choice : [choice.id] };
-    const outcomes = await eachGateway<Outcome>(targets, `/dead-letters/${verb}`, { body });
+    const outcomes = await eachGateway(targets, DELIVERY[verb], { body });
     setReport(
       reportOf(
         verb,

@@ -1,22 +1,12 @@
-import type { Overview } from '../../../model/types.ts';
-import { gateway, type RequestOptions } from '../../api.ts';
+import { type ConsoleCall, type ConsoleOperation, gateway } from '../../api.ts';
 
-export interface Responses<Result> {
-  results: { id: string; result: Result }[];
-  error: Error | undefined;
-}
-
-export async function eachGateway<Result>(
-  gateways: readonly Pick<Overview['gateways'][number], 'id'>[],
-  route: string,
-  options?: RequestOptions,
-): Promise<Responses<Result>> {
-  const separator = route.includes('?') ? '&' : '?';
+export async function eachGateway<Op extends ConsoleOperation>(
+  gateways: readonly { id: string }[],
+  op: Op,
+  call: ConsoleCall<Op>,
+) {
   const outcomes = await Promise.allSettled(
-    gateways.map(async ({ id }) => ({
-      id,
-      result: await gateway<Result>(`${route}${separator}gateway=${id}`, options),
-    })),
+    gateways.map(async ({ id }) => ({ id, result: await gateway(op, { ...call, gateway: id }) })),
   );
   const failures = outcomes.flatMap((outcome, index) =>
     outcome.status === 'rejected' ? [`Skipped ${gateways[index]!.id}: ${outcome.reason.message}`] : [],

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { DELIVERY } from '../../../../../core/operations/delivery.ts';
 import type { Overview } from '../../../model/types.ts';
 import { Card, FormDialog } from '../../components/index.ts';
 import { count } from '../../format.ts';
@@ -16,7 +17,7 @@ export function Losses({ overview: { account, delivery, gateways } }: { overview
   if (losses.length === 0) return null;
   const acknowledge = async (): Promise<void> => {
     const online = gateways.filter(({ state }) => state === 'up');
-    const { error } = await eachGateway(online, '/gaps/acknowledge', { body: { ids: 'all' } });
+    const { error } = await eachGateway(online, DELIVERY.acknowledgeGaps, { body: { ids: 'all' } });
     if (error !== undefined) throw error;
   };
   const button = isOperator && (

@@ -1,25 +1,12 @@
 import { useState } from 'preact/hooks';
+import { ROLLOUTS, type RolloutView as Rollout } from '../../../../../core/operations/updates.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Table, Time, type Tone } from '../../components/index.ts';
 import { count } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 
 const REFRESH_MS = 3_000;
-
-/** An item of the gateway's GET /rollouts. */
-interface Rollout {
-  id: string;
-  name: string;
-  version: number;
-  by: string;
-  startedAtMs: number;
-  phase: 'telling' | 'watching' | 'halting' | 'halted' | 'done';
-  reason?: string;
-  wave: number;
-  waves: { devices: number; updated: number; failed: number; away: number }[];
-  failures: { device: string; reason: string }[];
-}
 
 const PHASES: Record<Rollout['phase'], [label: string, tone: Tone, action?: 'Halt' | 'Resume']> = {
   telling: ['In progress', 'warn', 'Halt'],
@@ -30,7 +17,7 @@ const PHASES: Record<Rollout['phase'], [label: string, tone: Tone, action?: 'Hal
 };
 
 export function Rollouts() {
-  const rollouts = useApi<Rollout[]>('/api/gateway/rollouts', REFRESH_MS);
+  const rollouts = useGateway(ROLLOUTS.list, {}, REFRESH_MS);
   const isOperator = useIsOperator();
   const [asked, setAsked] = useState<{ rollout: Rollout; action: 'Halt' | 'Resume' }>();
   const actionButton = (rollout: Rollout) => {
@@ -81,9 +68,9 @@ export function Rollouts() {
           submitLabel={`${asked.action} rollout`}
           isDanger={asked.action === 'Halt'}
           onSubmit={() =>
-            gateway(`/rollouts/${encodeURIComponent(asked.rollout.id)}/${asked.action.toLowerCase()}`, {
-              method: 'POST',
-            }).then(rollouts.reload)
+            gateway(asked.action === 'Halt' ? ROLLOUTS.halt : ROLLOUTS.resume, { params: asked.rollout }).then(
+              rollouts.reload,
+            )
           }
           onClose={() => setAsked(undefined)}
         >

@@ -1,15 +1,16 @@
 import { useState } from 'preact/hooks';
+import { GATEWAY } from '../../../../../core/operations/gateway.ts';
 import type { ShardsView } from '../../../../../core/protocol/index.ts';
 import { SHARD_WEIGHT_MAX } from '../../../../../core/protocol/shard-weight.ts';
 import { ApiError, gateway } from '../../api.ts';
 import { Card, Empty, Field, FormDialog, Loaded, Table } from '../../components/index.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 
 const REFRESH_MS = 5_000;
 
 export function Shards() {
-  const shards = useApi<ShardsView>('/api/gateway/shards', REFRESH_MS);
+  const shards = useGateway(GATEWAY.shards, {}, REFRESH_MS);
   const isStatic = shards.error instanceof ApiError && shards.error.status === 404;
   return (
     <Card title="Shards" hint="A shard's owner stores its readings, and its standby takes over when the owner fails">
@@ -75,7 +76,10 @@ function ShardMap({ view: { members, shards, weights }, onChange }: { view: Shar
           title={`Shard weight of ${editing.id}`}
           submitLabel="Save"
           onSubmit={() =>
-            gateway(`/shards/weights/${editing.id}`, { body: { weight: Number(editing.weight) } }).then(onChange)
+            gateway(GATEWAY.setWeight, {
+              params: { gateway: editing.id },
+              body: { weight: Number(editing.weight) },
+            }).then(onChange)
           }
           onClose={() => setEditing(undefined)}
         >

@@ -1,25 +1,26 @@
 import { useState } from 'preact/hooks';
+import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
 import type { DeviceRow } from '../../../model/types.ts';
-import { gateway } from '../../api.ts';
+import { type DeviceParams, gateway } from '../../api.ts';
 import { Dialog, FormDialog, TextField } from '../../components/index.ts';
 import { navigate } from '../../router.ts';
 import { DeleteDataDialog, MoveDialog } from '../explore/edit-history.tsx';
-import { type Credentials, CredentialsView, type Kind, KindField } from './credentials.tsx';
+import { CredentialsView, type Kind, KindField, kindOf } from './credentials.tsx';
 
 interface ActionProps {
-  route: string;
+  params: DeviceParams;
   name: string;
   row: DeviceRow | undefined;
   kind: Kind;
 }
 
 export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
-  const { route, name, hasLogin } = props;
+  const { params, name, hasLogin } = props;
   const [open, setOpen] = useState<'label' | 'move' | 'delete' | 'rotate' | 'remove'>();
   const [rotated, setRotated] = useState<Credentials>();
   const close = (): void => setOpen(undefined);
   const remove = async (): Promise<void> => {
-    await gateway(route, { method: 'DELETE' });
+    await gateway(DEVICES.remove, { params });
     navigate('/devices');
   };
   return (
@@ -68,7 +69,7 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
   );
 }
 
-function LabelDialog({ route, name, row, onClose }: ActionProps & { onClose: () => void }) {
+function LabelDialog({ params, name, row, onClose }: ActionProps & { onClose: () => void }) {
   // Only edited fields are sent, so that concurrent changes to the other field survive.
   const [edits, setEdits] = useState<{ label?: string; location?: string }>({});
   const bind = (key: keyof typeof edits) => ({
@@ -80,7 +81,7 @@ function LabelDialog({ route, name, row, onClose }: ActionProps & { onClose: () 
     <FormDialog
       title="Label and location"
       submitLabel="Save"
-      onSubmit={() => gateway(`${route}/label`, { body: edits })}
+      onSubmit={() => gateway(DEVICES.label, { params, body: edits })}
       onClose={onClose}
     >
       <TextField
@@ -96,7 +97,7 @@ function LabelDialog({ route, name, row, onClose }: ActionProps & { onClose: () 
 function RotateDialog(props: ActionProps & { onRotated: (credentials: Credentials) => void; onClose: () => void }) {
   const [kind, setKind] = useState(props.kind);
   const rotate = async (): Promise<void> =>
-    props.onRotated(await gateway(`${props.route}/rotate`, { body: { kind: kind || undefined } }));
+    props.onRotated(await gateway(DEVICES.rotate, { params: props.params, body: { kind: kindOf(kind) || undefined } }));
   return (
     <FormDialog
       title={`Rotate the password of ${props.name}?`}

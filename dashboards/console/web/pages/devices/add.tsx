@@ -1,13 +1,13 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, ErrorMessage, Page, TextField } from '../../components/index.ts';
 import { useAction } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useSession } from '../../session.ts';
-import { type Credentials, CredentialsView, type Kind, KindField } from './credentials.tsx';
+import { CredentialsView, type Kind, KindField } from './credentials.tsx';
 import { Rejections } from './rejections.tsx';
 import { Values } from './row-parts.tsx';
-import { deviceRoute } from './urls.ts';
 
 const NAME_RULE = 'Up to 64 letters, digits, dots, dashes and underscores. It is also the MQTT username.';
 
@@ -36,7 +36,7 @@ function AddForm({ site, onAdded }: { site: string; onAdded: (credentials: Crede
     event.preventDefault();
     if (!isValid || name.trim() === '') return;
     action.run(async () =>
-      onAdded(await gateway(deviceRoute(site, name.trim()), { body: { kind: kind || undefined } })),
+      onAdded(await gateway(DEVICES.add, { params: { site, device: name.trim() }, body: { kind: kind || undefined } })),
     );
   };
   return (
@@ -114,7 +114,7 @@ function Added({ site, credentials }: { site: string; credentials: Credentials }
           </div>
         </Card>
       </div>
-      <Rejections route={deviceRoute(site, name)} refreshMs={3_000} />
+      <Rejections params={{ site, device: name }} refreshMs={3_000} />
     </>
   );
 }

@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
-import { gateway } from '../../api.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
+import { type DeviceParams, gateway } from '../../api.ts';
 import { Card, CodeBlock, ErrorMessage, TextField } from '../../components/index.ts';
 import { useAction } from '../../hooks.ts';
 import { jsonObjectOf } from './json-object.ts';
 
-export function CallCard({ route }: { route: string }) {
+export function CallCard({ params: device }: { params: DeviceParams }) {
   const [method, setMethod] = useState('ping');
   const [params, setParams] = useState('');
   const [result, setResult] = useState<string>();
@@ -14,7 +15,7 @@ export function CallCard({ route }: { route: string }) {
     action.run(async () => {
       setResult(undefined);
       const body = { method: method.trim(), params: jsonObjectOf('Arguments', params) };
-      const response = await gateway<{ result?: unknown }>(`${route}/call`, { body });
+      const response = await gateway(DEVICES.call, { params: device, body });
       setResult(JSON.stringify(response.result ?? null, null, 2));
     });
   };

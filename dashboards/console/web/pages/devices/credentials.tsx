@@ -1,33 +1,16 @@
 import type { Convention, HttpKindName } from '../../../../../core/inputs/index.ts';
+import type { Credentials } from '../../../../../core/operations/devices.ts';
 import { CodeBlock, CopyButton, SelectField } from '../../components/index.ts';
 
 export type Kind = Convention | HttpKindName | '';
-
-/** A gateway's response to adding or rotating a device. */
-export interface Credentials {
-  device: string;
-  username: string;
-  password: string;
-  urls: string[];
-  topic?: string;
-  /** Set if the device sends HTTP requests to `urls`. */
-  token?: string;
-  ca?: string;
-  kind?: Convention | HttpKindName;
-  /** Where to enter the settings. */
-  place: string;
-  settings: string;
-  notes: string[];
-  isLoopback: boolean;
-}
 
 /** The display name of each firmware decoder, injected at build time by `bundleScript`. */
 declare const DECODER_TITLES: Record<Convention, string>;
 declare const HTTP_TITLES: [HttpKindName, string][];
 const KINDS: Record<Convention | '', string> = { '': 'Any MQTT client (Lattice topics)', ...DECODER_TITLES };
 
-export function kindOf(input = ''): Kind {
-  return Object.hasOwn(KINDS, input) ? (input as Kind) : '';
+export function kindOf(input = ''): Convention | '' {
+  return Object.hasOwn(KINDS, input) ? (input as Convention) : '';
 }
 
 export function KindField({

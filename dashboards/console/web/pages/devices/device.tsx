@@ -1,9 +1,9 @@
-import type { FieldRole, NumberKind } from '../../../../../core/protocol/index.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
+import type { NumberKind } from '../../../../../core/protocol/index.ts';
 import { chartRolesOf } from '../../../model/metric-order.ts';
-import type { DeviceRow } from '../../../model/types.ts';
 import { Ago, Card, Empty, Facts, Page } from '../../components/index.ts';
 import { duration } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
 import { SwitchCard } from '../automations/switch.tsx';
@@ -17,24 +17,12 @@ import { MetricsCard, useMetricViews } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
-import { deviceRoute } from './urls.ts';
-
-/** The gateways' record of a device, which survives a console restart. */
-interface Entry extends Pick<DeviceRow, 'units'> {
-  metrics: DeviceRow['values'];
-  lastSeenMs?: number;
-  input?: string;
-  availability?: string;
-  roles?: Record<string, FieldRole>;
-  kinds?: Record<string, NumberKind>;
-  settings?: Record<string, { label?: string }>;
-}
 
 export function DevicePage({ site, name }: { site: string; name: string }) {
-  const route = deviceRoute(site, name);
+  const params = { site, device: name };
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
-  const { data: entry, error, reload } = useApi<Entry>(`/api/gateway${route}`);
-  const views = useMetricViews(route, name);
+  const { data: entry, error, reload } = useGateway(DEVICES.get, { params });
+  const views = useMetricViews(name);
   const isOperator = useIsOperator();
   if (row === undefined && entry === undefined) {
     return (
@@ -49,7 +37,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
           )}
         </Card>
         <Inputs account={name} />
-        <Rejections route={route} refreshMs={10_000} />
+        <Rejections params={params} refreshMs={10_000} />
       </Page>
     );
   }
@@ -75,7 +63,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       hint={row && <StateBadge row={{ ...row, lastSeenMs }} />}
       actions={
         isOperator && (
-          <DeviceActions route={route} name={name} row={row} kind={kindOf(entry?.input)} hasLogin={hasLogin} />
+          <DeviceActions params={params} name={name} row={row} kind={kindOf(entry?.input)} hasLogin={hasLogin} />
         )
       }
     >
@@ -94,7 +82,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         </div>
       </Card>
       <UnfinishedEdits />
-      <SwitchCard route={route} />
+      <SwitchCard params={params} />
       <Inputs account={name} />
       <HistoryCard
         name={name}
@@ -106,16 +94,16 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         labels={labels}
       />
       <MetricsCard
-        route={route}
+        params={params}
         name={name}
         metrics={views}
         imported={row?.importedUntilMs === undefined ? undefined : row.values}
         onSaved={reload}
       />
-      <Rejections route={route} refreshMs={10_000} />
+      <Rejections params={params} refreshMs={10_000} />
       <div class="columns">
-        <ShadowCard route={route} isSupported={takesCalls} />
-        {isOperator && takesCalls && <CallCard route={route} />}
+        <ShadowCard params={params} isSupported={takesCalls} />
+        {isOperator && takesCalls && <CallCard params={params} />}
       </div>
     </Page>
   );

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
-import { gateway } from '../../api.ts';
+import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
+import { type DeviceParams, gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';
 
 const MINUTE_MS = 60_000;
@@ -22,22 +23,25 @@ const FIELDS = [
 
 /** Adds a formula, or edits that of `view`. */
 export function FormulaDialog(props: {
-  route: string;
+  params: DeviceParams;
   device: string;
   view: MetricView | undefined;
   onSaved: (changed: MetricChanged, summary: string) => void;
   onClose: () => void;
 }) {
-  const { route, device, view } = props;
+  const { params, device, view } = props;
   const { formula = '', maxAgeMs } = view?.settings ?? {};
   const minutes = maxAgeMs === undefined ? '' : String(maxAgeMs / MINUTE_MS);
   const [form, setForm] = useState({ device, metric: view?.metric ?? '', formula, unit: '', minutes });
   const save = async (): Promise<void> => {
     const maxAgeMs = form.minutes.trim() === '' ? undefined : Math.round(Number(form.minutes) * MINUTE_MS);
     if (maxAgeMs !== undefined && !(maxAgeMs > 0)) throw new Error('The maximum age must be a number of minutes.');
-    const body = { metric: form.metric.trim(), formula: form.formula, unit: form.unit.trim() || undefined, maxAgeMs };
-    const path = `${route.slice(0, route.lastIndexOf('/'))}/${encodeURIComponent(form.device.trim() || device)}/metrics/add`;
-    const added = await gateway<MetricChanged>(path, { body });
+    const [metric, unit] = [form.metric.trim(), form.unit.trim()];
+    const body = { metric, formula: form.formula, ...(unit && { unit }), ...(maxAgeMs && { maxAgeMs }) };
+    const added = await gateway(METRIC_SETTINGS.add, {
+      params: { ...params, device: form.device.trim() || device },
+      body,
+    });
     const now =
       added.value === null ? `has no value now: ${added.problem}` : `is now ${added.value} ${added.unit ?? ''}`;
     props.onSaved(added, `${added.metric} of ${added.device} ${now.trimEnd()}.`);

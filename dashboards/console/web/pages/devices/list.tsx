@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { DEVICE_SORTS } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Card, Empty, FormDialog, Page, Pager, Segmented, Spark, Table } from '../../components/index.ts';
@@ -56,7 +57,7 @@ export function DeviceList() {
           title="Remove all simulated devices?"
           submitLabel="Remove devices"
           isDanger
-          onSubmit={() => gateway('/simulated-devices/remove', { body: {} })}
+          onSubmit={() => gateway(DEVICES.removeSimulated, { body: {} })}
           onClose={() => setRemoving(false)}
         >
           <p>Their history is kept.</p>

@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
+import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { statedKindOf } from '../../../../../core/protocol/number-kinds.ts';
-import { ApiError, gateway, queryString } from '../../api.ts';
+import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time } from '../../components/index.ts';
 import { count, metricLabel } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
@@ -29,17 +30,17 @@ const KINDS = [
 const ACTIONS = ['Adjust', 'Edit', 'Remove'] as const;
 type Option = (typeof FIELDS)[number][0];
 
-export function useMetricViews(route: string, name: string) {
+export function useMetricViews(name: string) {
   const load = (signal: AbortSignal): Promise<MetricView[]> =>
-    gateway<MetricView[]>(`/device-metrics${queryString({ device: name })}`, { signal }).catch((error: unknown) => {
+    gateway(METRIC_SETTINGS.list, { query: { device: name }, signal }).catch((error: unknown) => {
       if (error instanceof ApiError && error.code === 'ACCOUNT_NOT_FOUND') return [];
       throw error;
     });
-  return useResource(route, load, REFRESH_MS);
+  return useResource(name, load, REFRESH_MS);
 }
 
 interface MetricsCardProps {
-  route: string;
+  params: DeviceParams;
   name: string;
   metrics: ReturnType<typeof useMetricViews>;
   /** The last values of a device that has only imported history. Their kinds can be set. */
@@ -47,7 +48,7 @@ interface MetricsCardProps {
   onSaved: () => void;
 }
 
-export function MetricsCard({ route, name, metrics, imported, onSaved }: MetricsCardProps) {
+export function MetricsCard({ params, name, metrics, imported, onSaved }: MetricsCardProps) {
   const importedRows =
     imported &&
     Object.entries(imported)
@@ -64,9 +65,9 @@ export function MetricsCard({ route, name, metrics, imported, onSaved }: Metrics
     metrics.reload();
     onSaved();
   };
-  const dialog = { route, onSaved: saved, onClose: () => setOpen(undefined) };
+  const dialog = { params, onSaved: saved, onClose: () => setOpen(undefined) };
   const remove = async (): Promise<void> =>
-    saved(await gateway(`${route}/metrics/remove`, { body: { metric: open?.view?.metric } }));
+    saved(await gateway(METRIC_SETTINGS.remove, { params, body: { metric: open?.view?.metric ?? '' } }));
   if ((importedRows ?? metrics.data)?.length === 0) return null;
   return (
     <Card
@@ -160,7 +161,7 @@ function settingsText({ settings }: MetricView): string {
 }
 
 function AdjustDialog(props: {
-  route: string;
+  params: DeviceParams;
   view: MetricView;
   isImported: boolean;
   onSaved: (changed: MetricChanged) => void;
@@ -185,7 +186,9 @@ function AdjustDialog(props: {
     });
     if (kind !== undefined) changes.push(['kind', kind || null]);
     if (changes.length > 0)
-      props.onSaved(await gateway(`${props.route}/metrics`, { body: { metric, ...Object.fromEntries(changes) } }));
+      props.onSaved(
+        await gateway(METRIC_SETTINGS.set, { params: props.params, body: { metric, ...Object.fromEntries(changes) } }),
+      );
   };
   return (
     <FormDialog title={`Adjust ${metric}`} submitLabel="Save" onSubmit={save} onClose={props.onClose}>

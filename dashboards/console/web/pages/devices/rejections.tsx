@@ -1,7 +1,9 @@
-import type { DeviceRejections, Rejection } from '../../../../../core/protocol/trace.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
+import type { Rejection } from '../../../../../core/protocol/trace.ts';
+import type { DeviceParams } from '../../api.ts';
 import { Ago, Card, Empty, Loaded, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 
 const STAGES: Record<Rejection['stage'], string> = {
   login: 'Login',
@@ -11,8 +13,8 @@ const STAGES: Record<Rejection['stage'], string> = {
   store: 'Storing',
 };
 
-export function Rejections({ route, refreshMs }: { route: string; refreshMs: number }) {
-  const resource = useApi<DeviceRejections>(`/api/gateway${route}/rejections`, refreshMs);
+export function Rejections({ params, refreshMs }: { params: DeviceParams; refreshMs: number }) {
+  const resource = useGateway(DEVICES.rejections, { params }, refreshMs);
   return (
     <Card title="Rejected logins and messages" id="rejections">
       <Loaded resource={resource}>

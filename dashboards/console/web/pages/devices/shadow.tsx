@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
+import { SHADOWS } from '../../../../../core/operations/desired-state.ts';
 import type { ShadowDocument } from '../../../../../core/protocol/shadow/document.ts';
-import { ApiError, gateway } from '../../api.ts';
+import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
 import { useResource } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
@@ -11,13 +12,13 @@ type Shadow = Pick<ShadowDocument, 'state' | 'version' | 'waiting' | 'conflicts'
 const REFRESH_MS = 5_000;
 
 /** Shows nothing for a device that gives no sign of supporting shadows and has no settings in one. */
-export function ShadowCard({ route, isSupported }: { route: string; isSupported: boolean }) {
+export function ShadowCard({ params, isSupported }: { params: DeviceParams; isSupported: boolean }) {
   const load = (signal: AbortSignal): Promise<Shadow> =>
-    gateway<Shadow>(`${route}/shadow`, { signal }).catch((error: unknown) => {
+    gateway(SHADOWS.get, { params, signal }).catch((error: unknown) => {
       if (error instanceof ApiError && error.code === 'SHADOW_UNKNOWN') return { state: {}, version: 0 };
       throw error;
     });
-  const shadow = useResource(route, load, REFRESH_MS);
+  const shadow = useResource(params.device, load, REFRESH_MS);
   const [editing, setEditing] = useState<Shadow>();
   const edit = useIsOperator() && shadow.data && (
     <button type="button" class="quiet" onClick={() => setEditing(shadow.data)}>
@@ -35,7 +36,7 @@ export function ShadowCard({ route, isSupported }: { route: string; isSupported:
         </p>
       )}
       {editing && (
-        <EditDialog route={route} shadow={editing} onSaved={shadow.reload} onClose={() => setEditing(undefined)} />
+        <EditDialog params={params} shadow={editing} onSaved={shadow.reload} onClose={() => setEditing(undefined)} />
       )}
     </Card>
   );
@@ -67,7 +68,7 @@ function Settings({ shadow: { state, waiting = [], conflicts = {} } }: { shadow:
   );
 }
 
-function EditDialog(props: { route: string; shadow: Shadow; onSaved: () => void; onClose: () => void }) {
+function EditDialog(props: { params: DeviceParams; shadow: Shadow; onSaved: () => void; onClose: () => void }) {
   const {
     state: { desired: before = {} },
     version,
@@ -77,7 +78,7 @@ function EditDialog(props: { route: string; shadow: Shadow; onSaved: () => void;
     const desired = patchBetween(before, jsonObjectOf('The desired state', text));
     // Sends the shadow's version, so that a concurrent change is not overwritten.
     if (Object.keys(desired).length > 0)
-      await gateway(`${props.route}/shadow`, { body: { state: { desired }, version } });
+      await gateway(SHADOWS.update, { params: props.params, body: { state: { desired }, version } });
     props.onSaved();
   };
   return (

@@ -1,6 +1,2 @@
 /** Not `/devices/new`, which is the page of a device named `new`. */
 export const ADD_DEVICE_URL = '/devices/-/new';
-
-export function deviceRoute(site: string, device: string): string {
-  return `/devices/${site}/${encodeURIComponent(device)}`;
-}

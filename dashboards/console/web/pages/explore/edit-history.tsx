@@ -1,28 +1,18 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { gateway } from '../../api.ts';
+import { type DeleteResponse, EDITS, type MoveResponse } from '../../../../../core/operations/edits.ts';
+import { type ConsoleCall, type DeviceParams, gateway } from '../../api.ts';
 import { reloadCharts } from '../../chart/index.ts';
 import { Card, Dialog, ErrorMessage, SelectField, TextField } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
-import { useAction, useApi } from '../../hooks.ts';
+import { useAction, useGateway } from '../../hooks.ts';
 import { navigate } from '../../router.ts';
 
-interface Planned {
-  id?: string;
-  notes: string[];
-  device?: string;
-  matches?: {
-    metric?: string;
-    count: number;
-    expiredHours: number;
-    firstMs?: number;
-    lastMs?: number;
-    samples: string[];
-  }[];
-}
+type Edit = (typeof EDITS)['delete' | 'rename' | 'merge'];
+type Planned = Partial<DeleteResponse & MoveResponse>;
 
 interface Props {
-  route: string;
+  params: DeviceParams;
   name: string;
   onClose: () => void;
 }
@@ -31,7 +21,7 @@ export function DeleteDataDialog({
   name,
   initial = {},
   onClose,
-}: Omit<Props, 'route'> & { initial?: Record<string, string> }) {
+}: Omit<Props, 'params'> & { initial?: Record<string, string> }) {
   const [form, setForm] = useState(initial);
   const bind = (key: string) => ({
     value: form[key] ?? '',
@@ -39,17 +29,23 @@ export function DeleteDataDialog({
   });
   const text = (key: string): string | undefined => form[key]?.trim() || undefined;
   // Non-numeric text is sent unchanged, so that the gateway refuses it.
-  const number = (key: string) => text(key) && (Number.isFinite(Number(text(key))) ? Number(text(key)) : text(key));
+  const number = (key: string) => (Number.isFinite(Number(text(key))) ? Number(text(key)) : text(key)) as number;
   const limits = { value: number('value'), above: number('above'), below: number('below') };
   const body = {
     device: [name],
-    metric: text('metric') && [text('metric')],
+    metric: text('metric') ? [text('metric')!] : undefined,
     from: text('from'),
     to: text('to'),
     ...limits,
   };
   return (
-    <EditDialog title={`Delete data of ${name}`} submitLabel="Delete" path="/data/delete" body={body} onClose={onClose}>
+    <EditDialog
+      title={`Delete data of ${name}`}
+      submitLabel="Delete"
+      op={EDITS.delete}
+      call={{ body }}
+      onClose={onClose}
+    >
       <TextField label="Metric" hint="Empty for whole readings." {...bind('metric')} />
       <TextField
         label="From"
@@ -64,7 +60,7 @@ export function DeleteDataDialog({
   );
 }
 
-export function MoveDialog({ route, name, onClose }: Props) {
+export function MoveDialog({ params, name, onClose }: Props) {
   const [kind, setKind] = useState<'rename' | 'old' | 'new'>('rename');
   const [to, setTo] = useState('');
   const [overlap, setOverlap] = useState<'refuse' | 'mix'>('refuse');
@@ -73,8 +69,8 @@ export function MoveDialog({ route, name, onClose }: Props) {
     <EditDialog
       title={`Rename or replace ${name}`}
       submitLabel={isRename ? 'Rename' : 'Merge'}
-      path={`${route}/${isRename ? 'rename' : 'merge'}`}
-      body={isRename ? { to } : { to, keep: kind, interleave: overlap === 'mix' }}
+      op={isRename ? EDITS.rename : EDITS.merge}
+      call={{ params, body: isRename ? { to } : { to, keep: kind, interleave: overlap === 'mix' } }}
       onClose={onClose}
     >
       <SelectField
@@ -104,25 +100,28 @@ export function MoveDialog({ route, name, onClose }: Props) {
 }
 
 /** Previews the request, and makes it only if the form has not changed since. */
-function EditDialog(
+function EditDialog<Op extends Edit>(
   props: Pick<Props, 'onClose'> & {
     title: string;
     submitLabel: string;
-    path: string;
-    body: object;
+    op: Op;
+    call: ConsoleCall<Op>;
     children: ComponentChildren;
   },
 ) {
-  const { path, body, onClose } = props;
+  const { op, call, onClose } = props;
   const action = useAction();
-  const key = JSON.stringify([path, body]);
+  const key = JSON.stringify([op.path, call]);
   const [preview, setPreview] = useState<Planned & { key: string }>();
   const planned = preview?.key === key ? preview : undefined;
   const isReady = planned !== undefined && planned.matches?.length !== 0;
   const submit = (event: Event): void => {
     event.preventDefault();
     action.run(async () => {
-      const result = await gateway<Planned>(path, { body: { ...body, dryRun: !isReady } });
+      const result: Planned = await gateway(
+        op as Edit,
+        { ...call, body: { ...call.body, dryRun: !isReady } } as ConsoleCall<Edit>,
+      );
       if (!isReady) return setPreview({ ...result, key });
       onClose();
       void finished(result.id).then(reloadCharts, reloadCharts);
@@ -144,7 +143,7 @@ function EditDialog(
               {expiredHours > 0 && `, and ${expiredHours} older hourly rollups`}. This cannot be undone.
             </p>
           ))}
-          {planned?.notes.map((note) => (
+          {planned?.notes?.map((note) => (
             <p key={note}>{note}</p>
           ))}
         </div>
@@ -162,17 +161,13 @@ function EditDialog(
   );
 }
 
-type Edit = { id: string; summary: string; state: string; progress?: string; waitingFor: string[] };
-
 async function finished(id: string | undefined): Promise<void> {
   do await new Promise((resolve) => setTimeout(resolve, 500));
-  while (
-    (await gateway<{ edits: Edit[] }>('/data/edits')).edits.some((edit) => edit.id === id && edit.state === 'running')
-  );
+  while ((await gateway(EDITS.list)).edits.some((edit) => edit.id === id && edit.state === 'running'));
 }
 
 export function UnfinishedEdits() {
-  const { data } = useApi<{ edits: Edit[] }>('/api/gateway/data/edits', 2_000);
+  const { data } = useGateway(EDITS.list, {}, 2_000);
   const edits = data?.edits.filter(({ state }) => state !== 'done') ?? [];
   if (edits.length === 0) return null;
   return (

@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks';
-import type { BoardItem, BoardList } from '../../../../../core/protocol/boards.ts';
+import { BOARDS } from '../../../../../core/operations/boards.ts';
+import type { BoardItem } from '../../../../../core/protocol/boards.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, Loaded, SelectField, TextField } from '../../components/index.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 
 /** The board that was last pinned to, which the dialog offers first. */
@@ -30,7 +31,7 @@ export function PinButton({ item }: { item: BoardItem }) {
 }
 
 function PinDialog({ item, onPinned, onClose }: { item: BoardItem; onPinned: () => void; onClose: () => void }) {
-  const list = useApi<BoardList>('/api/gateway/boards');
+  const list = useGateway(BOARDS.list, {});
   const [chosen, setChosen] = useState<string>();
   const [name, setName] = useState('');
   const boards = list.data?.boards ?? [];
@@ -38,8 +39,8 @@ function PinDialog({ item, onPinned, onClose }: { item: BoardItem; onPinned: () 
   const options = [...boards.map((board) => [board.id, board.name] as const), ['', 'A new board'] as const];
   const pin = async (): Promise<void> => {
     if (list.data === undefined) throw new Error('The boards have not loaded yet.');
-    if (id !== '') await gateway(`/boards/${id}/pin`, { body: { item } });
-    lastId = id || (await gateway<{ id: string }>('/boards', { body: { name, item } })).id;
+    if (id !== '') await gateway(BOARDS.pin, { params: { id }, body: { item } });
+    lastId = id || (await gateway(BOARDS.add, { body: { name, item } })).id;
     onPinned();
   };
   return (

@@ -1,17 +1,16 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
+import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { ActiveAlert } from '../../../../../core/protocol/alert-rules.ts';
-import type { SwitchView } from '../../../../../core/protocol/automations.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';
 import { Ago, Badge, Spark, Value } from '../../components/index.ts';
 import { shown } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
+import { useGateway } from '../../hooks.ts';
 import { nowMs, useIsDisconnected } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
 import { outputOf, SwitchToggle } from '../automations/switch.tsx';
 import { StateBadge, unitOf } from '../devices/row-parts.tsx';
-import { deviceRoute } from '../devices/urls.ts';
 
 const OUTPUTS_REFRESH_MS = 30_000;
 /** With fewer stored points, as on a new site, the trend shows the last minutes instead of the last day. */
@@ -34,8 +33,8 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
   const { main = [], other = [], diagnostic = [] } = Object.groupBy(metrics, ({ group }) => group);
   const maySwitch =
     useIsOperator() && !isReadOnly && main.some(({ metric, kind }) => kind === 'state' && OUTPUT.test(metric));
-  const route = maySwitch && site !== undefined ? deviceRoute(site, id) : undefined;
-  const outputs = useApi<SwitchView[]>(route && `/api/gateway${route}/switch`, OUTPUTS_REFRESH_MS);
+  const params = maySwitch && site !== undefined ? { site, device: id } : undefined;
+  const outputs = useGateway(AUTOMATIONS.outputs, params && { params }, OUTPUTS_REFRESH_MS);
   const isStale = useIsDisconnected() || row.state !== 'online';
   const [isOpen, setOpen] = useState(false);
   const firing = new Map(alerts.flatMap(({ device, rule, isSilenced }) => (device === id ? [[rule, isSilenced]] : [])));
@@ -62,8 +61,13 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
           return (
             <div key={each.metric} data-kind={values[each.metric] === null ? 'text' : each.kind}>
               {value(each)}
-              {route && output && (
-                <SwitchToggle row={output} route={route} isOn={values[each.metric] === true} onDone={outputs.reload} />
+              {params && output && (
+                <SwitchToggle
+                  row={output}
+                  params={params}
+                  isOn={values[each.metric] === true}
+                  onDone={outputs.reload}
+                />
               )}
             </div>
           );

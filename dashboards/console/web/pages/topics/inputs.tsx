@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks';
 import { ruleOptions } from '../../../../../core/inputs/rule-text.ts';
-import type { AddResult, InputsView } from '../../../../../core/operations/inputs.ts';
+import { INPUTS } from '../../../../../core/operations/inputs.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Card, Empty, ErrorMessage, FormDialog, Table, TextField } from '../../components/index.ts';
 import { count } from '../../format.ts';
-import { useAction, useApi, useDebounced, useResource } from '../../hooks.ts';
+import { useAction, useDebounced, useGateway, useResource } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { Explained } from './message.tsx';
 
@@ -12,7 +12,7 @@ const REFRESH_MS = 5_000;
 
 /** Lists topics that no decoder or rule reads, optionally for one account, and with `hasRules` the rules that users added. */
 export function Inputs({ account, hasRules }: { account?: string; hasRules?: boolean }) {
-  const { data, reload } = useApi<InputsView>('/api/gateway/inputs', REFRESH_MS);
+  const { data, reload } = useGateway(INPUTS.list, {}, REFRESH_MS);
   const isOperator = useIsOperator();
   const action = useAction();
   const [dialog, setDialog] = useState<{ topic: string; isRemoval?: true }>();
@@ -23,7 +23,7 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
     reload();
   };
   const ignore = (topic: string): void =>
-    action.run(() => gateway('/inputs/add', { body: { rule: { topic, format: 'ignore' } } }).then(reload));
+    action.run(() => gateway(INPUTS.add, { body: { rule: { topic, format: 'ignore' } } }).then(reload));
   const button = (label: string, topic: string, onClick: () => void) => (
     <button type="button" class="quiet" aria-label={`${label} ${topic}`} onClick={onClick}>
       {label}
@@ -92,7 +92,7 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
           title={`Remove the rule for ${dialog.topic}?`}
           submitLabel="Remove"
           isDanger
-          onSubmit={() => gateway('/inputs/remove', { body: { topic: dialog.topic } })}
+          onSubmit={() => gateway(INPUTS.remove, { body: { topic: dialog.topic } })}
           onClose={close}
         >
           <p>The readings that it has stored stay.</p>
@@ -109,9 +109,9 @@ function StoreDialog({ topic, onClose }: { topic: string; onClose: () => void })
   const [metric, setMetric] = useState('');
   const rule = { topic, device: device.trim() || undefined, metric: metric.trim() || undefined };
   const { data, error } = useResource(useDebounced(JSON.stringify(rule)), (signal) =>
-    gateway<AddResult>('/inputs/add', { body: { rule, dryRun: true }, signal }),
+    gateway(INPUTS.add, { body: { rule, dryRun: true }, signal }),
   );
-  const save = () => gateway('/inputs/add', { body: { rule } });
+  const save = () => gateway(INPUTS.add, { body: { rule } });
   return (
     <FormDialog title={`Store ${topic}`} submitLabel="Store" onSubmit={save} onClose={onClose}>
       <div class="field-row">

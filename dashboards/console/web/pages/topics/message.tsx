@@ -1,4 +1,5 @@
 import type { ExplainedDevice, Explanation } from '../../../../../core/inputs/explain.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
 import type { TopicMessage } from '../../../feed/topic-log.ts';
 import { gateway } from '../../api.ts';
 import { Ago, CodeBlock, ErrorMessage, Facts } from '../../components/index.ts';
@@ -14,7 +15,7 @@ export function Message({ row, message }: { row: Topic; message: TopicMessage })
   const isDecoded = payloadBase64 !== undefined && (Boolean(input) || !/^(mesh\/v1\/|\$)/.test(topic));
   const { data, error } = useResource(
     isDecoded ? topic : undefined,
-    (signal) => gateway<Explanation>('/decode', { body: { topic, payloadBase64 }, signal }),
+    (signal) => gateway(DEVICES.decode, { body: { topic, payloadBase64: payloadBase64! }, signal }),
     DECODE_MS,
   );
   return (
