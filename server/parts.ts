@@ -32,7 +32,7 @@ interface Part {
   stop(): Promise<void>;
   broker?: Broker;
   agreement?: Consensus | undefined;
-  automations?: GatewayService['automations'];
+  features?: GatewayService['features'];
 }
 
 interface StoreThreadSettings {
@@ -77,7 +77,8 @@ export class Parts {
     this.#checks.note(checker, clock.monotonicMs());
     const reason = broker.unavailableReason();
     if (reason !== undefined && !broker.hasAlternative()) {
-      void this.#running.get('gateway')?.automations?.suspend('no node can accept devices');
+      for (const each of this.#running.get('gateway')?.features?.with('suspend') ?? [])
+        each.suspend('no node can accept devices');
       this.#resumeLater();
     }
     return reason;
@@ -87,7 +88,7 @@ export class Parts {
     this.#resume?.cancel();
     this.#resume = clock.setTimer(RESUME_MS, () => {
       if (this.broker?.unavailableReason() !== undefined && !this.broker.hasAlternative()) this.#resumeLater();
-      else this.#running.get('gateway')?.automations?.resume();
+      else for (const each of this.#running.get('gateway')?.features?.with('resume') ?? []) each.resume();
     });
   }
 

@@ -15,4 +15,10 @@ export { nearNames } from './near-names.ts';
 export { SiteFormulas } from './site-formulas.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';
 export { SiteMetrics } from './site-metrics.ts';
-export { snapshotRecordSchema, snapshotSite } from './snapshot.ts';
+export {
+  type BackupSource,
+  type SnapshotRecord,
+  type SnapshotSources,
+  snapshotRecordSchema,
+  snapshotSite,
+} from './snapshot.ts';

@@ -9,7 +9,6 @@ import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
-import type { Artifacts } from '../devices/artifacts/index.ts';
 import { adminAccount } from './accounts.ts';
 
 /** The files of a data folder that belong to the site rather than to one machine. */
@@ -49,22 +48,25 @@ export const snapshotRecordSchema = z.discriminatedUnion('type', [
 ]);
 export type SnapshotRecord = z.infer<typeof snapshotRecordSchema>;
 
+/** A feature's share of a backup. It rejects before it yields a record, if it can, so that the failure sets the HTTP status. */
+export type BackupSource = () => Promise<AsyncIterable<SnapshotRecord>>;
+
 export interface SnapshotSources {
   meshDir: string;
   siteKey: string;
   coordinator: Coordinator;
   shared: SharedState;
-  artifacts: Artifacts | undefined;
+  sources: readonly BackupSource[];
 }
 
 /** Streams all of a site's data except readings. It loads most of it up front, so that a failure can still set the HTTP status. */
-export async function snapshotSite(sources: SnapshotSources): Promise<AsyncIterable<SnapshotRecord>> {
-  const { meshDir, coordinator, shared, artifacts } = sources;
+export async function snapshotSite(site: SnapshotSources): Promise<AsyncIterable<SnapshotRecord>> {
+  const { meshDir, coordinator, shared, sources } = site;
   // Exports the CRDT state first: its device shadows copy values from the KV store, and must not be newer than that.
   const state = await shared.exportCheckpoint('gateway-1');
   const { keyValues, revision } = await coordinator.range({ prefix: '' });
-  const releases = (await artifacts?.list()) ?? [];
-  const retained = await openRetained(sources);
+  const ofFeatures = await Promise.all(sources.map((open) => open()));
+  const retained = await openRetained(site);
   return (async function* (): AsyncGenerator<SnapshotRecord> {
     for (const name of SITE_FILES.filter((each) => existsSync(join(meshDir, each)))) {
       yield { type: 'file', name, data: readMirrored(join(meshDir, name)).toString('base64') };
@@ -75,15 +77,7 @@ export async function snapshotSite(sources: SnapshotSources): Promise<AsyncItera
     for (const { leaseId, ...entry } of keyValues) {
       if (leaseId === '' && !CLUSTER_KEYS.test(entry.key)) yield { type: 'key', ...entry };
     }
-    const chunks = new Map(
-      releases.flatMap(({ manifest, release }) =>
-        release.chunks.map((hash) => [hash, `${manifest.name}@${manifest.version}`] as const),
-      ),
-    );
-    for (const [hash, artifact] of chunks) {
-      const bytes = await artifacts?.read(hash);
-      yield { type: 'chunk', artifact, hash, data: bytes && Buffer.from(bytes).toString('base64') };
-    }
+    for (const records of ofFeatures) yield* records;
   })();
 }
 

@@ -7,9 +7,7 @@ import { SITE } from '../../core/operations/site.ts';
 import * as admin from '../admin/index.ts';
 import { ADMIN } from '../admin/operations.ts';
 import { auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
-import type { SharedState } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import type { Artifacts } from '../devices/artifacts/index.ts';
 import type { ScheduledBackups } from '../jobs/backups/index.ts';
 import { adminAccess } from './admin-access.ts';
 import { type AuditParts, auditLogOf } from './audit.ts';
@@ -19,13 +17,14 @@ import { router } from './router.ts';
 export interface AdminApi extends AuditParts {
   config: GatewayConfig;
   authenticator: Authenticator;
-  shared: SharedState | undefined;
-  artifacts?: Artifacts | undefined;
+}
+
+interface BackupParts extends Pick<admin.SnapshotSources, 'shared' | 'sources'> {
   backups?: ScheduledBackups | undefined;
 }
 
-export function adminRoutes(app: FastifyInstance, api: AdminApi): void {
-  const { config, authenticator, agreement, shared, artifacts, clock } = api;
+export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts): void {
+  const { config, authenticator, agreement, shared, sources, clock } = api;
   const { siteKey } = config;
   const keys = admin.localSiteKeys(siteKey);
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);
@@ -70,10 +69,10 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi): void {
     if (meshDir !== undefined) await mesh.updateBuiltInUser(meshDir, body.username, body.change);
   });
   route(ADMIN.snapshot, async ({ user }, { ip }) => {
-    const site = { meshDir: managedDir('docs/backup.md says how to back it up'), siteKey, artifacts };
+    const site = { meshDir: managedDir('docs/backup.md says how to back it up'), siteKey, shared, sources };
     const log = required(auditLogOf(api), 'agreement');
     await auditedTransaction(log, { act: ADMIN.snapshot.audit, details: { by: user, from: ip } });
-    const records = await admin.snapshotSite({ ...site, coordinator: log.group, shared: required(shared, 'state') });
+    const records = await admin.snapshotSite({ ...site, coordinator: log.group });
     return Readable.from(records).map((record) => `${JSON.stringify(record)}\n`);
   });
 }

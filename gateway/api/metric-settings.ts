@@ -8,7 +8,7 @@ import { router } from './router.ts';
 
 export function metricRoutes(
   app: FastifyInstance,
-  site: string,
+  deviceOf: (params: { site: string; device: string }) => string,
   { metrics, formulas }: { metrics: SiteMetrics; formulas: SiteFormulas },
   parts: AuditParts,
 ): void {
@@ -19,10 +19,6 @@ export function metricRoutes(
         issues.map(({ path, message }) => `${path.join('.') || 'request'}: ${message}.`).join(' '),
       ),
   });
-  const deviceOf = (params: { site: string; device: string }): string => {
-    if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
-    return params.device;
-  };
   route(METRIC_SETTINGS.list, ({ query }) => metrics.list(query.device).map((view) => formulas.explain(view)));
   route(METRIC_SETTINGS.set, async ({ params, body }, request) => {
     const changed = await metrics.set(deviceOf(params), body, (change) =>

@@ -5,13 +5,9 @@ import { letReadersIn, limitBodyNesting, metricsPage } from '../../core/net/http
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
-import type { AlertService } from '../alerts/index.ts';
 import type { Answer } from '../analytics/queries/index.ts';
 import { COORDINATION_PATH } from '../cluster/coordination/drivers/http/index.ts';
-import type { Artifacts } from '../devices/artifacts/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import type { Rollouts } from '../devices/rollouts/index.ts';
-import { alertRoutes } from './alerts.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
 import { type CoordinationApi, coordinationRoutes } from './coordination/routes.ts';
 import { acceptDelegation } from './delegation.ts';
@@ -21,9 +17,8 @@ import { notFound } from './errors.ts';
 import { fillMetrics } from './metrics.ts';
 import { router } from './router.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
-import { artifactRoutes, rolloutRoutes } from './updates.ts';
 
-/** A gateway without consensus has no `fleet`, `shadows`, `alerts`, `artifacts` or `rollouts`. */
+/** A gateway without consensus has no `fleet` or `shadows`. */
 export interface ApiOptions extends ClusterApi, CoordinationApi {
   authenticator: Authenticator;
   status: () => Promise<GatewayStatus>;
@@ -41,18 +36,15 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   fleet?: Fleet | undefined;
   shadows?: ShadowsApi | undefined;
   delivery?: DeliveryApi;
-  alerts?: AlertService | undefined;
   trace?: { rejections(inquiry: Inquiry): Promise<DeviceRejections>; trace(inquiry: Inquiry): Promise<TraceView> };
-  artifacts?: Artifacts | undefined;
   keys?: SiteKeyRing;
-  rollouts?: Rollouts | undefined;
 }
 
 const DEVICES_LISTED_MAX = 1_000;
 
 /** Every route but /health needs HTTP Basic. */
 export function createApi(options: ApiOptions): FastifyInstance {
-  const { query: runQuery, trace, fleet, shadows, delivery, artifacts, rollouts, keys } = options;
+  const { query: runQuery, trace, fleet, shadows, delivery, keys } = options;
   // Force-closes connections on shutdown, so that a watch client that has stopped reading cannot block it.
   const app = Fastify({ logger: false, bodyLimit: 64 * 1024, forceCloseConnections: true });
   const route = router(app);
@@ -89,9 +81,6 @@ export function createApi(options: ApiOptions): FastifyInstance {
   if (fleet !== undefined) fleetRoutes(app, fleet);
   if (shadows !== undefined) shadowRoutes(app, shadows, options.device);
   if (delivery !== undefined) deliveryRoutes(route, delivery);
-  if (artifacts !== undefined) void app.register(artifactRoutes(artifacts, rollouts, keys));
-  if (rollouts !== undefined) rolloutRoutes(route, rollouts);
-  alertRoutes(app, options.alerts);
   clusterRoutes(route, options);
   void app.register(coordinationRoutes(options), { prefix: COORDINATION_PATH });
   return app;

@@ -41,6 +41,7 @@ interface Parts {
   discovery: Discovery;
   decoded: DecodedPublisher;
   devices: DeviceNotes;
+  onRemoved?: (site: string, device: string) => void;
 }
 
 export function decodeOptionsOf({
@@ -70,6 +71,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       const known = registry.find(site, device);
       if (known !== undefined && known.input === undefined) discovery.noteRemoved(known);
       registry.remove(site, device);
+      parts.onRemoved?.(site, device);
       devices.remove(site, device);
     },
     noteUpdate: (

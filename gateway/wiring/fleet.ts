@@ -14,22 +14,19 @@ import { fillFieldMetrics, fillStatisticsMetrics } from '../api/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { type GatewayConfig, otherSitesOf } from '../config.ts';
 import { FleetState, SiteLink } from '../devices/live-state/index.ts';
-import { CHANGE, type DeviceEntry, type DeviceRegistry, shiftLastSeenOnSteps } from '../devices/registry/index.ts';
-import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
+import { CHANGE, type DeviceRegistry, shiftLastSeenOnSteps } from '../devices/registry/index.ts';
 import { ShadowService, type Shadows } from '../devices/shadows/index.ts';
 import { DeviceNames, EditLog } from '../edits/index.ts';
+import type { BrokerSession } from './broker-session.ts';
+import type { ClusterParts } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { DeviceNotes } from './device-notes.ts';
-import type { SiteParts } from './site.ts';
 
 export interface FleetPartsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
-  site: SiteParts;
-  /** Publishes at QoS 0; the receiver requests lost messages again. */
-  publish: (topic: string, payload: Buffer) => void;
-  /** Publishes at QoS 1; rejects while the broker is unreachable. */
-  publishQos1: (topic: string, payload: string) => Promise<void>;
+  cluster: ClusterParts;
+  broker: Pick<BrokerSession, 'send' | 'publish'>;
   /** For recovering the statistics after a crash. */
   buffer: Pick<DurableLog, 'read' | 'durablePosition'>;
   takenPosition: () => number;
@@ -46,15 +43,20 @@ export class FleetParts implements DeviceNotes {
   #state: FleetState | undefined;
   #shadows: ShadowService | undefined;
   #gatherer: Gatherer | undefined;
-  #rollouts: Rollouts | undefined;
 
   constructor(options: FleetPartsOptions) {
     this.#options = options;
-    const { config, deps, publish } = options;
+    const { config, deps, broker } = options;
     const { clock, log } = deps;
     this.edits = new EditLog(config.site);
     this.names = new DeviceNames(this.edits);
-    this.#siteLink = new SiteLink({ site: config.site, others: otherSitesOf(config), publish, clock, log });
+    this.#siteLink = new SiteLink({
+      site: config.site,
+      others: otherSitesOf(config),
+      publish: broker.send,
+      clock,
+      log,
+    });
   }
 
   get topics(): string[] {
@@ -74,26 +76,21 @@ export class FleetParts implements DeviceNotes {
     return this.#shadows?.shadows;
   }
 
-  /** Undefined if this gateway has no storage for OTA update artifacts. */
-  get rollouts(): Rollouts | undefined {
-    return this.#rollouts;
-  }
-
   get gatherer(): Gatherer | undefined {
     return this.#gatherer;
   }
 
   /** Call it after consensus and the clock are open. */
   async open(): Promise<void> {
-    const { config, deps, site, buffer, takenPosition, owns } = this.#options;
+    const { config, deps, cluster, buffer, takenPosition, owns } = this.#options;
     this.#state = await FleetState.open({
       ...deps,
       config: config.state,
       site: config.site,
       name: config.id,
       dataDir: config.dataDir,
-      agreement: site.agreement,
-      stamps: site.stamps,
+      agreement: cluster.agreement,
+      stamps: cluster.stamps,
       siteLink: this.#siteLink,
       isAlone: config.members.length === 1,
       isLowWear: config.buffer.wear === 'low',
@@ -103,7 +100,7 @@ export class FleetParts implements DeviceNotes {
     const { shared } = this.#state;
     this.edits.open(shared);
     this.#gatherer = new Gatherer({
-      clock: site.meshClock,
+      clock: cluster.meshClock,
       log: deps.log,
       shared,
       owns,
@@ -114,12 +111,11 @@ export class FleetParts implements DeviceNotes {
     await countLeftOver(buffer, this.#gatherer);
     this.#gatherer.start();
     this.#startShadows(this.#state);
-    this.#startRollouts(this.#state);
   }
 
   followClockSteps(registry: Pick<DeviceRegistry, 'devices'>): void {
     shiftLastSeenOnSteps({
-      trust: this.#options.site.timeTrust,
+      trust: this.#options.cluster.timeTrust,
       clock: this.#options.deps.clock,
       entries: () => registry.devices(),
       onShifted: (device) => this.#state?.noteValues(device, CHANGE.state),
@@ -130,7 +126,6 @@ export class FleetParts implements DeviceNotes {
   /** Call it before stopping consensus. */
   async stop(): Promise<void> {
     this.#stopped.abort();
-    await this.#rollouts?.stop();
     await this.#shadows?.stop();
     this.#gatherer?.stop();
     await this.#state?.stop();
@@ -162,29 +157,16 @@ export class FleetParts implements DeviceNotes {
     this.#state?.remove(site, device);
   }
 
-  /** The whole fleet, most recently seen first. This gateway's own entries override the replicated ones. */
-  devices(own: Iterable<DeviceEntry>): DeviceEntry[] {
-    const entries = new Map<string, DeviceEntry>();
-    for (const entry of this.#state?.devices.entries() ?? []) entries.set(`${entry.site}/${entry.device}`, entry);
-    for (const each of own) {
-      const entry = this.device(each.site, each.device, each);
-      if (entry !== undefined) entries.set(`${entry.site}/${entry.device}`, entry);
-    }
-    return [...entries.values()].sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
-  }
-
-  /** `own` is the device's entry in this gateway's registry. */
-  device(site: string, device: string, own: DeviceEntry | undefined): DeviceEntry | undefined {
-    if (this.#state === undefined) return own;
-    return own === undefined ? this.#state.devices.get(site, device) : this.#state.devices.complete(own);
-  }
-
   /** Throws QUERY_INVALID. */
   query(text: string): Answer {
     const query = parseQuery(text);
     this.#gatherer?.refresh();
     const { shared, devices } = this.#state as FleetState;
-    return answerQuery(query, { statistics: new Statistics(shared), devices }, this.#options.site.meshClock.wallMs());
+    return answerQuery(
+      query,
+      { statistics: new Statistics(shared), devices },
+      this.#options.cluster.meshClock.wallMs(),
+    );
   }
 
   fillMetrics(registry: Registry): void {
@@ -197,9 +179,9 @@ export class FleetParts implements DeviceNotes {
   }
 
   #startShadows({ shared, devices }: FleetState): void {
-    const { config, deps, site, publishQos1, owns } = this.#options;
+    const { config, deps, cluster, broker, owns } = this.#options;
     const isOwner = (ofSite: string, device: string): boolean => owns(shardOf(ofSite, device));
-    const { agreement, author, meshClock } = site;
+    const { agreement, author, meshClock } = cluster;
     if (agreement === undefined || author === undefined) return;
     this.#shadows = new ShadowService({
       site: config.site,
@@ -207,7 +189,7 @@ export class FleetParts implements DeviceNotes {
       agreement,
       author,
       isOwner,
-      publish: publishQos1,
+      publish: broker.publish,
       otherSites: otherSitesOf(config).map((other) => other.site),
       isOffline: (of, device) => devices.get(of, this.names.nameOf(device) ?? device)?.availability === 'offline',
       clock: meshClock,
@@ -215,28 +197,5 @@ export class FleetParts implements DeviceNotes {
       log: deps.log,
     });
     this.#shadows.start();
-  }
-
-  #startRollouts({ devices }: FleetState): void {
-    const { config, deps, site } = this.#options;
-    const { agreement, sites, artifacts, meshClock } = site;
-    const shadows = this.#shadows?.shadows;
-    if (agreement === undefined || sites === undefined || artifacts === undefined || shadows === undefined) return;
-    this.#rollouts = new Rollouts({
-      group: agreement.coordinator,
-      sites,
-      artifacts,
-      clock: meshClock,
-      log: deps.log,
-      onLeadership: (listener) => agreement.onLeadership(listener),
-      scope: `${config.site}/rollouts/${agreement.driver}`,
-      outcomeOf: (device, plan, progress) => outcomeIn(shadows.records.reported(device).state, plan, progress),
-      isOffline: (key) => {
-        const [of = '', device = ''] = key.split('/');
-        return devices.get(of, this.names.nameOf(device) ?? device)?.availability === 'offline';
-      },
-      devices: () => Array.from(devices.entries(), (entry) => `${entry.site}/${this.names.ownName(entry.device)}`),
-    });
-    this.#rollouts.start();
   }
 }

@@ -10,7 +10,7 @@ import { unknownLetterFormat } from '../pipeline/dead-letters/index.ts';
 import { unknownProvisionalFormat } from '../pipeline/retime/index.ts';
 import { unknownMirroredFormat } from '../pipeline/shards/index.ts';
 import { bufferDirectoryOf } from './buffer-maintenance.ts';
-import { progressFileOf } from './readings.ts';
+import { progressFileOf } from './checkpoints.ts';
 
 /** Checks a gateway's data before anything is written; the buffer's records are checked as it opens. Rejects with FORMAT_UNSUPPORTED. */
 export async function checkGatewayFormats(config: GatewayConfig): Promise<void> {

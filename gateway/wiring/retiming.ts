@@ -1,19 +1,13 @@
 import { join } from 'node:path';
 import { repairSide } from '../outputs/index.ts';
-import type { Owners } from '../pipeline/replication/index.ts';
-import { ProvisionalLog, Retimer, type RetimerOptions, type RetimeTarget } from '../pipeline/retime/index.ts';
-import type { ReadingsOptions } from './readings.ts';
-
-export interface RetimingOptions
-  extends Omit<ReadingsOptions, 'buffer'>,
-    Pick<RetimerOptions, 'buffer' | 'lacking' | 'replayLetters' | 'save'> {
-  owners: Owners | undefined;
-}
+import { ProvisionalLog, Retimer, type RetimeTarget } from '../pipeline/retime/index.ts';
+import type { Readings, ReadingsOptions } from './readings.ts';
 
 const PROVISIONAL_BYTES_MAX = 128 * 1_024 * 1_024;
 
-export function createRetimer(options: RetimingOptions): Retimer {
-  const { config, deps, meshClock, buffer, recovered, stores, letters, owners, lacking, replayLetters, save } = options;
+export function createRetimer(options: ReadingsOptions, readings: Readings): Retimer {
+  const { config, deps, meshClock, recovered, stores, letters } = options;
+  const { buffer, outputs, replicator, delivery, checkpoints } = readings;
   const { clock, log } = deps;
   // A client for deleting points from each store, in the order of `stores`; undefined for a store that cannot delete.
   const deleters = [
@@ -26,7 +20,7 @@ export function createRetimer(options: RetimingOptions): Retimer {
     (store, at): RetimeTarget => ({
       store,
       deleter: deleters[at],
-      isOwner: (reading) => owners?.of({ type: 'reading', reading }).includes(at) ?? true,
+      isOwner: (reading) => outputs.owners?.of({ type: 'reading', reading }).includes(at) ?? true,
     }),
   );
   const bytesMax = Math.min(PROVISIONAL_BYTES_MAX, config.buffer.bytesMax / 4);
@@ -37,11 +31,11 @@ export function createRetimer(options: RetimingOptions): Retimer {
     clock: meshClock,
     log,
     buffer,
-    lacking,
+    lacking: (below) => replicator.lacking(below),
     letters,
-    replayLetters,
+    replayLetters: (ids, amend) => delivery.replayLetters(ids, amend),
     delivery: recovered.delivery,
-    save,
+    save: () => checkpoints.save({ isForced: true }),
     onTouched: (atMs) => recovered.touched.note(atMs),
   });
 }

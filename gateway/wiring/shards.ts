@@ -14,14 +14,14 @@ import {
   Watermarks,
   watchUnreachable,
 } from '../pipeline/shards/index.ts';
+import type { ClusterParts } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
-import type { SiteParts } from './site.ts';
 
 export interface ShardPartsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
-  site: SiteParts;
+  cluster: ClusterParts;
   readings: Readings;
   client: Pick<MeshClient, 'setShards'>;
 }
@@ -42,17 +42,15 @@ export class ShardParts {
 
   /** Call it after consensus is open. Resolves with undefined on a gateway without consensus. */
   static async open(options: ShardPartsOptions): Promise<ShardParts | undefined> {
-    const { agreement } = options.site;
+    const { agreement } = options.cluster;
     if (agreement === undefined) return undefined;
     const mapFile = join(options.config.dataDir, 'shards.json');
-    const parts = new ShardParts(options, agreement, mapFile, await loadMap(mapFile));
-    await parts.#migrate(options);
-    return parts;
+    return new ShardParts(options, agreement, mapFile, await loadMap(mapFile));
   }
 
   private constructor(
     { config, deps, readings, client }: ShardPartsOptions,
-    agreement: NonNullable<SiteParts['agreement']>,
+    agreement: NonNullable<ClusterParts['agreement']>,
     mapFile: string,
     savedMap: ShardMap | undefined,
   ) {
@@ -139,7 +137,8 @@ export class ShardParts {
     };
   }
 
-  async #migrate({ config, deps, readings }: ShardPartsOptions): Promise<void> {
+  /** Ingests the standby log of format 1, if the data folder has one. */
+  async migrate({ config, deps, readings }: Omit<ShardPartsOptions, 'client'>): Promise<void> {
     try {
       await migrateStandbyLog({
         dataDir: config.dataDir,

@@ -1,220 +1,214 @@
-import { join } from 'node:path';
-import type { Registry } from 'prom-client';
-import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../core/time/index.ts';
-import { fillHlcMetrics, type TimeService } from '../api/index.ts';
-import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
-import { type AuditAuthor, loadOrCreateSigningKey, selfEnrolling } from '../cluster/audit-log/index.ts';
-import { type Consensus, openConsensus } from '../cluster/bootstrap/index.ts';
-import { type Membership, openMembership } from '../cluster/membership/index.ts';
-import type { GatewayConfig } from '../config.ts';
-import { Artifacts, keepAddressesAnnounced, reachableUrls } from '../devices/artifacts/index.ts';
-import { openSites, type Sites } from '../devices/multi-site/index.ts';
-import type { TimeSeriesStore } from '../outputs/index.ts';
+import type { Logger } from 'pino';
+import { followAccounts } from '../../core/accounts/index.ts';
+import { Authenticator } from '../../core/auth/index.ts';
+import type { DecodeOptions } from '../../core/protocol/index.ts';
+import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { AdminApi } from '../api/index.ts';
+import { brokersOf, type GatewayConfig } from '../config.ts';
+import type { FleetState } from '../devices/live-state/index.ts';
+import { SharedStore } from '../devices/live-state/index.ts';
+import { asGroup, copyTargets, createStore, type TimeSeriesStore } from '../outputs/index.ts';
+import { SiteInspector } from '../pipeline/trace/index.ts';
+import { BrokerSession } from './broker-session.ts';
+import { ClusterParts } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
-import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
+import { decodeOptionsOf } from './device-notes.ts';
+import { type DeviceDirectory, deviceDirectory } from './directory.ts';
+import { Features } from './features.ts';
+import { FleetParts } from './fleet.ts';
+import { createInputParts, type InputParts } from './inputs.ts';
+import { Readings, type ReadingsOptions } from './readings.ts';
+import { ShardParts } from './shards.ts';
 
-type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed' | 'edits'>;
+/** The services of one gateway, on which its features are built. Features get it after `open` and before `start`. */
+export class Site {
+  readonly config: GatewayConfig;
+  readonly deps: GatewayDeps;
+  readonly log: Logger;
+  /** Its wallMs() is mesh time. `deps.clock` has the machine's time. */
+  readonly clock: Clock;
+  /** The site's name, time zone and trusted accounts. */
+  readonly decoding: DecodeOptions;
+  readonly features = new Features();
+  readonly authenticator: Authenticator;
+  /** The store for queries: a single store, or a client for its group. */
+  readonly store: TimeSeriesStore;
+  /** The extra outputs, which only receive readings. */
+  readonly copies: readonly TimeSeriesStore[];
+  readonly cluster: ClusterParts;
+  readonly fleet: FleetParts;
+  readonly broker: BrokerSession;
+  /** What devices have declared about their messages, such as Home Assistant discovery. */
+  readonly declarations: SharedStore;
+  readonly inputs: InputParts;
+  readonly readings: Readings;
+  readonly devices: DeviceDirectory;
+  /** This gateway's shards under static sharding. */
+  readonly fixedShards: number[];
+  readonly startedMs: number;
+  /** Undefined under static sharding. */
+  shards: ShardParts | undefined;
+  /** Asks the site's other gateways and its brokers about a device or topic. Set by `open`. */
+  inspector!: SiteInspector;
+  readonly #accounts: ReturnType<typeof followAccounts>;
+  readonly #outputs: readonly TimeSeriesStore[];
 
-export class SiteParts {
-  readonly #config: GatewayConfig;
-  readonly #deps: GatewayDeps;
-  /** Mesh time is only for timestamps; everything else uses the machine's clock. */
-  readonly meshClock: Clock;
-  /** Tracks whether `meshClock` can be trusted, and when it was stepped. */
-  readonly timeTrust: StepLog;
-  #agreement: Consensus | undefined;
-  #author: AuditAuthor | undefined;
-  #sites: Sites | undefined;
-  #leaderTasks: LeaderTasks | undefined;
-  #time: ClockService | undefined;
-  #membership: Membership | undefined;
-  #artifacts: Artifacts | undefined;
-  readonly #stopped = new AbortController();
-
-  constructor(config: GatewayConfig, deps: GatewayDeps) {
-    const { clock } = deps;
-    this.#config = config;
-    this.#deps = deps;
-    this.meshClock = {
-      monotonicMs: () => clock.monotonicMs(),
-      wallMs: () => this.#time?.wallMs() ?? clock.wallMs(),
-      setTimer: (delayMs, callback, precision) => clock.setTimer(delayMs, callback, precision),
-    };
-    this.timeTrust = new StepLog(this.meshClock.monotonicMs, () => this.#timeDoubt());
-  }
-
-  /** Without consensus, the machine's clock counts as mesh time. */
-  get knowsTime(): boolean {
-    return this.#config.agreement === undefined || this.#time?.isKnown === true;
-  }
-
-  /** Mesh time and its uncertainty, for hybrid logical timestamps. */
-  get stamps() {
-    return { clock: this.meshClock, uncertaintyMs: () => this.#time?.uncertaintyMs() ?? Number.POSITIVE_INFINITY };
-  }
-
-  /** This getter and the following ones return undefined if consensus is not configured, and before `open`. */
-  get agreement(): Consensus | undefined {
-    return this.#agreement;
-  }
-
-  get author(): AuditAuthor | undefined {
-    return this.#author;
-  }
-
-  get sites(): Sites | undefined {
-    return this.#sites;
-  }
-
-  get time(): ClockService | undefined {
-    return this.#time;
-  }
-
-  get membership(): Membership | undefined {
-    return this.#membership;
-  }
-
-  get leaderTasks(): LeaderTasks | undefined {
-    return this.#leaderTasks;
-  }
-
-  get artifacts(): Artifacts | undefined {
-    return this.#artifacts;
-  }
-
-  async open(store: TimeSeriesStore, topics: TimeTopics, readings: OwnReadings): Promise<void> {
-    await this.#openConsensus(store, readings);
-    await this.#openClock(topics);
-    await this.#openArtifacts();
-  }
-
-  timeService(): TimeService | undefined {
-    const time = this.#time;
-    return time && { status: () => time.status(), set: async (to) => time.set(to) };
-  }
-
-  /** Announces this gateway's HTTP address for artifact downloads. */
-  listens(url: string): void {
-    const { id, site, artifacts } = this.#config;
-    if (this.#artifacts === undefined || this.#agreement === undefined) return;
-    void keepAddressesAnnounced(this.#agreement.coordinator, {
-      site,
-      name: id,
-      urls: () => reachableUrls(url, artifacts.url),
-      clock: this.#deps.clock,
-      signal: this.#stopped.signal,
-    });
-  }
-
-  fillMetrics(registry: Registry): void {
-    this.#leaderTasks?.fillMetrics(registry);
-    this.#artifacts?.fillMetrics(registry);
-    const hlc = this.#agreement?.transport.hlc;
-    if (hlc !== undefined) fillHlcMetrics(registry, hlc);
-  }
-
-  async stop(): Promise<void> {
-    this.#stopped.abort();
-    await this.#leaderTasks?.stop();
-    await this.#artifacts?.stop();
-    await this.#sites?.stop();
-    await this.#time?.stop();
-    await this.#membership?.stop();
-    await this.#agreement?.stop();
-  }
-
-  #timeDoubt(): TimeDoubt | undefined {
-    if (this.#time !== undefined) return this.#time.doubt();
-    if (this.meshClock.wallMs() < PLAUSIBLE_SINCE_MS) return 'implausible';
-    return this.knowsTime ? undefined : 'unsynchronized';
-  }
-
-  async #openConsensus(store: TimeSeriesStore, readings: OwnReadings): Promise<void> {
-    const { agreement: config, id, site, siteKey, dataDir, members } = this.#config;
-    if (config === undefined) return;
-    const own = { name: id, site, siteKey, dataDir, members };
-    const agreement = await openConsensus(config, { ...this.#deps, ...own, stamps: this.stamps });
-    this.#agreement = agreement;
-    const key = await loadOrCreateSigningKey(join(dataDir, 'ledger.key'));
-    const author = selfEnrolling({ group: agreement.coordinator, clock: this.#deps.clock }, this.#config, {
-      name: id,
-      key,
-    });
-    this.#author = author;
-    this.#sites = openSites(config, agreement, {
-      ...this.#deps,
-      random: this.#deps.random.fork('sites'),
-      site,
-      author,
-    });
-    this.#membership = await openMembership({
-      ...this.#deps,
-      config: this.#config.membership,
-      own: { site, name: id },
-      siteKey,
-      agreement,
-    });
-    const suspicions = this.#membership;
-    this.#leaderTasks = new LeaderTasks({
-      ...this.#deps,
-      config: this.#config,
-      agreement,
-      author,
-      ...readings,
-      store,
-      suspicions,
-      meshClock: this.meshClock,
-      timeTrust: this.timeTrust,
-    });
-  }
-
-  async #openClock(topics: TimeTopics): Promise<void> {
-    const { time: config, id, site, siteKey, previousSiteKeys, dataDir, members } = this.#config;
-    const agreement = this.#agreement;
-    if (agreement === undefined) return;
-    const own = { site, name: id };
-    const time = new ClockService({
+  constructor(
+    config: GatewayConfig,
+    deps: GatewayDeps,
+    files: Pick<ReadingsOptions, 'buffer' | 'recovered' | 'letters'>,
+  ) {
+    const { clock, log } = deps;
+    const cluster = new ClusterParts(config, deps);
+    this.config = config;
+    this.deps = deps;
+    this.log = log;
+    this.cluster = cluster;
+    this.clock = cluster.meshClock;
+    this.decoding = decodeOptionsOf(config);
+    this.startedMs = clock.monotonicMs();
+    this.fixedShards = shardsOwnedBy(config.id, config.members);
+    this.authenticator = new Authenticator({ ...config, clock });
+    const { directory } = this.authenticator;
+    this.#accounts = followAccounts({ ...config, directory, brokers: brokersOf(config.broker), clock, log });
+    this.store = createStore(config.store, { clock });
+    this.copies = config.copies.map((copy) => createStore(copy, { clock }));
+    const asked = copyTargets(config.store, this.store, { clock });
+    this.#outputs = [...asked, ...this.copies];
+    this.fleet = new FleetParts({
       config,
-      agreement,
-      own,
-      siteKey,
-      previousSiteKeys,
-      dataDir,
-      topics,
-      gateways: members,
-      ...this.#deps,
-      random: this.#deps.random.fork('clock'),
-      onStep: (step) => this.timeTrust.record(step),
+      deps,
+      cluster,
+      broker: {
+        send: (...message) => this.broker.send(...message),
+        publish: (topic, payload) => this.broker.publish(topic, payload),
+      },
+      buffer: files.buffer,
+      takenPosition: () => {
+        // Syncs the buffer whenever statistics are saved; otherwise readings lost in a crash would be counted again on
+        // redelivery.
+        void this.readings.buffer.sync();
+        return this.readings.intake.takenPosition;
+      },
+      owns: (shard) => this.shards === undefined || this.owns(shard),
     });
-    await time.start();
-    this.#time = time;
+    this.broker = new BrokerSession(this);
+    this.declarations = new SharedStore(this.clock);
+    this.inputs = createInputParts(config.inputs, this.declarations, this.clock, () => this.readings.intake.addedRules);
+    this.readings = new Readings({
+      ...files,
+      config,
+      deps,
+      meshClock: this.clock,
+      stores: this.#outputs,
+      asked: asked.length,
+      reader: this.store,
+      group: asGroup(this.store),
+      // A gateway whose clock may be behind must not reject a device's timestamp as being in the future.
+      knowsTime: () => cluster.knowsTime && !cluster.mayBeBehind,
+      publish: this.broker.publish,
+      isInUse: (topic) => this.broker.isInUse(topic),
+      devices: this.fleet,
+      features: this.features,
+      inputs: this.inputs.decode,
+      declarations: this.declarations,
+      feedClient: this.broker.feed,
+      owns: this.owns,
+      beforeCommit: () => this.shards?.watermarks.publish(),
+    });
+    this.devices = deviceDirectory(config.site, this.fleet, this.readings.live.registry);
   }
 
-  async #openArtifacts(): Promise<void> {
-    const { id, site, dataDir, artifacts: config } = this.#config;
-    const agreement = this.#agreement;
-    if (agreement === undefined) return;
-    const { transport, coordinator } = agreement;
-    let members: readonly string[] = [];
-    agreement.onMembers((names) => {
-      members = names;
-    });
-    const gateways = (): string[] => {
-      const dead = this.#membership?.dead();
-      return [id, ...members.filter((name) => name !== id && dead?.has(name) !== true)];
-    };
-    this.#artifacts = await Artifacts.open({
-      ...this.#deps,
-      random: this.#deps.random.fork('artifacts'),
-      clock: this.meshClock,
-      site,
-      own: id,
+  /** Whether this gateway ingests the devices of a shard. */
+  readonly owns = (shard: number): boolean =>
+    this.shards === undefined ? this.fixedShards.includes(shard) : this.shards.service.roles.of(shard) === 'owner';
+
+  /** The CRDT state that the gateways share. */
+  get state(): FleetState {
+    return this.fleet.state as FleetState;
+  }
+
+  /** What a route needs to check access and to write to the audit log. */
+  get admin(): AdminApi {
+    const { config, authenticator, cluster, deps } = this;
+    return { config, authenticator, agreement: cluster.agreement, author: cluster.author, clock: deps.clock };
+  }
+
+  /** Loads the saved state and joins the other gateways. */
+  async open(): Promise<void> {
+    const { config, deps, cluster, fleet, readings, broker, devices } = this;
+    const { recovered, replicator, checkpoints } = readings;
+    // Saves before anything is appended, since an old checkpoint may cover positions that a truncated log will reuse.
+    await checkpoints.save();
+    await readings.retimer.open();
+    const missed = (): number => replicator.status().reduce((sum, store) => sum + store.missed, 0);
+    await cluster.open(this.store, broker.topics, { touched: recovered.touched, missed, edits: fleet.edits });
+    await fleet.open();
+    if (fleet.edits.edits.length > 0) {
+      // The buffer may still hold readings that were deleted or renamed in the stores.
+      replicator.skipDelivered();
+      await checkpoints.save();
+    }
+    this.declarations.open(this.state.shared);
+    fleet.followClockSteps(readings.live.registry);
+    this.shards = await ShardParts.open({ config, deps, cluster, readings, client: broker.client });
+    if (this.shards !== undefined) broker.client.setShards(this.shards.service.wanted);
+    cluster.leaderTasks?.start();
+    this.inspector = new SiteInspector({
       config,
-      transport,
-      group: coordinator,
-      gateways,
-      directory: join(dataDir, 'artifacts'),
+      clock: this.clock,
+      random: deps.random.fork('trace'),
+      log: deps.log,
+      watch: readings.watch,
+      feed: broker.feed,
+      agreement: cluster.agreement,
+      owners: () =>
+        this.shards?.service.roles.entries.map(({ owner }) => owner) ??
+        Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, config.members)[0] ?? ''),
+      lastSeenMs: (site, device) => devices.entryIn(site, device)?.lastSeenMs,
+      pollOf: (site, device) => devices.entryIn(site, device)?.meta?.poll,
+      unread: this.inputs.unread,
     });
-    this.#artifacts.start();
+  }
+
+  /** Connects to a broker and begins to ingest. */
+  async start(): Promise<void> {
+    await this.shards?.migrate(this);
+    this.#accounts.start();
+    this.broker.client.start();
+    this.readings.start();
+    this.shards?.start();
+    this.readings.feed.start();
+  }
+
+  /** Stops the features, and then the services in reverse dependency order. One failure does not keep the others from flushing. */
+  async stop(closeApi: () => unknown): Promise<void> {
+    const { features, readings } = this;
+    const stops = [
+      ...features.shutdown('stop'),
+      () => this.inspector.stop(),
+      () => readings.feed.stop(),
+      () => readings.live.stream.stop(),
+      () => this.broker.client.stop(),
+      ...features.shutdown('close'),
+      () => this.#accounts.stop(),
+      () => this.shards?.stop(),
+      () => readings.stop(),
+      closeApi,
+      () => this.fleet.stop(),
+      () => this.cluster.stop(),
+      () => readings.buffer.log.close(),
+      ...[this.store, ...this.#outputs].map((store) => () => store.close()),
+    ];
+    const errors: unknown[] = [];
+    for (const stop of stops) {
+      try {
+        await stop();
+      } catch (error) {
+        errors.push(error);
+      }
+    }
+    if (errors.length > 0) throw errors[0];
   }
 }

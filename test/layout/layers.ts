@@ -39,6 +39,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['automations'],
     ['api', 'polling'],
     ['wiring'],
+    ['features'],
   ],
   store: [['engine'], ['influxql'], ['group', 'rollups'], ['http'], ['local']],
   cli: [['arguments', 'clients'], ['views'], ['commands']],

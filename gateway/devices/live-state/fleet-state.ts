@@ -250,7 +250,6 @@ export class FleetState {
   /** Deletes the device's last values, availability, description and metric settings on every gateway. */
   remove(site: string, device: string): void {
     this.#lastValues.flush();
-    this.settings.removeDevice(site, device).catch((error: unknown) => this.#noteFull(error));
     const leaves = [...(this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [])];
     for (const { leaf } of leaves) this.#set(deviceKey(site, device), leaf, undefined);
   }

@@ -64,7 +64,7 @@ async function siteOf(fs: PowerCutFs, dataDir: string, before?: Survivors) {
       clock,
       config: { replication: { consistency: 'one', lingerMs: 0, backoffMsMin: TICK_MS, backoffMsMax: TICK_MS } },
       // A full gateway also saves its progress at startup.
-      prepare: (readings) => readings.saveProgress(),
+      prepare: (readings) => readings.checkpoints.save(),
     });
     const run = async (durationMs: number): Promise<void> => {
       for (let ms = 0; ms < durationMs; ms += TICK_MS) {
@@ -98,7 +98,7 @@ async function expectRecovery(fs: PowerCutFs, dataDir: string, before: Survivors
   gateway.readings.feed.restart();
   await gateway.run(1_500);
   const { counts } = await gateway.status();
-  const account = gateway.readings.account([SHARD]);
+  const account = gateway.readings.delivery.account([SHARD]);
   await gateway.stop();
 
   const received = before.messages.length;
@@ -143,10 +143,10 @@ it('loses and skips no reading, whenever the power is cut', async () => {
   await publish(reading(4), { v: 0 });
   await takeFromSession();
   await publish(reading(5));
-  await readings.saveProgress();
+  await readings.checkpoints.save();
   await publish(reading(6), { v: 0 });
   fs.failing.syncs = 1;
-  await readings.saveProgress();
+  await readings.checkpoints.save();
   await run(1_000);
   await publish(reading(7), reading(7));
   await publish(reading(8));
@@ -184,7 +184,7 @@ it('reuses no position while the checkpoint on disk is ahead of the buffer', asy
   first.origin.publish([reading(1)], { receivedMs: T0 });
   await lost.run(1_000);
   fs.failing.syncs = 1;
-  await lost.readings.saveProgress();
+  await lost.readings.checkpoints.save();
   expect([lost.buffer.durablePosition, first.store.readings]).toEqual([0, ['d1/1']]);
   const [disk, survivors] = [fs.cutAfter(fs.journal.length, 'lost', random), first.survivors()];
   await lost.stop();

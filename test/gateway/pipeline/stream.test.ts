@@ -23,7 +23,7 @@ it('publishes each stored reading once, and only while the broker reports a subs
   origin.publish([{ temperature: 0 }]);
   const { readings } = await start({ publish });
   await eventually(() => expect(points()).toHaveLength(1));
-  expect(readings.stream.status()).toBeUndefined();
+  expect(readings.live.stream.status()).toBeUndefined();
 
   origin.isStreamed = true;
   const numbered = { ts: TS, boot: 'b', seq: 1, temperature: 1 };
@@ -32,7 +32,7 @@ it('publishes each stored reading once, and only while the broker reports a subs
   origin.publish([numbered, numbered, timed, timed, { temperature: 'warm' }, mixed]);
   origin.publish([[{ bt: TS / 1_000 - 1, n: 'temperature', v: 4 }]], { kind: 'backfill' });
   for (const value of [5, 6, 7]) origin.publish([value], { kind: 'co2', receivedMs: TS + value });
-  await eventually(() => expect(readings.stream.status()).toEqual({ published: 7, queued: 0, dropped: 0 }));
+  await eventually(() => expect(readings.live.stream.status()).toEqual({ published: 7, queued: 0, dropped: 0 }));
   expect(seen).toEqual([
     { ...numbered, tq: 'est' },
     { ...timed, tq: 'est' },
@@ -50,7 +50,7 @@ it('stores readings that the broker has not taken, and publishes them after a re
   await eventually(() => expect(points()).toHaveLength(1));
   // Stops the feed first and saves a checkpoint, as the gateway would just before a crash.
   await first.readings.feed.stop();
-  first.readings.stream.stop = async () => {};
+  first.readings.live.stream.stop = async () => {};
   await first.stop();
   expect(origin.cursor.offset).toBe(0);
 

@@ -1,4 +1,4 @@
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyPluginAsync } from 'fastify';
 import { Authenticator, hashPassword } from '../../../../core/auth/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
@@ -21,7 +21,7 @@ export class HttpSite {
   readonly raft: RaftSite;
   readonly #authenticator: Authenticator;
   readonly #timeOf: (name: string) => TimeService | undefined;
-  readonly #moreOf: (member: SiteMember) => Promise<Partial<ApiOptions>>;
+  readonly #moreOf: (member: SiteMember) => Promise<Extras>;
   readonly #apis = new Map<string, FastifyInstance>();
   readonly #ports = new Map<string, number>();
   #gate: PromiseWithResolvers<void> | undefined;
@@ -30,7 +30,7 @@ export class HttpSite {
     raft: RaftSite,
     authenticator: Authenticator,
     timeOf: (name: string) => TimeService | undefined,
-    moreOf: (member: SiteMember) => Promise<Partial<ApiOptions>>,
+    moreOf: (member: SiteMember) => Promise<Extras>,
   ) {
     this.raft = raft;
     this.#moreOf = moreOf;
@@ -42,7 +42,7 @@ export class HttpSite {
   static async start(
     count = 3,
     timeOf: (name: string) => TimeService | undefined = () => undefined,
-    moreOf: (member: SiteMember) => Promise<Partial<ApiOptions>> = async () => ({}),
+    moreOf: (member: SiteMember) => Promise<Extras> = async () => ({}),
   ): Promise<HttpSite> {
     const accounts = [
       { username: OPERATOR.username, passwordHash: await hashPassword(OPERATOR.password), role: 'operator' as const },
@@ -99,6 +99,7 @@ export class HttpSite {
   }
 
   async #serve(member: SiteMember): Promise<void> {
+    const { routes, ...options } = await this.#moreOf(member);
     const api = createApi({
       authenticator: this.#authenticator,
       agreement: agreementOf(member),
@@ -108,8 +109,9 @@ export class HttpSite {
       devices: () => [],
       device: () => undefined,
       time: this.#timeOf(member.name),
-      ...(await this.#moreOf(member)),
+      ...options,
     });
+    if (routes !== undefined) void api.register(routes);
     api.addHook('preHandler', () => this.#gate?.promise ?? Promise.resolve());
     const port = this.#ports.get(member.name) ?? (await freePort());
     this.#ports.set(member.name, port);
@@ -117,6 +119,8 @@ export class HttpSite {
     this.#apis.set(member.name, api);
   }
 }
+
+type Extras = Partial<ApiOptions> & { routes?: FastifyPluginAsync };
 
 function agreementOf({ coordinator, group, transport }: SiteMember): Consensus {
   return {

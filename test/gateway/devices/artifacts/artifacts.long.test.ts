@@ -9,6 +9,7 @@ import { chunkHash, type Release, releaseSchema, siteArtifactKey } from '../../.
 import { readSecrets } from '../../../../core/local-mesh/index.ts';
 import { systemRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
+import { artifactRoutes } from '../../../../gateway/api/index.ts';
 import { Artifacts, artifactsConfigSchema } from '../../../../gateway/devices/artifacts/index.ts';
 import { CliSite } from '../../../cli/support/site.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -46,7 +47,7 @@ beforeAll(async () => {
     });
     opened.start();
     artifacts.set(name, opened);
-    return { artifacts: opened };
+    return { routes: artifactRoutes(opened) };
   });
   file = join(site.data, 'firmware.bin');
   await writeFile(file, FIRMWARE);

@@ -36,7 +36,7 @@ describe('failover and restart', () => {
     });
     await counted(second, { received: 11, stored: 9, duplicates: 2 });
     expect(points().map(({ timeNs }) => Number(timeNs / 1_000_000n) - T0)).toEqual([0, 0, 0, 0, 0, 1, 2, 0, 3]);
-    expect(second.readings.account([SHARD])).toMatchObject({ sent: 9, stored: 9, missing: 0 });
+    expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 9, stored: 9, missing: 0 });
   });
 
   it('counts once when two gateways own a shard', async () => {
@@ -79,7 +79,7 @@ describe('failover and restart', () => {
     origin.publish(numbered(4));
     await counted(second, { received: 6, stored: 6 });
     expect(points()).toHaveLength(6);
-    expect(second.readings.account([SHARD])).toMatchObject({ sent: 6, stored: 6, missing: 0, lost: 0 });
+    expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 6, stored: 6, missing: 0, lost: 0 });
   });
 
   it('commits again what the broker has forgotten', async () => {
@@ -111,7 +111,7 @@ describe('failover and restart', () => {
       const second = await start(loss === 'the folder' ? {} : { dataDir });
       await counted(second, { received: 6, stored: 5, duplicates: 1 });
       expect(points()).toHaveLength(5);
-      expect(second.readings.account([SHARD])).toMatchObject({ sent: 5, stored: 5, lost: 0, buffered: 0 });
+      expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 5, stored: 5, lost: 0, buffered: 0 });
     },
   );
 });
@@ -133,7 +133,7 @@ describe('sequence numbers', () => {
     const second = await start({ dataDir: first.dataDir });
     await counted(second, { received: 9, stored: 9 });
     expect(points()).toHaveLength(9);
-    expect(second.readings.account([SHARD])).toMatchObject({ sent: 9, stored: 9 });
+    expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 9, stored: 9 });
   });
 
   it('may restart with the first value unchanged, which alone looks like a retry', async () => {
@@ -157,9 +157,14 @@ describe('sequence numbers', () => {
     origin.publish(numbered(...Array.from({ length: 100 }, (_, index) => 2 * index + 2)));
     const gateway = await start();
     await counted(gateway, { received: 100, stored: 100 });
-    expect(gateway.readings.account([SHARD]).missing).toBe(100);
-    await gateway.readings.acknowledgeGaps('all');
-    expect(gateway.readings.account([SHARD])).toMatchObject({ sent: 200, stored: 100, dropped: 100, missing: 0 });
+    expect(gateway.readings.delivery.account([SHARD]).missing).toBe(100);
+    await gateway.readings.delivery.acknowledgeGaps('all');
+    expect(gateway.readings.delivery.account([SHARD])).toMatchObject({
+      sent: 200,
+      stored: 100,
+      dropped: 100,
+      missing: 0,
+    });
   });
 });
 
@@ -184,14 +189,19 @@ describe('readings that give no new point', () => {
     const second = await start({ dataDir: first.dataDir });
     const codes = ['READING_SCHEMA', 'READING_STAMP_FUTURE', 'TOPIC_INVALID'];
     expect((await second.status()).devices).toMatchObject(codes.map((code) => ({ device: 'd1', code, count: 1 })));
-    expect(await second.readings.letters.list(0, 10)).toMatchObject(codes.map((code) => ({ message: { code } })));
+    expect(await second.readings.delivery.letters.list(0, 10)).toMatchObject(
+      codes.map((code) => ({ message: { code } })),
+    );
     const wall = vi.spyOn(systemClock, 'wallMs').mockReturnValue(laterMs);
     onTestFinished(() => wall.mockRestore());
-    expect(await second.readings.replayLetters('all')).toMatchObject({ stored: 1, refused: [{ id: 0 }, { id: 2 }] });
+    expect(await second.readings.delivery.replayLetters('all')).toMatchObject({
+      stored: 1,
+      refused: [{ id: 0 }, { id: 2 }],
+    });
     await counted(second, { received: 3, stored: 1, rejected: 2 });
     expect((await second.status()).devices.map(({ code }) => code)).toEqual(['READING_SCHEMA', 'TOPIC_INVALID']);
     await eventually(() => expect(points()).toHaveLength(1));
-    expect(second.readings.letters.size).toBe(2);
+    expect(second.readings.delivery.letters.size).toBe(2);
   });
 
   it("counts a store's rejection under the shard of the message when the device has another", async () => {
@@ -208,10 +218,10 @@ describe('readings that give no new point', () => {
     origin.publish([...plain(2), ...numbered(1)]);
     const gateway = await start();
     await counted(gateway, { received: 3, stored: 1, rejected: 2 });
-    expect(gateway.readings.account([SHARD])).toMatchObject({ sent: 3, stored: 1, rejected: 2 });
-    await gateway.readings.replayLetters('all');
+    expect(gateway.readings.delivery.account([SHARD])).toMatchObject({ sent: 3, stored: 1, rejected: 2 });
+    await gateway.readings.delivery.replayLetters('all');
     await counted(gateway, { received: 3, stored: 3 });
-    expect(gateway.readings.account([SHARD])).toMatchObject({ sent: 3, stored: 3, rejected: 0 });
+    expect(gateway.readings.delivery.account([SHARD])).toMatchObject({ sent: 3, stored: 3, rejected: 0 });
   });
 });
 
@@ -222,18 +232,18 @@ describe('losses', () => {
     origin.oldest = 4;
     const first = await start();
     await counted(first, { received: 10, stored: 6, dropped: 4 });
-    expect(await first.readings.gaps()).toMatchObject([
+    expect(await first.readings.delivery.gaps()).toMatchObject([
       { node: 'b1', count: 4, devices: ['home/d1'], acknowledged: false },
     ]);
     expect(points('link_gap')).toMatchObject([{ fields: { count: 4 } }]);
-    expect(await first.readings.acknowledgeGaps(['other'])).toEqual([]);
-    expect(await first.readings.acknowledgeGaps('all')).toHaveLength(1);
+    expect(await first.readings.delivery.acknowledgeGaps(['other'])).toEqual([]);
+    expect(await first.readings.delivery.acknowledgeGaps('all')).toHaveLength(1);
     await first.stop();
     const second = await start({ dataDir: first.dataDir });
-    expect(await second.readings.gaps()).toMatchObject([{ count: 4, acknowledged: true }]);
+    expect(await second.readings.delivery.gaps()).toMatchObject([{ count: 4, acknowledged: true }]);
     origin.publish(plain(2));
     origin.oldest = 11;
-    expect(await second.readings.gaps()).toMatchObject([{ count: 5, acknowledged: false }]);
+    expect(await second.readings.delivery.gaps()).toMatchObject([{ count: 5, acknowledged: false }]);
   });
 
   it('writes off a departed broker on acknowledgement, and resumes if it returns', async () => {
@@ -243,7 +253,7 @@ describe('losses', () => {
     await counted(gateway, { received: 2, stored: 2 });
     origin.hasLeft = true;
     expect((await gateway.status()).origins).toMatchObject([{ state: 'unreachable' }]);
-    await gateway.readings.acknowledgeGaps('all');
+    await gateway.readings.delivery.acknowledgeGaps('all');
     expect((await gateway.status()).origins).toMatchObject([{ state: 'lost' }]);
     origin.hasLeft = false;
     origin.publish(plain(1));
@@ -291,6 +301,8 @@ describe('losses', () => {
     const dropped = 5_000 - points().length;
     expect(dropped === 0).toBe(atBound === 'reject');
     await counted(gateway, { received: 5_000, stored: 5_000 - dropped, dropped });
-    expect(await readings.gaps()).toMatchObject(dropped === 0 ? [] : [{ count: dropped, devices: ['home/d1'] }]);
+    expect(await readings.delivery.gaps()).toMatchObject(
+      dropped === 0 ? [] : [{ count: dropped, devices: ['home/d1'] }],
+    );
   });
 });

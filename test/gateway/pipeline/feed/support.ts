@@ -176,7 +176,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
   onTestFinished(stop);
   const status = async () => {
     await readings.feed.refresh();
-    return meshDelivery([{ delivery: readings.delivery() }])!;
+    return meshDelivery([{ delivery: readings.delivery.status() }])!;
   };
   return { dataDir, readings, buffer, stop, status };
 }

@@ -23,7 +23,7 @@ const balanced = (gateway: TestPipeline, stored: number) =>
   eventually(async () => {
     expect((await gateway.status()).counts).toMatchObject({ stored, queued: 0, rejected: 0 });
     expect(gateway.readings.retimer.problems()).toEqual([]);
-    expect(gateway.readings.letters.size).toBe(0);
+    expect(gateway.readings.delivery.letters.size).toBe(0);
   });
 
 const point = (id: number, atMs: number): Point => ({
@@ -106,12 +106,12 @@ describe('after a correction of the clock', () => {
   it('a true timestamp that was refused is stored, and one that is still in the future is not', async () => {
     const { site, gateway, has } = await setUp(BEHIND_MS);
     site.publish({ id: 1, boot: 'b', seq: 1, ts: NOW_MS + 1_000 }, { id: 2, ts: NOW_MS + HOUR_MS });
-    await eventually(() => expect(gateway.readings.letters.size).toBe(2));
+    await eventually(() => expect(gateway.readings.delivery.letters.size).toBe(2));
     site.step(-BEHIND_MS + 2 * HOUR_MS);
     site.step(-2 * HOUR_MS);
     await has('1@1');
     await eventually(async () => expect((await gateway.status()).counts).toMatchObject({ stored: 1, rejected: 1 }));
-    await eventually(() => expect(gateway.readings.letters.size).toBe(1));
+    await eventually(() => expect(gateway.readings.delivery.letters.size).toBe(1));
   });
 
   it('readings that a store’s retention rejected are stored', async () => {
@@ -168,7 +168,7 @@ describe('a device that says `sync`', () => {
     site.step(-YEAR_MS);
     site.publish(synced(3, HOUR_MS));
     await has('1@1', '2@2');
-    await eventually(() => expect(gateway.readings.letters.size).toBe(1));
+    await eventually(() => expect(gateway.readings.delivery.letters.size).toBe(1));
   });
 });
 

@@ -6,9 +6,7 @@ import { loadMirrored, machineBoot, writeMirrored } from '../../core/files/index
 import { lastNtpSyncMs } from '../../core/process/index.ts';
 import { aborted, DISAGREEMENT_MS, delay } from '../../core/time/index.ts';
 import { type AlertService, downtimeEvents, downtimeOf } from '../alerts/index.ts';
-import type { GatewayConfig } from '../config.ts';
-import type { GatewayDeps } from './deps.ts';
-import type { SiteParts } from './site.ts';
+import type { Site } from '../wiring/index.ts';
 
 const CHECK_MS = 2_000;
 const PLAIN = { isPlain: true };
@@ -21,16 +19,16 @@ const PROCESS = `${process.pid}-${performance.timeOrigin}`;
  * the end of the previous run is estimated from clock.json, which is saved every minute, and from the devices' last-seen times.
  */
 export class DowntimeWatch {
-  readonly #config: GatewayConfig;
-  readonly #deps: GatewayDeps;
-  readonly #site: SiteParts;
+  readonly #site: Site;
   readonly #path: string;
   readonly #startedMs: number;
   readonly #previous: Promise<z.infer<typeof lastRunSchema> | undefined>;
   readonly #seenMs: number[];
 
-  constructor(config: GatewayConfig, deps: GatewayDeps, site: SiteParts, seenMs: number[]) {
-    [this.#config, this.#deps, this.#site, this.#seenMs] = [config, deps, site, seenMs];
+  constructor(site: Site) {
+    const { config, deps, state } = site;
+    this.#site = site;
+    this.#seenMs = Array.from(state.devices.lastSeen(config.site), ([, atMs]) => atMs);
     this.#path = join(config.dataDir, 'last-run.json');
     this.#startedMs = deps.clock.monotonicMs();
     this.#previous = loadMirrored(this.#path, (bytes) => tryParseJson(bytes, lastRunSchema), PLAIN).catch(
@@ -41,10 +39,10 @@ export class DowntimeWatch {
   /** `lastRanMs` is undefined on the first start. */
   async report(): Promise<{ upMs: number; lastRanMs: number | undefined }> {
     const previous = await this.#previous;
-    const upMs = this.#deps.clock.monotonicMs() - this.#startedMs;
+    const upMs = this.#site.deps.clock.monotonicMs() - this.#startedMs;
     if (previous === undefined) return { upMs, lastRanMs: undefined };
-    const startMs = this.#site.meshClock.wallMs() - upMs;
-    const savedMs = Math.max(previous.atMs, this.#site.time?.savedMs ?? 0);
+    const startMs = this.#site.clock.wallMs() - upMs;
+    const savedMs = Math.max(previous.atMs, this.#site.cluster.time?.savedMs ?? 0);
     return {
       upMs,
       lastRanMs: this.#seenMs.reduce((last, atMs) => (atMs > last && atMs < startMs ? atMs : last), savedMs),
@@ -57,19 +55,19 @@ export class DowntimeWatch {
     const boot = await machineBoot();
     await this.#save(boot, false);
     for (let isDone = previous === undefined || previous.process === PROCESS; !isDone; ) {
-      await delay(this.#deps.clock, CHECK_MS, engine.signal);
+      await delay(this.#site.deps.clock, CHECK_MS, engine.signal);
       isDone =
         engine.signal.aborted ||
         (await this.#check(engine, previous?.isStopped ? previous.atMs : undefined, previous?.boot === boot));
     }
     await aborted(engine.signal);
-    await this.#save(boot, this.#site.timeTrust.doubt() === undefined);
+    await this.#save(boot, this.#site.cluster.timeTrust.doubt() === undefined);
   }
 
   async #check(engine: AlertService['engine'], stoppedMs: number | undefined, isSameBoot: boolean): Promise<boolean> {
-    const { id: gateway, site, members, timeZone } = this.#config;
-    const { meshClock, timeTrust } = this.#site;
-    const { clock, log } = this.#deps;
+    const { id: gateway, site, members, timeZone } = this.#site.config;
+    const { meshClock, timeTrust } = this.#site.cluster;
+    const { clock, log } = this.#site.deps;
     if (engine.mirror.revision === 0) return false;
     const isSynchronized = isSameBoot || (await lastNtpSyncMs()) !== undefined;
     const { upMs, lastRanMs = 0 } = await this.report();
@@ -89,16 +87,16 @@ export class DowntimeWatch {
       timeZone,
     });
     if (typeof downtime === 'string') return downtime === 'none';
-    const events = downtimeEvents(downtime, { site, rules: engine.mirror.rules.values(), keys: this.#config });
+    const events = downtimeEvents(downtime, { site, rules: engine.mirror.rules.values(), keys: this.#site.config });
     log[events.length > 1 ? 'warn' : 'info']({ downMs: downtime.downMs }, downtime.summary);
     for (const event of events) engine.announce(event);
     return true;
   }
 
   async #save(boot: string, isStopped: boolean): Promise<void> {
-    const text = JSON.stringify({ atMs: Math.floor(this.#site.meshClock.wallMs()), isStopped, boot, process: PROCESS });
+    const text = JSON.stringify({ atMs: Math.floor(this.#site.clock.wallMs()), isStopped, boot, process: PROCESS });
     await writeMirrored(this.#path, text, PLAIN).catch((error: unknown) =>
-      this.#deps.log.debug({ reason: messageOf(error) }, 'failed to record the run'),
+      this.#site.deps.log.debug({ reason: messageOf(error) }, 'failed to record the run'),
     );
   }
 }

@@ -1,69 +1,32 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { FastifyInstance } from 'fastify';
 import { messageOf } from '../../core/errors/index.ts';
 import { matchesPattern } from '../../core/history/index.ts';
 import { deviceKey, type MetricChange, meshTopic, shardOf } from '../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../core/time/index.ts';
-import { moveLabel } from '../admin/index.ts';
-import type { GatewayConfig } from '../config.ts';
+import { editRoutes } from '../api/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
-import type { Shadows } from '../devices/shadows/index.ts';
-import {
-  type Deletion,
-  type DeviceNames,
-  EditRunner,
-  editedStores,
-  type Move,
-  replacements,
-  SiteEdits,
-} from '../edits/index.ts';
+import { type Deletion, EditRunner, editedStores, type Move, replacements, SiteEdits } from '../edits/index.ts';
 import { createStore, type TimeSeriesStore } from '../outputs/index.ts';
-import type { GatewayDeps } from './deps.ts';
-import { decodeOptionsOf } from './device-notes.ts';
-import type { FleetParts } from './fleet.ts';
-import type { Readings } from './readings.ts';
-import type { SiteParts } from './site.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
 
 const TICK_MS = 250;
 /** The pause between the leader's rounds while an edit waits for something that is offline. */
 const WAITING_MS = 2_000;
-/** How long after an edit the messages from before it have been fetched, for each `buffer.wear`. */
+/** How long the feed may take to fetch the messages that a broker received before an edit, for each `buffer.wear`. */
 const FETCHED_MS = { normal: 750, low: 2_500 };
 
-export interface EditPartsOptions {
-  config: GatewayConfig;
-  deps: GatewayDeps;
-  site: SiteParts;
-  fleet: FleetParts;
-  readings: Readings;
-  /** The parts with rules or settings that name devices. Each hook must be idempotent. */
-  moveHooks: ((move: Move) => Promise<unknown> | undefined)[];
-  publish: (topic: string, payload: Buffer) => void;
-  owns: (shard: number) => boolean;
-}
+/** Deletions, renames and merges. Each gateway corrects its live state and reports on its buffer; the leader edits the stores. */
+export const edits: Feature = { name: 'edits', start: (site) => new Edits(site) };
 
-/** A shadow stays under the name in the device's topics. */
-export function renamedShadows(
-  shadows: Shadows,
-  ownSite: string,
-  names: DeviceNames,
-): Pick<Shadows, 'get' | 'desire' | 'settle'> {
-  const own = (site: string, device: string): string => (site === ownSite ? names.ownName(device) : device);
-  return {
-    get: (site, device) => shadows.get(site, own(site, device)),
-    desire: (site, device, ...rest) => shadows.desire(site, own(site, device), ...rest),
-    settle: (site, device, ...rest) => shadows.settle(site, own(site, device), ...rest),
-  };
-}
-
-/** Wires deletions, renames and merges. Each gateway corrects its live state and reports on its buffer; the leader edits the stores. */
-export class EditParts {
-  readonly service: SiteEdits;
-  readonly #options: EditPartsOptions;
+class Edits implements Running {
+  readonly #service: SiteEdits;
+  readonly #site: Site;
   readonly #state: FleetState;
   readonly #stores: ReturnType<typeof editedStores>;
   readonly #reader: TimeSeriesStore & { database: string };
   readonly #timer: OnDemandTimer;
-  /** The unfinished edits as this gateway knows them: since when, the buffer's end soon after, and the passes that it has seen. */
+  /** For each unfinished edit: when this gateway learned of it, the buffer's end position soon after, and its last pass count. */
   readonly #seen = new Map<string, { atMs: number; position?: number; passes: number }>();
   readonly #stops: (() => void)[] = [];
   #leading: { runner: EditRunner; ended: AbortController; dueMs: number } | undefined;
@@ -72,11 +35,10 @@ export class EditParts {
   #tick: Promise<unknown> | undefined;
   #isStopped = false;
 
-  /** Call it once the fleet's state is open. */
-  constructor(options: EditPartsOptions) {
-    const { config, deps, site, fleet, readings } = options;
-    this.#options = options;
-    this.#state = fleet.state as FleetState;
+  constructor(site: Site) {
+    const { config, deps, cluster, fleet } = site;
+    this.#site = site;
+    this.#state = site.state;
     this.#members = [config.id];
     this.#stores = editedStores(config, deps);
     const patient = { ...config.store, timeoutMs: Math.max(config.store.timeoutMs, 60_000) };
@@ -84,15 +46,14 @@ export class EditParts {
     this.#timer = new OnDemandTimer(deps.clock, TICK_MS, () => {
       this.#tick ??= this.#guarded(this.#step(), () => (this.#tick = undefined));
     });
-    this.service = new SiteEdits({
+    this.#service = new SiteEdits({
       config,
       log: fleet.edits,
       names: fleet.names,
       store: this.#reader,
-      timeZone: decodeOptionsOf(config).timeZone,
-      nowMs: () => site.meshClock.wallMs(),
-      liveDevices: () =>
-        fleet.devices(readings.registry.entries()).flatMap((one) => (one.site === config.site ? one.device : [])),
+      timeZone: site.decoding.timeZone,
+      nowMs: () => site.clock.wallMs(),
+      liveDevices: () => site.devices.entries().map(({ device }) => device),
       calibrationsOf: (device) =>
         this.#settingsOf(device).flatMap(([metric, { offset = 0, scale = 1 }]) =>
           offset === 0 && scale === 1 ? [] : `${metric} has offset ${offset} and scale ${scale}`,
@@ -100,12 +61,17 @@ export class EditParts {
       start: (move, add) => this.#start(move, add),
     });
     fleet.edits.onChange = () => void (this.#isStopped || this.#timer.arm());
-    if (site.agreement === undefined) this.#lead(true);
+    if (cluster.agreement === undefined) this.#lead(true);
     else {
-      this.#stops.push(site.agreement.onMembers((names) => (this.#members = names)));
-      this.#stops.push(site.agreement.onLeadership((token) => this.#lead(token !== undefined)));
+      this.#stops.push(cluster.agreement.onMembers((names) => (this.#members = names)));
+      this.#stops.push(cluster.agreement.onLeadership((token) => this.#lead(token !== undefined)));
     }
     this.#wake();
+  }
+
+  routes(app: FastifyInstance): void {
+    const { fleet, admin } = this.#site;
+    editRoutes(app, { service: this.#service, log: fleet.edits, names: fleet.names }, admin);
   }
 
   async stop(): Promise<void> {
@@ -117,12 +83,12 @@ export class EditParts {
   }
 
   #wake(): void {
-    if (!this.#isStopped && this.#seen.size + this.#options.fleet.edits.unfinished.length > 0) this.#timer.arm();
+    if (!this.#isStopped && this.#seen.size + this.#site.fleet.edits.unfinished.length > 0) this.#timer.arm();
   }
 
   #guarded(work: Promise<void>, onEnd: () => void): Promise<void> {
     const warn = (error: unknown): void =>
-      this.#options.deps.log.warn({ reason: messageOf(error) }, 'edit step failed; retrying');
+      this.#site.deps.log.warn({ reason: messageOf(error) }, 'edit step failed; retrying');
     return work.catch(warn).finally(() => {
       onEnd();
       this.#wake();
@@ -130,7 +96,7 @@ export class EditParts {
   }
 
   #lead(isLeader: boolean): void {
-    const { config, deps, site, fleet } = this.#options;
+    const { config, deps, cluster, fleet, features } = this.#site;
     this.#leading?.ended.abort();
     this.#leading = undefined;
     if (!isLeader) return;
@@ -141,16 +107,16 @@ export class EditParts {
       gateways: () =>
         this.#members.map((name) => ({
           name,
-          isUp: name === config.id || site.agreement?.transport.isUp(name) === true,
+          isUp: name === config.id || cluster.agreement?.transport.isUp(name) === true,
         })),
-      follow: (move) => this.#follow(move),
+      follow: (move) => features.onDevice(move),
       clock: deps.clock,
     });
     this.#leading = { runner, ended: new AbortController(), dueMs: 0 };
   }
 
   async #step(): Promise<void> {
-    const { config, deps, fleet, readings } = this.#options;
+    const { config, deps, fleet, readings } = this.#site;
     const { edits: log } = fleet;
     // A gateway that was down must first learn which edits have been finished.
     if (this.#state.shared.isCatchingUp) return;
@@ -164,7 +130,7 @@ export class EditParts {
       if (seen.position !== undefined) report[edit.id] = readings.replicator.lacking(seen.position);
     }
     // Without a checkpoint, a restart would write the readings again after the edit has finished.
-    if (!isDeepStrictEqual(report, log.reportOf(config.id))) await readings.saveProgress();
+    if (!isDeepStrictEqual(report, log.reportOf(config.id))) await readings.checkpoints.save();
     log.setReport(config.id, report);
     const leading = this.#leading;
     if (leading !== undefined && this.#round === undefined && nowMs >= leading.dueMs) {
@@ -183,12 +149,12 @@ export class EditParts {
   }
 
   #settingsOf(device: string) {
-    return [...(this.#state.settings.latest(deviceKey(this.#options.config.site, device))?.settings ?? [])];
+    return [...(this.#state.settings.latest(deviceKey(this.#site.config.site, device))?.settings ?? [])];
   }
 
   /** Copies the metric settings before the name changes, so that no reading goes uncorrected. */
   async #start(move: Omit<Move, 'id'>, add: () => Promise<string>): Promise<string> {
-    const { site } = this.#options.config;
+    const { site } = this.#site.config;
     const [replaced, successor] = move.untilMs === undefined ? [move.to, move.from] : [move.from, move.to];
     const changes = new Map<string, MetricChange>();
     for (const [metric, setting] of this.#settingsOf(replaced))
@@ -201,29 +167,17 @@ export class EditParts {
       [...changes].map(([metric, change]) => [deviceKey(site, move.to), metric, change]),
     );
     const added = add();
-    if (successor === move.from && this.#options.fleet.edits.moving(move.from)?.to === move.to)
+    if (successor === move.from && this.#site.fleet.edits.moving(move.from)?.to === move.to)
       this.#state.copyDevice(site, move.from, move.to);
     this.#moveLive(move);
     return added;
   }
 
-  async #follow(move: Move): Promise<void> {
-    const { config, site, moveHooks } = this.#options;
-    const { from, to, by } = move;
-    // The target has its settings already. Clearing these first keeps a replaced sensor's calibration from following.
-    await this.#state.settings.removeDevice(config.site, from);
-    await this.#state.settings.moveDevice(config.site, from, to);
-    const { agreement, author, meshClock: clock } = site;
-    if (agreement !== undefined && author !== undefined)
-      await moveLabel({ group: agreement.coordinator, clock, author }, move, { site: config.site, by });
-    for (const hook of moveHooks) await hook(move);
-  }
-
   /** Takes the old name out of the device list and Home Assistant, and announces the new one. */
   #moveLive({ from, to, untilMs }: Omit<Move, 'id'>): void {
-    const { config, readings } = this.#options;
+    const { config, readings } = this.#site;
     const { site } = config;
-    const { registry, discovery } = readings;
+    const { registry, discovery } = readings.live;
     const known = this.#state.devices.get(site, from);
     if (known !== undefined) registry.restore(known);
     const old = registry.find(site, from);
@@ -235,37 +189,36 @@ export class EditParts {
   }
 
   async #correctLatest(deletion: Deletion): Promise<void> {
-    const { config, fleet, readings, publish } = this.#options;
+    const { config, devices, broker } = this.#site;
     const { site } = config;
-    const { registry } = readings;
-    for (const entry of fleet.devices(registry.entries())) {
+    for (const entry of devices.entries()) {
       const { device } = entry;
-      if (entry.site !== site || !deletion.devices.some((pattern) => matchesPattern(pattern, device))) continue;
+      if (!deletion.devices.some((pattern) => matchesPattern(pattern, device))) continue;
       const found = await replacements(this.#reader, deletion, entry);
-      const present = fleet.device(site, device, registry.get(site, device))?.metrics;
+      const present = devices.entry(device)?.metrics;
       // Skips a metric whose next reading has arrived meanwhile.
       const values = Object.entries(found).filter(([metric]) => present?.[metric] === entry.metrics[metric]);
       for (const [metric, value] of values) {
-        const live = registry.find(site, device);
+        const live = devices.live(device);
         live?.forgetMetric(metric);
         live?.restore({ ...entry, metrics: { [metric]: value } });
         this.#state.correctValue(site, device, metric, value);
       }
       const message = JSON.stringify({ readings: 0, values: Object.fromEntries(values) });
-      if (values.length > 0) publish(meshTopic(site, fleet.names.ownName(device), 'decoded'), Buffer.from(message));
+      if (values.length > 0) broker.send(meshTopic(site, devices.ownName(device), 'decoded'), Buffer.from(message));
       this.#announce(device);
     }
   }
 
   /** Publishes a device's discovery and state again, if this gateway ingests it. */
   #announce(device: string): void {
-    const { config, fleet, readings, owns } = this.#options;
+    const { config, fleet, readings, owns } = this.#site;
     const { site } = config;
     const [entry, shard] = [this.#state.devices.get(site, device), shardOf(site, fleet.names.ownName(device))];
     if (entry === undefined || entry.input !== undefined || !owns(shard)) return;
-    readings.registry.restore(entry);
-    readings.registry.noteInput(site, device, undefined, shard);
-    const live = readings.registry.find(site, device);
-    if (live !== undefined) readings.discovery.noteDescribed(live);
+    readings.live.registry.restore(entry);
+    readings.live.registry.noteInput(site, device, undefined, shard);
+    const live = readings.live.registry.find(site, device);
+    if (live !== undefined) readings.live.discovery.noteDescribed(live);
   }
 }

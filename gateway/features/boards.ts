@@ -1,36 +1,36 @@
-import type { FastifyInstance } from 'fastify';
 import { LatticeError } from '../../core/errors/index.ts';
 import { BOARDS } from '../../core/operations/boards.ts';
 import { SIMULATOR } from '../../core/protocol/index.ts';
 import { Boards } from '../admin/index.ts';
-import type { DeviceEntry } from '../devices/registry/index.ts';
-import type { DeviceNames } from '../edits/index.ts';
-import type { AdminApi } from './admin.ts';
-import { adminAccess } from './admin-access.ts';
-import { actorOf } from './audit.ts';
-import { router } from './router.ts';
+import { actorOf, adminAccess, auditLogOf, type Route, router } from '../api/index.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
 
-/** Serves the boards and returns them; undefined on a gateway without consensus. */
-export function boardRoutes(
-  app: FastifyInstance,
-  { config, authenticator: { directory }, agreement, author, clock }: AdminApi,
-  names: DeviceNames,
-  entryOf: (device: string) => DeviceEntry | undefined,
-): Boards | undefined {
+/** The boards on which users pin values, charts and switches. */
+export const boards: Feature = { name: 'boards', start };
+
+function start({ config, admin, authenticator: { directory }, devices: { entry, ownName } }: Site): Running {
   const { required, assertAdmin } = adminAccess(config);
-  const route = router(app, { assertAdmin });
   const recordOf = (ownName: string) => {
     if (directory.isComplete) return directory.records.get(ownName);
     throw new LatticeError('UNREACHABLE', 'This gateway has not loaded the accounts yet.');
   };
   const devices = {
-    ownName: (device: string) => names.ownName(device),
+    ownName,
     removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
-    isKnown: (device: string) => entryOf(device) !== undefined || recordOf(names.ownName(device))?.isRemoved === false,
-    isSimulated: (device: string) => entryOf(device)?.meta?.manufacturer === SIMULATOR,
+    isKnown: (device: string) => entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
+    isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
-  const boards = agreement && author && new Boards({ group: agreement.coordinator, author, clock, devices });
-  const all = (): Boards => required(boards, 'agreement');
+  const log = auditLogOf(admin);
+  const all = log && new Boards({ ...log, devices });
+  return {
+    routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement')),
+    async onDevice(change) {
+      if (change.kind !== 'remove') await all?.moveDevice(change.from, change.to, change.by);
+    },
+  };
+}
+
+function serve(route: Route, all: () => Boards): void {
   route(BOARDS.list, ({ query }) => all().list(query.local));
   route(BOARDS.add, ({ body }, request) => all().add(body.name, body.item, actorOf(request)));
   route(BOARDS.rename, ({ params, body }, request) => all().rename(params.id, body.name, actorOf(request)));
@@ -40,5 +40,4 @@ export function boardRoutes(
   route(BOARDS.move, ({ params, body }, request) => all().move(params.id, body.item, body.position, actorOf(request)));
   route(BOARDS.link, ({ params, body }, request) => all().link(params.id, body.name, actorOf(request)));
   route(BOARDS.revoke, ({ params }, request) => all().revoke(params.id, params.hash, actorOf(request)));
-  return boards;
 }

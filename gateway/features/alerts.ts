@@ -4,15 +4,12 @@ import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../core/protocol/index.ts';
-import { writeLabelPoints } from '../admin/index.ts';
-import { AlertService, type AlertServiceOptions } from '../alerts/index.ts';
-import type { GatewayConfig } from '../config.ts';
+import { AlertService, type AlertServiceOptions, fillAlertMetrics } from '../alerts/index.ts';
+import { Alerts } from '../analytics/anomalies/index.ts';
+import { alertRoutes } from '../api/index.ts';
 import { isCaughtUp } from '../pipeline/accounting/index.ts';
-import type { GatewayDeps } from './deps.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
 import { DowntimeWatch } from './downtime.ts';
-import type { FleetParts } from './fleet.ts';
-import type { Readings } from './readings.ts';
-import type { SiteParts } from './site.ts';
 
 const LOW_WEAR_FACTOR = 10;
 /** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */
@@ -22,23 +19,49 @@ const FULL_PERCENT = 99.9;
 /** Finds the id of a store group's member in its output's name. */
 const EMBEDDED = /^embedded ([^/]+)\//;
 
-export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' | 'stores' | 'automationProblems'> {
-  config: GatewayConfig;
-  deps: GatewayDeps;
-  site: SiteParts;
-  fleet: FleetParts;
-  readings: Readings;
-  owns: (shard: number) => boolean;
-}
+/** Anomaly detection, and on a gateway with consensus the users' alert rules. */
+export const alerts: Feature<Running & { service: AlertService | undefined }> = {
+  name: 'alerts',
+  start(site) {
+    const { config, broker, state } = site;
+    const anomalies = new Alerts({ gatewayId: config.id, config: config.anomalies, publish: broker.publish });
+    const service = createService(site, anomalies);
+    const engine = service?.engine;
+    state.settings.onChange(() => engine?.watcher.reindex());
+    engine?.start();
+    return {
+      service,
+      routes: (app) => alertRoutes(app, service),
+      observe(batch, from, to) {
+        engine?.excursions.note(batch, from, to);
+        if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
+        else anomalies.noteBatch(batch, from, to);
+      },
+      observeNewest: (batch, index) => engine?.watcher.note(batch, index),
+      onShardsLost(shards) {
+        anomalies.forget(shards);
+        engine?.watcher.forget(shards);
+      },
+      async onDevice(change) {
+        if (change.kind !== 'remove')
+          await service?.moveDevice(change.from, change.to, change.by, change.kind === 'merge');
+      },
+      status: () => ({ alerts: engine?.status() }),
+      fillMetrics(registry) {
+        anomalies.fillMetrics(registry);
+        fillAlertMetrics(registry, engine?.status());
+      },
+      close: () => engine?.stop(),
+    };
+  },
+};
 
-/** Creates the alert service, or returns undefined without consensus. Open `site` and `fleet` first. */
-export function createAlerts(options: AlertPartsOptions): AlertService | undefined {
-  const { config, deps, site, fleet, readings, owns, publish, stores } = options;
-  const { agreement, author, meshClock: clock } = site;
-  if (agreement === undefined || author === undefined || fleet.state === undefined) return undefined;
+function createService(site: Site, anomalies: Alerts): AlertService | undefined {
+  const { config, deps, clock, state, readings, owns } = site;
+  const { agreement, author, timeTrust } = site.cluster;
+  if (agreement === undefined || author === undefined) return undefined;
   const { delivery } = readings.recovered;
-  const seenMs = Array.from(fleet.state.devices.lastSeen(config.site), ([, atMs]) => atMs);
-  const downtime = new DowntimeWatch(config, deps, site, seenMs);
+  const downtime = new DowntimeWatch(site);
   let percent: number | undefined;
   const isDiskFull = (): boolean => (percent ?? 0) >= FULL_PERCENT || codeOf(readings.fault) === 'DISK_FULL';
   const storageFault = (): string | undefined => {
@@ -47,7 +70,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     if (!delivery.journals.all.some(({ state }) => state === 'up')) return 'no broker is reachable';
     return readings.refusal;
   };
-  const service = new AlertService({
+  return new AlertService({
     site: config.site,
     gateway: config.id,
     timeZone: config.timeZone,
@@ -55,21 +78,21 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
     alongside: (engine) => downtime.run(engine),
-    automationProblems: options.automationProblems,
+    automationProblems: () => site.features.get({ name: 'automations' })?.findings?.(),
     agreement,
     author,
-    publish,
-    stores,
+    publish: site.broker.publish,
+    stores: [site.store, ...site.copies],
     clock,
     random: deps.random.fork('alerts'),
     log: deps.log,
     disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
-    devices: fleet.state.devices,
-    entryOf: (device) => fleet.device(config.site, device, readings.registry.get(config.site, device)),
-    freshnessOf: (device) => fleet.state?.devices.latest(config.site, device, undefined)?.freshness,
+    devices: state.devices,
+    entryOf: site.devices.entry,
+    freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
-    trust: site.timeTrust,
-    detector: () => readings.alerts.detector,
+    trust: timeTrust,
+    detector: () => anomalies.detector,
     report: async () => {
       const journals = delivery.journals.all.filter(({ state }) => state !== 'lost');
       const read = journals.filter(({ state }) => state === 'up');
@@ -96,25 +119,6 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
       };
     },
   });
-  const labels = {
-    site: config.site,
-    group: agreement.coordinator,
-    devices: fleet.state.devices,
-    clock,
-    log: deps.log,
-  };
-  let tenure: AbortController | undefined;
-  agreement.onLeadership((token) => {
-    tenure?.abort();
-    if (token === undefined) return;
-    tenure = new AbortController();
-    const signal = AbortSignal.any([tenure.signal, service.engine.signal]);
-    for (const store of stores) void writeLabelPoints({ ...labels, store }, signal);
-  });
-  readings.watcher = service.engine.watcher;
-  readings.excursions = service.engine.excursions;
-  fleet.state.settings.onChange(() => service.engine.watcher.reindex());
-  return service;
 }
 
 /** An unreadable file is ignored, since the KV store has the original. */

@@ -1,61 +1,34 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { AccountDirectory } from '../../core/auth/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
-import { decodeMessage, filterMatches, type InputDecoder, MESH_ROOT, valuesOf } from '../../core/protocol/index.ts';
-import type { AlertService } from '../alerts/index.ts';
+import { decodeMessage, filterMatches, MESH_ROOT, valuesOf } from '../../core/protocol/index.ts';
+import { automationRoutes } from '../api/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from '../automations/index.ts';
-import { brokersOf, type GatewayConfig } from '../config.ts';
-import type { GatewayDeps } from './deps.ts';
-import { decodeOptionsOf } from './device-notes.ts';
-import type { FleetParts } from './fleet.ts';
-import type { Readings } from './readings.ts';
-import type { SiteParts } from './site.ts';
+import { brokersOf } from '../config.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
+import { alerts } from './alerts.ts';
 
-export interface AutomationPartsOptions {
-  config: GatewayConfig;
-  deps: GatewayDeps;
-  site: SiteParts;
-  fleet: FleetParts;
-  readings: Readings;
-  alerts: AlertService | undefined;
-  decode: InputDecoder;
-  accounts: Pick<AccountDirectory, 'records'>;
-}
+type Automations = Running & { effects?: MeshEffects };
 
-export interface AutomationParts {
-  service: AutomationService;
-  engine: Engine;
-  effects: MeshEffects;
-  stop(): Promise<void>;
-}
+/** Rules that turn switches on and off. Without consensus, the routes only respond that it is required. */
+export const automations: Feature<Automations> = { name: 'automations', start };
 
-/** Starts automations, or returns undefined without consensus. Open `site` and `fleet` first. */
-export async function startAutomations(options: AutomationPartsOptions): Promise<AutomationParts | undefined> {
-  const { config, site, fleet, readings, alerts, accounts } = options;
-  const { agreement, author, meshClock: clock, timeTrust } = site;
-  if (agreement === undefined || author === undefined) return undefined;
-  const { log } = options.deps;
-  const { registry } = readings;
-  const { timeZone } = decodeOptionsOf(config);
+async function start(site: Site): Promise<Automations> {
+  const { config, clock, log, cluster, fleet, readings, devices, decoding } = site;
+  const { agreement, author, timeTrust } = cluster;
+  if (agreement === undefined || author === undefined)
+    return { routes: (app) => automationRoutes(app, config, undefined) };
+  const { timeZone } = decoding;
   const path = join(config.dataDir, 'automations.json');
-  const directory = {
-    entry: (device: string) => fleet.device(config.site, device, registry.get(config.site, device)),
-    entries: () => fleet.devices(registry.entries()).filter((entry) => entry.site === config.site),
-    locationOf: (device: string) => alerts?.engine.directory.locationOf(device),
-    ownName: (device: string) => fleet.names.ownName(device),
-    nameOf: (ownName: string) => fleet.names.nameOf(ownName) ?? ownName,
-  };
-  /** Only the switches' own states are taken: other values have not been calibrated or checked. */
+  const labels = site.features.get(alerts)?.service?.engine.directory;
+  const directory = { ...devices, locationOf: (device: string) => labels?.locationOf(device) };
+  /** Reads a switch's state from a message that bypassed the pipeline. Its other values are ignored, as they are not calibrated. */
   const onReport = (topic: string, payload: Buffer): void => {
     if (topic.startsWith(`${MESH_ROOT}/`)) return;
     const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()), isTrial: true };
     try {
-      for (const { device, reading } of decodeMessage(message, {
-        ...decodeOptionsOf(config),
-        inputs: options.decode,
-      })) {
+      for (const { device, reading } of decodeMessage(message, { ...decoding, inputs: site.inputs.decode })) {
         for (const { target } of engine.table.outputs.values()) {
           const value = reading && target?.ownName === device ? valuesOf(reading)[target.output] : undefined;
           if (target && value !== undefined)
@@ -85,7 +58,7 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     timeZone,
     transport: agreement.transport,
     clock,
-    isTimeKnown: () => !['implausible', 'behind'].includes(timeTrust.doubt() ?? ''),
+    isTimeKnown: () => !cluster.mayBeBehind,
     directory: {
       ...directory,
       entry: (device) => effects.outages.apply(directory.entry(device)),
@@ -94,23 +67,15 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     save: (saved) => writeMirrored(path, JSON.stringify(saved)),
     onNewRules: (rules) => {
       tap.seed(rules);
-      if (rules.some(({ locations }) => locations.length > 0))
-        void alerts?.engine.directory.load().then(() => tap.seed(rules));
+      if (rules.some(({ locations }) => locations.length > 0)) void labels?.load().then(() => tap.seed(rules));
     },
     onChange: () => {
       if (tap.refresh()) readings.feed.restart();
-      if (tap.usesLocations) void alerts?.engine.directory.load();
+      if (tap.usesLocations) void labels?.load();
     },
     log,
   });
-  const tap: Tap = new Tap({
-    site: config.site,
-    clock,
-    directory,
-    engine,
-    liveOf: (device) => registry.find(config.site, device),
-  });
-  readings.tap = tap;
+  const tap: Tap = new Tap({ site: config.site, clock, directory, engine, liveOf: devices.live });
   const saved = await loadMirrored(path, (bytes) => JSON.parse(bytes.toString()) as Saved, { log }).catch(
     (error: unknown) =>
       void log.error({ file: path, reason: messageOf(error) }, 'failed to read the state of automations'),
@@ -127,14 +92,32 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
   const following = book.follow(stopped.signal);
   const unsubscribe = timeTrust.onStep((step) => engine.onStep(step));
   const isDenied = (user: string, topic: string): boolean =>
-    accounts.records
+    site.authenticator.directory.records
       .get(user)
       ?.acl?.deny.some((filter) => filterMatches(filter.replaceAll('%u', user).replace(/[^/]*%c[^/]*/g, '+'), topic)) ??
     false;
-  return {
-    service: new AutomationService({ engine, tap, book, effects, directory, isDenied, keys: config, timeZone, clock }),
+  const service = new AutomationService({
     engine,
+    tap,
+    book,
     effects,
+    directory,
+    isDenied,
+    keys: config,
+    timeZone,
+    clock,
+  });
+  return {
+    effects,
+    routes: (app) => automationRoutes(app, config, service),
+    observeNewest: (batch, index) => tap.note(batch, index),
+    urgentShards: () => tap.urgentShards(),
+    async onDevice(change) {
+      if (change.kind !== 'remove') await service.moveDevice(change.from, change.to, change.kind === 'merge');
+    },
+    findings: () => service.problems(),
+    suspend: (reason) => engine.suspend(reason),
+    resume: () => engine.resume(),
     async stop() {
       stopped.abort();
       unsubscribe();

@@ -1,0 +1,40 @@
+import { moveLabel, writeLabelPoints } from '../admin/index.ts';
+import { auditLogOf, deviceRoutes } from '../api/index.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
+
+/** The devices' logins, labels and locations. The leader copies the labels to the stores, for Grafana. */
+export const devices: Feature = { name: 'devices', start };
+
+function start({
+  config: { site },
+  clock,
+  log,
+  cluster: { agreement },
+  admin,
+  devices,
+  fleet,
+  state,
+  store,
+  copies,
+}: Site): Running {
+  const auditLog = auditLogOf({ ...admin, clock });
+  let tenure: AbortController | undefined;
+  const unsubscribe = agreement?.onLeadership((token) => {
+    tenure?.abort();
+    if (token === undefined) return;
+    tenure = new AbortController();
+    const labels = { site, group: agreement.coordinator, devices: state.devices, clock, log };
+    for (const each of [store, ...copies]) void writeLabelPoints({ ...labels, store: each }, tenure.signal);
+  });
+  return {
+    routes: (app) =>
+      deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries),
+    async onDevice(change) {
+      if (change.kind !== 'remove' && auditLog) await moveLabel(auditLog, change, { site, by: change.by });
+    },
+    stop() {
+      unsubscribe?.();
+      tenure?.abort();
+    },
+  };
+}

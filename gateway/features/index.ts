@@ -1,0 +1,28 @@
+import type { Feature } from '../wiring/index.ts';
+import { alerts } from './alerts.ts';
+import { automations } from './automations.ts';
+import { boards } from './boards.ts';
+import { devices } from './devices.ts';
+import { edits } from './edits.ts';
+import { dataExport } from './export.ts';
+import { inputs } from './inputs.ts';
+import { metrics } from './metrics.ts';
+import { polling } from './polling.ts';
+import { prometheus } from './prometheus.ts';
+import { updates } from './updates.ts';
+
+/** A gateway starts its features in this order, and stops them in reverse. */
+export const FEATURES: readonly Feature[] = [
+  metrics,
+  devices,
+  inputs,
+  updates,
+  alerts,
+  boards,
+  prometheus,
+  dataExport,
+  edits,
+  polling,
+  // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.
+  automations,
+];

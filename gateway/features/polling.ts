@@ -1,0 +1,57 @@
+import { messageOf } from '../../core/errors/index.ts';
+import { brokersOf } from '../config.ts';
+import type { PollingService } from '../polling/index.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
+import { automations } from './automations.ts';
+
+/** Reads Modbus and HTTP devices. The code for that is loaded once an account has polling settings. */
+export const polling: Feature = { name: 'polling', start };
+
+function start({ config, clock, log, cluster, broker, devices, decoding, features, authenticator }: Site): Running {
+  const accounts = authenticator.directory;
+  let service: PollingService | undefined;
+  let isRequested = false;
+  let isStopped = false;
+  const load = async (): Promise<void> => {
+    const { PollingService } = await import('../polling/index.ts');
+    if (isStopped) return;
+    service = new PollingService({
+      site: config.site,
+      gateway: config.id,
+      siteKey: config.siteKey,
+      timeZone: decoding.timeZone,
+      brokers: brokersOf(config.broker),
+      tls: config.tls,
+      clock,
+      transport: cluster.agreement?.transport,
+      accounts,
+      // A broker that refuses this gateway's session still carries commands to polled switches.
+      isBrokerUp: () => broker.client.isUp || features.get(automations)?.effects?.isConnected === true,
+      nameOf: devices.nameOf,
+      latestOf: (account) => {
+        const { metrics = {}, settings, meta } = devices.entry(devices.nameOf(account)) ?? {};
+        const own = Object.entries(metrics).filter(([metric]) => settings?.[metric]?.formula === undefined);
+        return { values: Object.fromEntries(own), poll: meta?.poll };
+      },
+      log,
+    });
+    for (const name of accounts.records.keys()) service.update(name);
+  };
+  const update = (name: string): void => {
+    if (isStopped) return;
+    service?.update(name);
+    if (isRequested || accounts.records.get(name)?.poll === undefined) return;
+    isRequested = true;
+    load().catch((error: unknown) => log.error({ reason: messageOf(error) }, 'failed to start polling'));
+  };
+  accounts.onChange(update);
+  for (const name of accounts.records.keys()) update(name);
+  return {
+    findings: () => service?.problems() ?? [],
+    status: () => ({ polling: service?.status() }),
+    stop() {
+      isStopped = true;
+      return service?.stop();
+    },
+  };
+}

@@ -1,0 +1,93 @@
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { hostPort } from '../../core/net/index.ts';
+import type { SnapshotRecord } from '../admin/index.ts';
+import { artifactRoutes, rolloutRoutes, router } from '../api/index.ts';
+import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../devices/artifacts/index.ts';
+import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
+
+/** Over-the-air updates: the stored releases (artifacts), and their rollouts to devices. */
+export const updates: Feature = { name: 'updates', start };
+
+async function start({
+  config,
+  deps,
+  clock,
+  log,
+  cluster,
+  fleet: { shadows },
+  state,
+  devices,
+}: Site): Promise<Running | undefined> {
+  const { id, site } = config;
+  const { agreement, sites, membership } = cluster;
+  if (agreement === undefined || sites === undefined || shadows === undefined) return undefined;
+  const { transport, coordinator: group } = agreement;
+  let members: readonly string[] = [];
+  agreement.onMembers((names) => {
+    members = names;
+  });
+  const artifacts = await Artifacts.open({
+    clock,
+    log,
+    random: deps.random.fork('artifacts'),
+    site,
+    own: id,
+    config: config.artifacts,
+    transport,
+    group,
+    gateways: () => [id, ...members.filter((name) => name !== id && !membership?.dead().has(name))],
+    directory: join(config.dataDir, 'artifacts'),
+  });
+  const rollouts = new Rollouts({
+    group,
+    sites,
+    artifacts,
+    clock,
+    log,
+    onLeadership: (listener) => agreement.onLeadership(listener),
+    scope: `${site}/rollouts/${agreement.driver}`,
+    outcomeOf: (device, plan, progress) => outcomeIn(shadows.records.reported(device).state, plan, progress),
+    isOffline: (key) => {
+      const [of = '', device = ''] = key.split('/');
+      return state.devices.get(of, devices.nameOf(device))?.availability === 'offline';
+    },
+    devices: () => Array.from(state.devices.entries(), (entry) => `${entry.site}/${devices.ownName(entry.device)}`),
+  });
+  artifacts.start();
+  rollouts.start();
+  const stopped = new AbortController();
+  /** Tells devices where to download. It uses the bound address, since Fastify's own URL names loopback for a wildcard. */
+  const announce = ({ address, port }: AddressInfo): void => {
+    const url = `${config.tls?.required ? 'https' : 'http'}://${hostPort(address, port)}`;
+    const urls = (): string[] => reachableUrls(url, config.artifacts.url);
+    void keepAddressesAnnounced(group, { site, name: id, urls, clock: deps.clock, signal: stopped.signal });
+  };
+  return {
+    routes(app) {
+      void app.register(artifactRoutes(artifacts, rollouts, config));
+      rolloutRoutes(router(app), rollouts);
+      app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
+    },
+    fillMetrics: (registry) => artifacts.fillMetrics(registry),
+    backup: async () => chunksOf(artifacts, await artifacts.list()),
+    async close() {
+      stopped.abort();
+      await rollouts.stop();
+      await artifacts.stop();
+    },
+  };
+}
+
+async function* chunksOf(artifacts: Artifacts, releases: readonly Artifact[]): AsyncGenerator<SnapshotRecord> {
+  const chunks = new Map(
+    releases.flatMap(({ manifest, release }) =>
+      release.chunks.map((hash) => [hash, `${manifest.name}@${manifest.version}`] as const),
+    ),
+  );
+  for (const [hash, artifact] of chunks) {
+    const bytes = await artifacts.read(hash);
+    yield { type: 'chunk', artifact, hash, data: bytes && Buffer.from(bytes).toString('base64') };
+  }
+}

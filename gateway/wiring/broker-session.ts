@@ -1,0 +1,103 @@
+import { derivedPassword } from '../../core/auth/index.ts';
+import { codeOf } from '../../core/errors/index.ts';
+import {
+  FEED_REQUEST_TOPIC,
+  FEED_RESPONSE_TOPIC,
+  HOME_ASSISTANT_STATUS_TOPIC,
+  meshTopic,
+  parseMeshTopic,
+  parseShardTopic,
+} from '../../core/protocol/index.ts';
+import { GatewayTopics } from '../clock-sync/time-topics.ts';
+import { brokersOf } from '../config.ts';
+import { FeedClient } from '../pipeline/feed/index.ts';
+import { MeshClient } from '../pipeline/ingest/index.ts';
+import type { Site } from './site.ts';
+
+/** Topic kinds that are fetched from the brokers' feed. Only messages in the legacy journal format 1 still arrive by subscription. */
+const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
+
+/** The gateway's MQTT session with one of the site's brokers. It passes each incoming message to the part that handles it. */
+export class BrokerSession {
+  readonly client: MeshClient;
+  readonly feed: FeedClient;
+  readonly topics: GatewayTopics;
+  readonly #site: Site;
+  readonly #timeTopic: string;
+
+  constructor(site: Site) {
+    const { config, deps } = site;
+    const publish = (topic: string, payload: string | Uint8Array): Promise<void> =>
+      this.client.publish(topic, payload, { qos: 0, retain: false });
+    this.#site = site;
+    this.#timeTopic = meshTopic(config.site, config.id, 'time');
+    this.topics = new GatewayTopics({ isUp: () => this.client.isUp, publish });
+    this.feed = new FeedClient(
+      deps.clock,
+      (payload) => publish(FEED_REQUEST_TOPIC, payload),
+      () => this.client.localFeed,
+    );
+    this.client = new MeshClient({
+      ...deps,
+      random: deps.random.fork('brokers'),
+      brokers: brokersOf(config.broker),
+      tls: config.tls,
+      gatewayId: config.id,
+      password: derivedPassword(config.siteKey, 'gateway', config.id),
+      shards: site.fixedShards,
+      onSubscribed: (shards) => {
+        site.shards?.service.subscribed(shards);
+        site.readings.feed.restart();
+      },
+      onClosed: () => this.feed.disconnected(),
+      filters: [HOME_ASSISTANT_STATUS_TOPIC, this.#timeTopic, ...site.fleet.topics],
+      take: (topic, payload) => this.#take(topic, payload),
+    });
+  }
+
+  /** Rejects while the broker is unreachable. */
+  readonly publish = async (topic: string, payload: string, retain = false, qos: 0 | 1 = 1): Promise<void> => {
+    const isUnwanted = qos === 0 && !retain && this.client.localFeed?.hasSubscribers(topic) === false;
+    if (!isUnwanted) await this.client.publish(topic, payload, { qos, retain });
+  };
+
+  /** Publishes at QoS 0, and ignores a failure. */
+  send(topic: string, payload: Buffer): void {
+    this.topics.publish(topic, payload);
+  }
+
+  /** Whether a topic has a subscriber or a retained message. Always true if the broker runs in another process. */
+  isInUse(topic: string): boolean {
+    const { localFeed } = this.client;
+    return localFeed === undefined || localFeed.hasSubscribers(topic) || localFeed.hasRetained(topic);
+  }
+
+  #take(topic: string, payload: Uint8Array): Promise<void> | undefined {
+    const { fleet, readings } = this.#site;
+    if (topic === FEED_RESPONSE_TOPIC) this.feed.deliver(payload);
+    else if (topic === this.#timeTopic) this.topics.deliver(topic, payload);
+    else if (topic !== HOME_ASSISTANT_STATUS_TOPIC)
+      return fleet.take(topic, payload) ?? this.#takeOfShard(topic, payload);
+    else if (Buffer.from(payload).toString('utf8') === 'online') readings.live.discovery.announceAll();
+    else readings.live.discovery.retainStates();
+    return undefined;
+  }
+
+  #takeOfShard(topic: string, payload: Uint8Array): Promise<void> | undefined {
+    const { readings, shards, cluster, owns, log } = this.#site;
+    const { intake } = readings;
+    const of = parseShardTopic(topic);
+    if (of === undefined) return undefined;
+    if (FED_KINDS.has(parseMeshTopic(of.topic)?.kind ?? '')) {
+      return shards?.mirrored.has(of.shard) ? undefined : intake.take(topic, payload);
+    }
+    if (!owns(of.shard)) return undefined;
+    const answer = cluster.time?.answer(topic, payload);
+    // Publishes the time response without a retry, since a device that gets none asks again.
+    if (answer !== undefined) this.send(answer.topic, Buffer.from(answer.payload));
+    // A health report refused by a full buffer is dropped without closing the connection; the next follows in seconds.
+    return intake.take(topic, payload).catch((error: unknown) => {
+      log.debug({ code: codeOf(error), topic }, 'failed to buffer a report');
+    });
+  }
+}

@@ -1,0 +1,72 @@
+import { join } from 'node:path';
+import { repeat, type Timer } from '../../core/time/index.ts';
+import type { GatewayConfig } from '../config.ts';
+import { type GatewayProgress, ProgressSaver } from '../pipeline/checkpoint/index.ts';
+import { PACES } from './paces.ts';
+import type { Readings, ReadingsOptions } from './readings.ts';
+
+const PROGRESS_CHECK_MS = 1_000;
+
+export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, 'progress.json');
+
+/** Decides when to save the pipeline's progress, from which a restart resumes. */
+export class Checkpoints {
+  readonly #options: ReadingsOptions;
+  readonly #readings: Readings;
+  readonly #saver: ProgressSaver;
+  #timer: Timer | undefined;
+  #last = { atMs: 0, version: 0 };
+
+  constructor(options: ReadingsOptions, readings: Readings) {
+    this.#options = options;
+    this.#readings = readings;
+    this.#saver = new ProgressSaver({
+      ...options.deps,
+      path: progressFileOf(options.config),
+      buffer: readings.buffer,
+      current: () => this.#currentProgress(),
+      isCheckpointAhead: options.recovered.isCheckpointAhead,
+    });
+  }
+
+  start(): void {
+    this.#timer = repeat(this.#options.deps.clock, PROGRESS_CHECK_MS, () => this.#saveIfDue());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** Skips the write if the pipeline has not advanced, unless `isForced`. */
+  save({ isForced = false } = {}): Promise<void> {
+    if (isForced) this.#saver.invalidate();
+    return this.#saver.save();
+  }
+
+  async #saveIfDue(): Promise<void> {
+    const { config, deps, buffer, recovered } = this.#options;
+    const { promptMs, checkpointMs } = PACES[config.buffer.wear];
+    const freesSegment =
+      buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.#readings.replicator.position);
+    const isPrompt = freesSegment || recovered.delivery.version !== this.#last.version;
+    const ageMs = deps.clock.monotonicMs() - this.#last.atMs;
+    if (ageMs >= (isPrompt ? promptMs : checkpointMs)) await this.#saver.saveThrottled();
+  }
+
+  #currentProgress(): GatewayProgress {
+    const { recovered, feed, intake, replicator, live } = this.#readings;
+    const { dedupIndex, tally, touched, delivery } = recovered;
+    feed.settle();
+    this.#last = { atMs: this.#options.deps.clock.monotonicMs(), version: delivery.version };
+    return {
+      version: 3,
+      takenPosition: intake.takenPosition,
+      replication: replicator.progress(),
+      ledger: dedupIndex.snapshot(),
+      written: { ...tally.written },
+      unnumbered: { ...tally.unnumbered },
+      touched: touched.snapshot(),
+      delivery: delivery.snapshot(live.stream.position),
+    };
+  }
+}

@@ -1,0 +1,175 @@
+import { join } from 'node:path';
+import type { Registry } from 'prom-client';
+import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../core/time/index.ts';
+import { fillHlcMetrics, type TimeService } from '../api/index.ts';
+import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
+import { type AuditAuthor, loadOrCreateSigningKey, selfEnrolling } from '../cluster/audit-log/index.ts';
+import { type Consensus, openConsensus } from '../cluster/bootstrap/index.ts';
+import { type Membership, openMembership } from '../cluster/membership/index.ts';
+import type { GatewayConfig } from '../config.ts';
+import { openSites, type Sites } from '../devices/multi-site/index.ts';
+import type { TimeSeriesStore } from '../outputs/index.ts';
+import type { GatewayDeps } from './deps.ts';
+import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
+
+type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed' | 'edits'>;
+
+/** Wires what the gateways of a site do together: consensus, the audit log, membership, mesh time and the leader's tasks. */
+export class ClusterParts {
+  readonly #config: GatewayConfig;
+  readonly #deps: GatewayDeps;
+  /** Mesh time is only for timestamps; everything else uses the machine's clock. */
+  readonly meshClock: Clock;
+  /** Tracks whether `meshClock` can be trusted, and when it was stepped. */
+  readonly timeTrust: StepLog;
+  #agreement: Consensus | undefined;
+  #author: AuditAuthor | undefined;
+  #sites: Sites | undefined;
+  #leaderTasks: LeaderTasks | undefined;
+  #time: ClockService | undefined;
+  #membership: Membership | undefined;
+
+  constructor(config: GatewayConfig, deps: GatewayDeps) {
+    const { clock } = deps;
+    this.#config = config;
+    this.#deps = deps;
+    this.meshClock = {
+      monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => this.#time?.wallMs() ?? clock.wallMs(),
+      setTimer: (delayMs, callback, precision) => clock.setTimer(delayMs, callback, precision),
+    };
+    this.timeTrust = new StepLog(this.meshClock.monotonicMs, () => this.#timeDoubt());
+  }
+
+  /** Without consensus, the machine's clock counts as mesh time. */
+  get knowsTime(): boolean {
+    return this.#config.agreement === undefined || this.#time?.isKnown === true;
+  }
+
+  /** Whether mesh time may be far behind, as after a boot without a real-time clock. */
+  get mayBeBehind(): boolean {
+    const doubt = this.timeTrust.doubt();
+    return doubt === 'implausible' || doubt === 'behind';
+  }
+
+  /** Mesh time and its uncertainty, for hybrid logical timestamps. */
+  get stamps() {
+    return { clock: this.meshClock, uncertaintyMs: () => this.#time?.uncertaintyMs() ?? Number.POSITIVE_INFINITY };
+  }
+
+  /** This getter and the following ones return undefined if consensus is not configured, and before `open`. */
+  get agreement(): Consensus | undefined {
+    return this.#agreement;
+  }
+
+  get author(): AuditAuthor | undefined {
+    return this.#author;
+  }
+
+  get sites(): Sites | undefined {
+    return this.#sites;
+  }
+
+  get time(): ClockService | undefined {
+    return this.#time;
+  }
+
+  get membership(): Membership | undefined {
+    return this.#membership;
+  }
+
+  get leaderTasks(): LeaderTasks | undefined {
+    return this.#leaderTasks;
+  }
+
+  async open(store: TimeSeriesStore, topics: TimeTopics, readings: OwnReadings): Promise<void> {
+    await this.#openConsensus(store, readings);
+    await this.#openClock(topics);
+  }
+
+  timeService(): TimeService | undefined {
+    const time = this.#time;
+    return time && { status: () => time.status(), set: async (to) => time.set(to) };
+  }
+
+  fillMetrics(registry: Registry): void {
+    this.#leaderTasks?.fillMetrics(registry);
+    const hlc = this.#agreement?.transport.hlc;
+    if (hlc !== undefined) fillHlcMetrics(registry, hlc);
+  }
+
+  async stop(): Promise<void> {
+    await this.#leaderTasks?.stop();
+    await this.#sites?.stop();
+    await this.#time?.stop();
+    await this.#membership?.stop();
+    await this.#agreement?.stop();
+  }
+
+  #timeDoubt(): TimeDoubt | undefined {
+    if (this.#time !== undefined) return this.#time.doubt();
+    if (this.meshClock.wallMs() < PLAUSIBLE_SINCE_MS) return 'implausible';
+    return this.knowsTime ? undefined : 'unsynchronized';
+  }
+
+  async #openConsensus(store: TimeSeriesStore, readings: OwnReadings): Promise<void> {
+    const { agreement: config, id, site, siteKey, dataDir, members } = this.#config;
+    if (config === undefined) return;
+    const own = { name: id, site, siteKey, dataDir, members };
+    const agreement = await openConsensus(config, { ...this.#deps, ...own, stamps: this.stamps });
+    this.#agreement = agreement;
+    const key = await loadOrCreateSigningKey(join(dataDir, 'ledger.key'));
+    const author = selfEnrolling({ group: agreement.coordinator, clock: this.#deps.clock }, this.#config, {
+      name: id,
+      key,
+    });
+    this.#author = author;
+    this.#sites = openSites(config, agreement, {
+      ...this.#deps,
+      random: this.#deps.random.fork('sites'),
+      site,
+      author,
+    });
+    this.#membership = await openMembership({
+      ...this.#deps,
+      config: this.#config.membership,
+      own: { site, name: id },
+      siteKey,
+      agreement,
+    });
+    const suspicions = this.#membership;
+    this.#leaderTasks = new LeaderTasks({
+      ...this.#deps,
+      config: this.#config,
+      agreement,
+      author,
+      ...readings,
+      store,
+      suspicions,
+      meshClock: this.meshClock,
+      timeTrust: this.timeTrust,
+    });
+  }
+
+  async #openClock(topics: TimeTopics): Promise<void> {
+    const { time: config, id, site, siteKey, previousSiteKeys, dataDir, members } = this.#config;
+    const agreement = this.#agreement;
+    if (agreement === undefined) return;
+    const own = { site, name: id };
+    const time = new ClockService({
+      config,
+      agreement,
+      own,
+      siteKey,
+      previousSiteKeys,
+      dataDir,
+      topics,
+      gateways: members,
+      ...this.#deps,
+      random: this.#deps.random.fork('clock'),
+      onStep: (step) => this.timeTrust.record(step),
+    });
+    await time.start();
+    this.#time = time;
+  }
+}

@@ -1,0 +1,98 @@
+import { type DeliveryGap, type DeliveryStatus, type ReadingAccount, sumAccounts } from '../../core/protocol/index.ts';
+import { wholeAccount } from '../pipeline/accounting/index.ts';
+import { isCounted, type Readable } from '../pipeline/buffer/index.ts';
+import {
+  type Choice,
+  type DeadLetterStore,
+  discard,
+  type MessageLetter,
+  type ReplayResult,
+  replay,
+} from '../pipeline/dead-letters/index.ts';
+import { keyOf } from '../pipeline/ingest/index.ts';
+import type { Amendment } from '../pipeline/retime/index.ts';
+import type { Readings, ReadingsOptions } from './readings.ts';
+import type { Unstored } from './unstored.ts';
+
+/** Reports what became of the ingested readings, and lets an operator resolve gaps and dead letters. */
+export class Delivery {
+  readonly #options: ReadingsOptions;
+  readonly #readings: Readings;
+  readonly #unstored: Unstored;
+
+  constructor(options: ReadingsOptions, readings: Readings, unstored: Unstored) {
+    this.#options = options;
+    this.#readings = readings;
+    this.#unstored = unstored;
+  }
+
+  status(): DeliveryStatus {
+    const { delivery, dedupIndex } = this.#options.recovered;
+    return { ...delivery.status(this.#options.owns), distinct: dedupIndex.storedByShard() };
+  }
+
+  async gaps(): Promise<DeliveryGap[]> {
+    await this.#readings.feed.refresh();
+    return this.status().gaps;
+  }
+
+  /**
+   * Acknowledges delivery gaps (lost readings). `all` also counts missing sequence numbers as dropped, and marks the journals of
+   * brokers that have left the mesh as lost.
+   */
+  async acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]> {
+    await this.#readings.feed.refresh();
+    const acknowledged = this.#options.recovered.delivery.acknowledge(ids);
+    if (ids === 'all') {
+      await this.#readings.feed.retireDeparted();
+      this.noteDrained();
+      this.#options.recovered.dedupIndex.writeOff();
+      this.#options.recovered.tally.writeOff();
+    }
+    await this.#readings.checkpoints.save({ isForced: true });
+    return acknowledged;
+  }
+
+  /** Call before reporting the accounting. Once the buffer is drained, readings still counted as buffered are lost. */
+  noteDrained(): void {
+    const { dedupIndex, tally } = this.#options.recovered;
+    if (this.#readings.replicator.position < this.#readings.buffer.end) return;
+    dedupIndex.noteDrained();
+    tally.noteDrained();
+  }
+
+  get letters(): Pick<DeadLetterStore, 'list' | 'size'> {
+    return this.#options.letters;
+  }
+
+  /** Replays dead letters. `amend` corrects their timestamps first. Rejects with STORE_UNREACHABLE. */
+  async replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
+    // The feed's responses say whether the stream has gained a subscriber.
+    if (amend === undefined) await this.#readings.feed.refresh();
+    const { letters, stores, recovered } = this.#options;
+    const onStored = (record: Readable): void => {
+      if (!isCounted(record)) return;
+      recovered.touched.note(record.reading.tsMs);
+      const key = keyOf(record.reading);
+      recovered.delivery.noteReplayed('store', { ...record.reading, code: 'STORE_REJECTED' });
+      recovered.tally.storeRejected(key !== undefined);
+      if (key !== undefined) recovered.dedupIndex.settle(key, 'stored');
+    };
+    const ingest = (letter: MessageLetter): Promise<string | undefined> =>
+      this.#unstored.replay(letter, this.#readings.intake, this.#readings.replicator.isStoreUp, amend && letter.atMs);
+    return replay({ letters, stores, onStored, ingest, amend }, choice).finally(() =>
+      this.#readings.checkpoints.save(),
+    );
+  }
+
+  discardLetters(choice: Choice): Promise<number> {
+    return discard(this.#options.letters, choice);
+  }
+
+  /** The accounting of everything that this gateway has ingested. */
+  account(shards: readonly number[]): ReadingAccount {
+    const { dedupIndex, tally, delivery } = this.#options.recovered;
+    const plain = shards.map((shard) => delivery.plainAccount(shard));
+    return sumAccounts([wholeAccount(dedupIndex, tally, this.#readings.intake.counters), ...plain]);
+  }
+}

@@ -1,0 +1,64 @@
+import type { FastifyInstance } from 'fastify';
+import { tlsUrl } from '../../core/net/index.ts';
+import { listenError } from '../../core/process/index.ts';
+import { secureApp } from '../../core/tls/index.ts';
+import { adminRoutes, createApi, storeRoutes } from '../api/index.ts';
+import { withMembership } from '../cluster/membership/index.ts';
+import type { Shadows } from '../devices/shadows/index.ts';
+import type { Site } from './site.ts';
+import { faultsOf, wholeStatus } from './status.ts';
+
+/** Serves the HTTP API: the gateway's own routes and those of its features. */
+export async function listen(site: Site): Promise<{ app: FastifyInstance; url: string }> {
+  const { config, cluster, fleet, readings, devices, features, admin } = site;
+  const { id, http, tls } = config;
+  const { shared } = site.state;
+  const app = createApi({
+    ...admin,
+    keys: config,
+    shared,
+    trace: site.inspector,
+    status: () => wholeStatus(site),
+    health: () => ({
+      id,
+      brokerUp: site.broker.client.isUp,
+      storeUp: readings.replicator.isStoreUp,
+      problems: faultsOf(site),
+    }),
+    devices: devices.ofAllSites,
+    device: devices.entryIn,
+    timestampOf: (entry) => readings.live.registry.timestampOf(entry),
+    query: (text) => fleet.query(text),
+    seen: (status) => withMembership(status, cluster.membership?.status()),
+    fillMetrics: (registry) => {
+      for (const each of [cluster, fleet, ...features.with('fillMetrics')]) each.fillMetrics(registry);
+    },
+    fleet: cluster.sites,
+    shadows: fleet.shadows && renamedShadows(fleet.shadows, site),
+    time: cluster.timeService(),
+    shards: site.shards?.service,
+    delivery: readings.delivery,
+    jobs: cluster.leaderTasks,
+  });
+  const sources = features.with('backup').map((each) => () => each.backup());
+  adminRoutes(app, { ...admin, shared, sources, backups: cluster.leaderTasks?.backups });
+  storeRoutes(app, config, admin.clock);
+  for (const each of features.with('routes')) each.routes(app);
+  secureApp(app, tls, site.log);
+  try {
+    const url = await app.listen(http);
+    return { app, url: tls?.required ? tlsUrl(url) : url };
+  } catch (error) {
+    throw listenError(error, http.host, http.port);
+  }
+}
+
+/** Translates device names, since a renamed device's shadow is still stored under the name in its topics. */
+function renamedShadows(shadows: Shadows, { config, devices }: Site): Pick<Shadows, 'get' | 'desire' | 'settle'> {
+  const own = (site: string, device: string): string => (site === config.site ? devices.ownName(device) : device);
+  return {
+    get: (site, device) => shadows.get(site, own(site, device)),
+    desire: (site, device, ...rest) => shadows.desire(site, own(site, device), ...rest),
+    settle: (site, device, ...rest) => shadows.settle(site, own(site, device), ...rest),
+  };
+}

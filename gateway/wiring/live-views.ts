@@ -1,0 +1,89 @@
+import { messageOf } from '../../core/errors/index.ts';
+import { shardOf } from '../../core/protocol/index.ts';
+import { VERSION } from '../../core/version.ts';
+import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
+import type { IntakeOptions } from '../pipeline/ingest/index.ts';
+import { ReadingStream } from '../pipeline/stream.ts';
+import type { SeriesTable } from '../series/index.ts';
+import { liveStateSink } from './device-notes.ts';
+import { PACES } from './paces.ts';
+import type { ReadingsOptions } from './readings.ts';
+
+/** The latest state of the devices that this gateway ingests, and the MQTT topics on which it publishes their readings. */
+export class LiveViews {
+  readonly registry: DeviceRegistry;
+  readonly discovery: Discovery;
+  readonly stream: ReadingStream;
+  /** Receives the decoded messages. */
+  readonly sink: IntakeOptions['registry'];
+  readonly #decoded: DecodedPublisher;
+
+  constructor(options: ReadingsOptions, table: SeriesTable) {
+    const { config, deps, publish, devices, features, feedClient, isInUse } = options;
+    const { clock, log } = deps;
+    this.registry = new DeviceRegistry(table, {
+      onDescribed: (device) => this.discovery.noteDescribed(device),
+      beforeToggle: (device) => this.discovery.noteToggle(device),
+      onNewest: (device, change, batch, index) => {
+        this.discovery.noteValues(device, change);
+        this.#decoded.noteReading(device, batch, index);
+        devices.state?.noteValues(device, change);
+        features?.observeNewest(batch, index);
+      },
+    });
+    const ownName = (site: string, device: string): string =>
+      (site === config.site ? devices.names?.ownName(device) : undefined) ?? device;
+    this.#decoded = new DecodedPublisher({
+      clock,
+      ownName,
+      deviceOf: (site, device) => devices.state?.devices.get(site, device),
+      // Ignores a failed publish, since a live view catches up with the device's next reading.
+      publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
+    });
+    this.stream = new ReadingStream({
+      clock,
+      ownName,
+      isSubscribed: () => feedClient.isStreamed,
+      // A linked site stores the same readings, so each site publishes only its own.
+      isWanted: (site, topic) => (site === config.site || !feedClient.sites.has(site)) && isInUse?.(topic) !== false,
+      publish: (topic, payload) => publish(topic, payload, false),
+    });
+    this.discovery = new Discovery({
+      clock,
+      registry: this.registry,
+      softwareVersion: VERSION,
+      form: config.discovery,
+      ownName: (device) => ownName(config.site, device),
+      publish: (topic, payload, retain) => publish(topic, payload, retain, retain ? 1 : 0),
+      isInUse,
+      retainIntervalMs: PACES[config.buffer.wear].retainStatesMs,
+      shared: {
+        get: (site, device) => devices.state?.devices.get(site, device),
+        placeholder: (site, device, metric) => devices.state?.devices.placeholder(site, device, metric),
+        owned: () =>
+          [...(devices.state?.devices.entries() ?? [])].filter(
+            ({ site, device }) => site === config.site && options.owns(shardOf(site, ownName(site, device))),
+          ),
+      },
+    });
+    const onRemoved = (site: string, device: string): void =>
+      void features
+        ?.onDevice({ kind: 'remove', site, device })
+        .catch((error: unknown) =>
+          log.warn({ device, reason: messageOf(error) }, 'failed to clean up after a removed device'),
+        );
+    this.sink = liveStateSink({
+      registry: this.registry,
+      discovery: this.discovery,
+      decoded: this.#decoded,
+      devices,
+      onRemoved,
+    });
+  }
+
+  stop(): Promise<void> {
+    this.discovery.stop();
+    this.#decoded.stop();
+    return this.stream.stop();
+  }
+}

@@ -1,0 +1,117 @@
+import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
+import { repeat, type Timer } from '../../core/time/index.ts';
+import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
+import { settleReading } from '../pipeline/accounting/index.ts';
+import type { RecordBuffer, Slice } from '../pipeline/buffer/index.ts';
+import type { DeadLetters } from '../pipeline/dead-letters/index.ts';
+import type { Owners } from '../pipeline/replication/index.ts';
+import {
+  BehindNotices,
+  placedOwners,
+  RecentLatency,
+  Replicator,
+  RewriteProbes,
+} from '../pipeline/replication/index.ts';
+import type { PipelineWatch } from '../pipeline/trace/index.ts';
+
+import type { ReadingsOptions } from './readings.ts';
+import type { Unstored } from './unstored.ts';
+
+const LATENCY_PERIOD_MS = 60_000;
+const BEHIND_INTERVAL_MS = 5_000;
+
+interface Parts {
+  buffer: RecordBuffer;
+  unstored: Unstored;
+  notices: DeadLetters;
+  watch: PipelineWatch;
+}
+
+/** Copies the buffer to the stores, and reports on each store. */
+export class Outputs {
+  readonly replicator: Replicator;
+  readonly latency = new RecentLatency();
+  /** Decides which members of a store group keep a reading; undefined without a group. */
+  readonly owners: Owners | undefined;
+  readonly #options: ReadingsOptions;
+  readonly #rewrites: RewriteProbes;
+  readonly #timers: Timer[] = [];
+
+  constructor(options: ReadingsOptions, { buffer, unstored, notices, watch }: Parts) {
+    const { config, deps, meshClock, recovered, stores, asked = 1 } = options;
+    const { clock, random, log } = deps;
+    this.#options = options;
+    this.#rewrites = new RewriteProbes(clock);
+    this.owners = config.store.group && placedOwners(new Placement(config.store.group), asked, stores.length);
+    this.replicator = new Replicator({
+      buffer,
+      stores,
+      clock: meshClock,
+      random,
+      latency: this.latency,
+      start: recovered.replication,
+      owners: this.owners,
+      handOffBytesMax: config.buffer.bytesMax / 2,
+      ...config.replication,
+      onSettled: (batch, index, fate, position) => {
+        settleReading(recovered, batch, index, fate);
+        if (fate === 'rejected') unstored.recount(batch.reading(index), position, fate);
+      },
+      onCopied: (store, slice, indexes) => {
+        watch.copied(store.name, slice.span);
+        // Marks the readings' minutes as needing a rollup only after a write to a store that serves queries, since only those
+        // have rollups.
+        if (stores.indexOf(store) < asked) this.#noteTouched(slice, indexes);
+      },
+      keepRejected: (rejected, store) => unstored.rejectedByStore(rejected, store.name),
+      onUnreadable: (bytes) => notices.unreadable(bytes),
+      onStoreState: (store, isUp, error) => this.#logStoreState(store, isUp, error),
+      onMissed: (store, records) => {
+        const { code, what } = { code: 'STORE_MISSES_READINGS' as const, ...ERROR_CODES.STORE_MISSES_READINGS };
+        log.error({ code, store: store.name, records }, what);
+      },
+    });
+  }
+
+  start(): void {
+    const { deps, buffer, group, asked: members = 1 } = this.#options;
+    const { clock } = deps;
+    this.replicator.start();
+    if (group !== undefined) {
+      const notices = new BehindNotices({ replicator: this.replicator, log: buffer, group, members });
+      this.#timers.push(repeat(clock, BEHIND_INTERVAL_MS, () => notices.look()));
+    }
+    for (const store of this.#options.stores) this.#rewrites.look(store);
+    this.#timers.push(repeat(clock, LATENCY_PERIOD_MS, () => this.latency.rotate()));
+  }
+
+  async stop(): Promise<void> {
+    for (const timer of this.#timers) timer.cancel();
+    await this.#rewrites.stop();
+    await this.replicator.stop();
+  }
+
+  /** The status of every output, the primary store first. */
+  status(): NonNullable<GatewayStatus['stores']> {
+    const { stores } = this.#options;
+    return this.replicator.status().map((one, at) => {
+      const store = stores[at];
+      return store === undefined ? one : { ...one, rewrites: this.#rewrites.of(store) };
+    });
+  }
+
+  #noteTouched({ batch }: Slice, indexes: readonly number[]): void {
+    const { touched } = this.#options.recovered;
+    for (const index of indexes) if (!batch.shapes[index]?.device.isProbe) touched.note(batch.tsMs[index] as number);
+  }
+
+  #logStoreState(target: TimeSeriesStore, isUp: boolean, error: unknown): void {
+    const { log } = this.#options.deps;
+    const { name: store } = target;
+    if (isUp) {
+      log.info({ store }, 'store accepts writes again');
+      this.#rewrites.look(target);
+    } else log.warn({ store, code: codeOf(error), reason: messageOf(error) }, 'store write failed; buffering readings');
+  }
+}

@@ -1,0 +1,80 @@
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { damageProblems } from '../../core/files/index.ts';
+import { type GatewayStatus, sumAccounts } from '../../core/protocol/index.ts';
+import type { DurableLog } from '../../core/wal/index.ts';
+import { withMembership } from '../cluster/membership/index.ts';
+import type { Finding } from './feature.ts';
+import type { Site } from './site.ts';
+
+/** The problems that a restart may fix, which are the only ones that fail `/health`. */
+export function faultsOf({ readings, cluster }: Site): Finding[] {
+  const errors = [readings.fault, cluster.agreement?.failure].filter((error) => error !== undefined);
+  return errors.map((error) => ({ code: codeOf(error), reason: messageOf(error) }));
+}
+
+/** The response to `GET /status`. */
+export async function wholeStatus(site: Site): Promise<GatewayStatus> {
+  const { config, cluster, readings, features } = site;
+  const [agreement] = await Promise.all([cluster.agreement?.status(), readings.feed.refresh()]);
+  const status: GatewayStatus = {
+    ...localStatus(site),
+    delivery: readings.delivery.status(),
+    problems: [
+      ...faultsOf(site),
+      ...readings.retimer.problems(),
+      ...features.with('findings').flatMap((each) => each.findings()),
+      ...damageProblems(config.dataDir),
+      ...(cluster.leaderTasks?.problems ?? []),
+    ],
+  };
+  for (const each of features.with('status')) Object.assign(status, each.status());
+  return agreement ? { ...status, agreement: withMembership(agreement, cluster.membership?.status()) } : status;
+}
+
+/** The part of the status that needs no request to another process. */
+export function localStatus(site: Site): GatewayStatus {
+  const { config, cluster, readings } = site;
+  const { replicator, outputs, delivery, live } = readings;
+  const { time, membership } = cluster;
+  const state = site.fleet.status();
+  delivery.noteDrained();
+  const sharding = site.shards?.status();
+  const repairs = cluster.leaderTasks?.repairs ?? [];
+  const { refusal } = readings;
+  const account =
+    sharding === undefined
+      ? delivery.account(site.fixedShards)
+      : sumAccounts([sharding.own, ...sharding.owned.map((owned) => owned.account)]);
+  return {
+    id: config.id,
+    site: config.site,
+    uptimeS: Math.round((site.clock.monotonicMs() - site.startedMs) / 1000),
+    brokerUp: site.broker.client.isUp,
+    storeUp: replicator.isStoreUp,
+    store: site.store.name,
+    stores: outputs.status(),
+    ...(repairs.length === 0 ? {} : { repairs }),
+    deadLetters: delivery.letters.size,
+    shards: sharding?.owned.map(({ shard }) => shard) ?? site.fixedShards,
+    devices: live.registry.size,
+    account,
+    written: { ...readings.recovered.tally.written },
+    ...(sharding === undefined ? {} : { sharding }),
+    buffer: {
+      readings: account.buffered,
+      bytes: readings.buffer.log.bytes,
+      lostPositions: lostPositions(readings.buffer.log),
+      givenUp: readings.givenUp,
+      ...(refusal === undefined ? {} : { refuses: refusal }),
+    },
+    stream: live.stream.status(),
+    latencyMs: outputs.latency.percentiles(),
+    ...(membership === undefined ? {} : { membership: membership.status() }),
+    ...(time === undefined ? {} : { time: time.status() }),
+    ...(state === undefined ? {} : { state }),
+  };
+}
+
+function lostPositions(log: DurableLog): number {
+  return log.gaps.reduce((total, { fromPosition, toPosition }) => total + toPosition - fromPosition + 1, 0);
+}
