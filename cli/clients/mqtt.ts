@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
-import mqtt, { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
+import { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { commandBrokerUrl, type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { hostOf } from '../../core/net/index.ts';
+import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import { trustCa } from '../../core/tls/index.ts';
 import { isContext } from './contexts.ts';
 
@@ -39,21 +40,9 @@ export function connectToBroker(endpoints: Endpoints, broker: Endpoints['brokers
 /** Does not retry, so that a command reports a failure at once. */
 async function connectTo({ url, http, username, password }: Address): Promise<MqttClient> {
   try {
-    const client = await mqtt.connectAsync(
-      url,
-      {
-        protocolVersion: 4,
-        connectTimeout: CONNECT_TIMEOUT_MS,
-        reconnectPeriod: 0,
-        ...(username === undefined ? {} : { username }),
-        ...(password === undefined ? {} : { password }),
-      },
-      // Disables retries, so that a close before CONNACK is an error instead of an endless wait.
-      false,
-    );
-    // Commands handle 'close', which follows every error.
-    client.on('error', () => {});
-    return client;
+    const login = { ...(username !== undefined && { username }), ...(password !== undefined && { password }) };
+    const [client] = await new BrokerConnector({ brokers: [url] }).connectAll(login);
+    return client as MqttClient;
   } catch (cause) {
     if (cause instanceof Error && 'code' in cause && cause.code === 3) {
       if (http !== undefined && (await isAcceptingClients(http)))

@@ -1,3 +1,5 @@
+import { hostOf, isLoopback } from './hosts.ts';
+
 const DEFAULT_PORTS: Record<string, number> = {
   'mqtt:': 1883,
   'mqtts:': 8883,
@@ -21,4 +23,16 @@ export function tlsUrl(url: string): string {
   if (!/^(mqtt|ws|http):/i.test(url) || !URL.canParse(url)) return url;
   const { protocol, hostname, pathname, search } = new URL(url);
   return `${protocol.replace(':', 's:')}//${hostname}:${portOf(url)}${pathname === '/' ? '' : pathname}${search}`;
+}
+
+/** The keys of the `tls` configuration that apply to connections to brokers. */
+export interface BrokerTlsPolicy {
+  required?: boolean;
+  toBrokers?: 'never' | 'remote' | 'always' | undefined;
+}
+
+/** The URL at which a process connects to a broker. Broker lists name the plaintext URLs, which small devices need. */
+export function brokerUrlFor(config: BrokerTlsPolicy | undefined, url: string): string {
+  const policy = config?.toBrokers ?? (config?.required ? 'always' : 'never');
+  return policy === 'always' || (policy === 'remote' && !isLoopback(hostOf(url))) ? tlsUrl(url) : url;
 }

@@ -1,7 +1,6 @@
 import tls from 'node:tls';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import { readPem } from '../files/index.ts';
-import { hostOf, isLoopback, tlsUrl } from '../net/index.ts';
 import type { TlsConfig } from './config.ts';
 import { siteCaFile } from './site-certificates.ts';
 
@@ -31,10 +30,4 @@ export function readCas({ siteDir, caFile }: Pick<TlsConfig, 'siteDir' | 'caFile
 /** Prepares a process's outgoing connections. Loading the trust store costs memory, so a mesh on one machine skips it. */
 export function trustConfigured(config: TlsConfig | undefined): void {
   if (config?.required || config?.toBrokers || config?.caFile) trustCa(readCas(config));
-}
-
-/** The URL at which a process connects to a broker. Broker lists name the plaintext URLs, which small devices need. */
-export function brokerUrlFor(config: TlsConfig | undefined, url: string): string {
-  const policy = config?.toBrokers ?? (config?.required ? 'always' : 'never');
-  return policy === 'always' || (policy === 'remote' && !isLoopback(hostOf(url))) ? tlsUrl(url) : url;
 }

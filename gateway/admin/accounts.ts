@@ -1,4 +1,4 @@
-import mqtt, { type MqttClient } from 'mqtt';
+import type { MqttClient } from 'mqtt';
 import { readAccounts, readKeyUse, writeAccount } from '../../core/accounts/index.ts';
 import {
   type Account,
@@ -9,8 +9,8 @@ import {
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Output } from '../../core/gateway-client/index.ts';
-import { hostPort } from '../../core/net/index.ts';
-import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
+import { BrokerConnector } from '../../core/net/mqtt/index.ts';
+import type { TlsConfig } from '../../core/tls/index.ts';
 import type { ADMIN } from './operations.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -46,22 +46,10 @@ export function adminAccount(siteKey: string): { username: string; password: str
 }
 
 /** Runs `work` with a client for every online broker. Rejects with UNREACHABLE if there is none, or one disconnects. */
-export async function withBrokers<T>(
-  { siteKey, brokers, tls }: AccountSite,
-  work: (clients: MqttClient[]) => Promise<T>,
-): Promise<T> {
-  const options = { ...adminAccount(siteKey), connectTimeout: CONNECT_TIMEOUT_MS, reconnectPeriod: 0, keepalive: 10 };
-  const results = await Promise.allSettled(
-    brokers.map(async ({ host, port }) =>
-      (await mqtt.connectAsync(brokerUrlFor(tls, `mqtt://${hostPort(host, port)}`), { ...options }, false)).on(
-        'error',
-        () => {},
-      ),
-    ),
-  );
-  const clients = results.flatMap((result) =>
-    result.status === 'fulfilled' && result.value.connected ? [result.value] : [],
-  );
+export async function withBrokers<T>(site: AccountSite, work: (clients: MqttClient[]) => Promise<T>): Promise<T> {
+  const login = { ...adminAccount(site.siteKey), connectTimeout: CONNECT_TIMEOUT_MS, keepalive: 10 };
+  const accepted = await new BrokerConnector(site).connectAll(login).catch(() => []);
+  const clients = accepted.filter(({ connected }) => connected);
   if (clients.length === 0) throw new LatticeError('UNREACHABLE', 'The gateway cannot reach a broker.');
   const disconnected = new Promise<never>((_resolve, reject) => {
     for (const client of clients)

@@ -3,11 +3,11 @@ import type { MqttClient } from 'mqtt';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { connectBroker } from '../../core/net/mqtt/index.ts';
+import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../core/protocol/index.ts';
 import { type ListedSwitch, SWITCHES_TOPIC } from '../../core/protocol/switch-list.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
-import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
+import type { TlsConfig } from '../../core/tls/index.ts';
 import { adminAccount } from '../admin/accounts.ts';
 import { decryptDestinations, sendTo } from '../alerts/channels/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
@@ -132,14 +132,13 @@ export class MeshEffects implements Effects {
   }
 
   #connect(url: string): MqttClient {
-    const { tls, keys, clock, onReport } = this.#options;
-    const client = connectBroker(brokerUrlFor(tls, url), {
+    const { keys, clock, onReport } = this.#options;
+    const client = new BrokerConnector(this.#options).connect(url, {
       ...adminAccount(keys.siteKey),
       clientId: `automations-${randomUUID()}`,
       protocolVersion: 5,
       keepalive: EXPIRY_S,
       connectTimeout: 3_000,
-      reconnectPeriod: 0,
       queueQoSZero: false,
     });
     client.setMaxListeners(0);

@@ -1,8 +1,8 @@
 import type { MqttClient } from 'mqtt';
-import { connectBroker } from '../../core/net/mqtt/index.ts';
+import { BrokerConnector, type FailoverConnection } from '../../core/net/mqtt/index.ts';
 import { meshTopic, type TopicKind } from '../../core/protocol/index.ts';
-import { type Clock, type Timer, waitAtMost } from '../../core/time/index.ts';
-import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
+import { type Clock, waitAtMost } from '../../core/time/index.ts';
+import type { TlsConfig } from '../../core/tls/index.ts';
 
 const RETRY_MS = 1_000;
 const KEEPALIVE_S = 5;
@@ -33,43 +33,42 @@ export class BrokerLink {
   inFlight = 0;
   readonly #options: LinkOptions;
   #client: MqttClient | undefined;
-  #retry: Timer | undefined;
+  #connection: FailoverConnection | undefined;
 
   constructor(options: LinkOptions) {
     this.#options = options;
   }
 
-  connect(attempt = 0): void {
-    const { brokers, tls, clock, username, password, onUp, onDown, onMessage } = this.#options;
-    const client = connectBroker(brokerUrlFor(tls, brokers[attempt % brokers.length] as string), {
-      username,
-      password,
-      clientId: '',
-      keepalive: KEEPALIVE_S,
-      connectTimeout: 3_000,
-      reconnectPeriod: 0,
-      will: { topic: this.#topic('availability'), payload: Buffer.from('offline'), qos: 1, retain: true },
+  connect(): void {
+    const { clock, username, password } = this.#options;
+    const will = { topic: this.#topic('availability'), payload: Buffer.from('offline'), qos: 1, retain: true } as const;
+    this.#connection = new BrokerConnector(this.#options).keepConnected({
+      clock,
+      retryMs: RETRY_MS,
+      prefersFirst: true,
+      login: () => ({ username, password, clientId: '', keepalive: KEEPALIVE_S, connectTimeout: 3_000, will }),
+      onClient: (client) => this.#use(client),
     });
-    let [next, fault] = [attempt + 1, 'the connection was closed'];
+  }
+
+  #use(client: MqttClient): void {
+    const { onUp, onDown, onMessage } = this.#options;
+    let fault = 'the connection was closed';
     [this.#client, this.inFlight] = [client, 0];
     client.once('connect', () => {
       if (this.#client !== client) return;
-      [next, this.fault] = [0, undefined];
+      this.fault = undefined;
       client.subscribe([this.#topic('cmd'), this.#topic('availability')], () => {});
       onUp();
     });
     client.on('message', (topic, payload, { retain }) => {
       if (!retain && this.#client === client) onMessage(topic.endsWith('/cmd') ? 'cmd' : 'availability', payload);
     });
-    client.on('error', ({ message }) => {
-      fault = message;
-      client.stream.destroy();
-    });
+    client.on('error', ({ message }) => (fault = message));
     client.once('close', () => {
       client.end(true);
       if (this.#client !== client) return;
       [this.#client, this.fault] = [undefined, fault];
-      this.#retry = clock.setTimer(RETRY_MS, () => this.connect(next));
       onDown();
     });
   }
@@ -88,7 +87,7 @@ export class BrokerLink {
   async close(isQuiet: boolean): Promise<void> {
     const client = this.#client;
     this.#client = undefined;
-    this.#retry?.cancel();
+    this.#connection?.release();
     if (isQuiet && client?.connected)
       await waitAtMost(this.#options.clock, CLOSE_TIMEOUT_MS, client.endAsync()).catch(() => {});
     client?.stream.destroy();

@@ -1,17 +1,15 @@
 import type { MqttClient } from 'mqtt';
 import { messageOf } from '../../../core/errors/index.ts';
-import { hostPort } from '../../../core/net/index.ts';
-import { connectBroker, readPublishes } from '../../../core/net/mqtt/index.ts';
+import { BrokerConnector, readPublishes } from '../../../core/net/mqtt/index.ts';
 import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
+import type { TlsConfig } from '../../../core/tls/index.ts';
 
 /** Subscribed at QoS 0: the next message replaces a lost one, and history is in the store. */
 const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'deadletter', 'removed'];
 /** These topics carry every reading, so the console subscribes to them only while it is in use. */
 const READING_KINDS: readonly TopicKind[] = ['state', 'decoded'];
 const RECONNECT_MS = 2_000;
-const CONNECT_TIMEOUT_MS = 5_000;
 const KEEPALIVE_S = 15;
 const SUBSCRIBE_RETRY_MS = 5_000;
 
@@ -52,18 +50,20 @@ export class BrokerFeed {
 
   start(): void {
     for (const { id, host, port } of this.#options.brokers) {
-      const client = connectBroker(brokerUrlFor(this.#options.tls, `mqtt://${hostPort(host, port)}`), {
-        protocolVersion: 4,
-        username: 'console',
-        password: this.#options.password,
-        clean: true,
-        // Disables automatic resubscription, since only the active connection may subscribe.
-        resubscribe: false,
-        reconnectPeriod: RECONNECT_MS,
-        connectTimeout: CONNECT_TIMEOUT_MS,
-        keepalive: KEEPALIVE_S,
-        manualConnect: true,
-      });
+      const client = new BrokerConnector(this.#options).connect(
+        { host, port },
+        {
+          protocolVersion: 4,
+          username: 'console',
+          password: this.#options.password,
+          clean: true,
+          // Disables automatic resubscription, since only the active connection may subscribe.
+          resubscribe: false,
+          reconnectPeriod: RECONNECT_MS,
+          keepalive: KEEPALIVE_S,
+          manualConnect: true,
+        },
+      );
       const line: Line = { id, client, up: undefined };
       readPublishes(client, {
         take: (topic, payload, isRetained) => {

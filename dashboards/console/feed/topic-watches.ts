@@ -10,7 +10,7 @@ import {
   inputsSchema,
   withRules,
 } from '../../../core/inputs/index.ts';
-import { connectBroker } from '../../../core/net/mqtt/index.ts';
+import { BrokerConnector, type BrokerConnectorOptions, type FailoverConnection } from '../../../core/net/mqtt/index.ts';
 import { INPUTS } from '../../../core/operations/inputs.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import { parseMeshTopic } from '../../../core/protocol/index.ts';
@@ -41,9 +41,7 @@ export interface TopicsView {
   message?: TopicMessage | undefined;
 }
 
-export interface TopicWatchesOptions {
-  /** The brokers' URLs. */
-  brokers: readonly string[];
+export interface TopicWatchesOptions extends BrokerConnectorOptions {
   password: string;
   gateways: Pick<GatewayClient, 'read'>;
   clock: Clock;
@@ -122,36 +120,26 @@ class Watch {
   isSampled = false;
   isConnected = false;
   refusal: string | undefined;
-  readonly #options: TopicWatchesOptions;
-  #client: MqttClient | undefined;
-  #retry: Timer | undefined;
-  #attempts = 0;
+  readonly #connection: FailoverConnection;
 
   constructor(options: TopicWatchesOptions, viewer: Viewer, filter: string) {
-    this.#options = options;
-    this.#connect(viewer, filter);
+    const { password, clock } = options;
+    const login = { username: 'console', password, protocolVersion: 5, keepalive: 15 } as const;
+    this.#connection = new BrokerConnector(options).keepConnected({
+      clock,
+      retryMs: RECONNECT_MS,
+      login: () => ({ ...login, clientId: viewerClientId(viewer, randomUUID()) }),
+      onClient: (client) => this.#use(client, filter, clock),
+    });
   }
 
   stop(): void {
-    this.#retry?.cancel();
-    this.#client?.removeAllListeners('close').removeAllListeners('message').end(true);
+    this.#connection.release()?.removeAllListeners('message').end(true);
   }
 
-  #connect(viewer: Viewer, filter: string): void {
-    const { brokers, password, clock } = this.#options;
-    const client = connectBroker(brokers[this.#attempts % brokers.length] as string, {
-      username: 'console',
-      password,
-      clientId: viewerClientId(viewer, randomUUID()),
-      protocolVersion: 5,
-      reconnectPeriod: 0,
-      connectTimeout: 5_000,
-      keepalive: 15,
-    });
-    this.#client = client;
-    const resumeIn = (delayMs: number): void => {
-      this.stop();
-      this.#retry = clock.setTimer(delayMs, () => this.#connect(viewer, filter));
+  #use(client: MqttClient, filter: string, clock: Clock): void {
+    const onClose = (): void => {
+      this.isConnected = false;
     };
     let used = { sinceMs: clock.monotonicMs(), messages: 0, bytes: 0 };
     client.on('message', (topic, payload, { retain }) => {
@@ -161,7 +149,8 @@ class Watch {
       used.bytes += payload.length;
       if (++used.messages < BUDGET.messages && used.bytes < BUDGET.bytes) return;
       this.isSampled = true;
-      resumeIn(used.sinceMs + BUDGET.windowMs - nowMs);
+      client.removeAllListeners('message').off('close', onClose);
+      this.#connection.pause(used.sinceMs + BUDGET.windowMs - nowMs);
     });
     client.on('connect', () => {
       this.isConnected = true;
@@ -170,12 +159,6 @@ class Watch {
         this.refusal = error && client.connected ? messageOf(error) : undefined;
       });
     });
-    // Errors are handled by the 'close' event that follows them.
-    client.on('error', () => {});
-    client.on('close', () => {
-      this.isConnected = false;
-      this.#attempts++;
-      resumeIn(RECONNECT_MS);
-    });
+    client.on('close', onClose);
   }
 }

@@ -1,12 +1,13 @@
 import type { IClientOptions, MqttClient } from 'mqtt';
 import type { Logger } from 'pino';
+import { asBuffer } from '../../../core/bytes/index.ts';
 import { type ConnectionEnd, connectError, isTurnedAway, Roaming } from '../../../core/device/link/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { connectBroker, type LocalFeed, localFeedOf, readPublishes } from '../../../core/net/mqtt/index.ts';
+import { BrokerConnector, type LocalFeed, localFeedOf, readPublishes } from '../../../core/net/mqtt/index.ts';
 import { BROKERS_TOPIC } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
+import type { TlsConfig } from '../../../core/tls/index.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** Limit on messages that are waiting for a disk sync. */
@@ -112,11 +113,12 @@ export class MeshClient {
       throw new LatticeError('UNREACHABLE', 'The broker is unreachable.');
     if (this.#unacknowledged.size >= UNACKNOWLEDGED_MAX)
       throw new LatticeError('UNREACHABLE', 'The broker is too slow.');
+    const body = typeof payload === 'string' ? payload : asBuffer(payload);
     // MQTT.js never settles publishes that are in flight when the connection breaks.
     const lost = Promise.withResolvers<never>();
     this.#unacknowledged.add(lost.reject);
     try {
-      await Promise.race([client.publishAsync(topic, asPayload(payload), options), lost.promise]);
+      await Promise.race([client.publishAsync(topic, body, options), lost.promise]);
     } finally {
       this.#unacknowledged.delete(lost.reject);
     }
@@ -145,10 +147,7 @@ export class MeshClient {
   #connection(broker: string): Promise<ConnectionEnd> {
     const log = this.#options.log.child({ broker });
     return new Promise((resolve) => {
-      const client = connectBroker(brokerUrlFor(this.#options.tls, broker), {
-        ...this.#clientOptions(),
-        manualConnect: true,
-      });
+      const client = new BrokerConnector(this.#options).connect(broker, this.#clientOptions());
       this.#client = client;
       this.#hasFault = false;
       let end: ConnectionEnd = 'failed';
@@ -209,7 +208,7 @@ export class MeshClient {
       protocolVersion: 4,
       keepalive: KEEPALIVE_S,
       connectTimeout: CONNECT_TIMEOUT_MS,
-      reconnectPeriod: 0,
+      manualConnect: true,
       // Does not queue QoS 0 messages during an outage: they would be stale, and they are never readings.
       queueQoSZero: false,
       resubscribe: false,
@@ -227,9 +226,4 @@ export class MeshClient {
       'failed to buffer messages; the broker will redeliver them',
     );
   }
-}
-
-function asPayload(payload: string | Uint8Array): string | Buffer {
-  if (typeof payload === 'string') return payload;
-  return Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
 }
