@@ -1,5 +1,5 @@
-import { Command } from 'commander';
 import { VERSION } from '../core/version.ts';
+import { Command } from './arguments/lattice-command.ts';
 import { addAlertCommands } from './commands/alert/command.ts';
 import { addArtifactCommands } from './commands/artifact/command.ts';
 import { addAuditCommands } from './commands/audit/command.ts';
@@ -73,7 +73,7 @@ export function createProgram(entry: string): Command {
     .description('An IoT sensor mesh: federated MQTT brokers, edge gateways and a time-series store for Grafana.')
     .version(VERSION)
     .showHelpAfterError('See --help.')
-    .addHelpText('after', HELP);
+    .details(HELP);
 
   program.commandsGroup('Everyday:');
   addUpCommand(program, entry);

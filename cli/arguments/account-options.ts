@@ -1,10 +1,6 @@
-import { type Command, Option } from 'commander';
-import { dataOption, jsonOption } from '../../core/command/options.ts';
-
-export function define(parent: Command, usage: string, description: string, help: string): Command {
-  const command = parent.command(usage).description(description);
-  return command.addOption(dataOption()).addOption(jsonOption()).addHelpText('after', `\n${help}`);
-}
+import { Option } from 'commander';
+import { meshOptions } from '../../core/command/options.ts';
+import type { Command } from './lattice-command.ts';
 
 export const yesOption = (): Option => new Option('--yes', 'do not ask for confirmation').default(false);
 
@@ -28,7 +24,9 @@ Examples:
 ${prefix}
 ${prefix} --publish 'tele/%u/#' --subscribe 'cmnd/%u/#'
 ${prefix} --revoke 'cmnd/%u/#'`;
-  return withGrants(define(parent, 'acl <name>', `show or change the topics that a ${parent.name()} may use`, help))
+  return withGrants(meshOptions(parent.command('acl <name>')))
+    .description(`show or change the topics that a ${parent.name()} may use`)
+    .details(`\n${help}`)
     .option('--revoke <filter>', 'remove the entries with this filter (repeatable)', collect)
     .option('--clear', 'remove all entries before adding any', false);
 }

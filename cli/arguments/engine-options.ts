@@ -1,5 +1,6 @@
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { STORE_DRIVERS } from '../../server/engines/options.ts';
+import type { Command } from './lattice-command.ts';
 
 export function engineOptions(command: Command): Command {
   return command

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { Command } from './lattice-command.ts';
 
 const gather = (value: string, earlier: string[] = []): string[] => [...earlier, value];
 

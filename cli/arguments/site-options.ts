@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
 import { dataOption, jsonOption } from '../../core/command/options.ts';
+import type { Command } from './lattice-command.ts';
 
 export function siteOptions(command: Command): Command {
   return command

@@ -1,11 +1,11 @@
-import type { Command } from 'commander';
-import { configOption, run } from '../../core/command/options.ts';
+import { configOption } from '../../core/command/options.ts';
+import type { Command } from '../arguments/lattice-command.ts';
 
 export function addBrokerCommand(program: Command): void {
   program
     .command('broker')
     .description('run one broker')
     .addOption(configOption())
-    .addHelpText('after', '\nExample:\n  $ lattice broker --config .lattice/config/broker-1.yaml')
-    .action(run(async ({ config }) => (await import('../../broker/index.ts')).runBroker(config)));
+    .details('\nExample:\n  $ lattice broker --config .lattice/config/broker-1.yaml')
+    .run(async ({ config }) => (await import('../../broker/index.ts')).runBroker(config));
 }

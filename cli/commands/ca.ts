@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
-import { dataOption, jsonOption, run } from '../../core/command/options.ts';
+import { dataOption, jsonOption } from '../../core/command/options.ts';
 import { EXIT, LatticeError } from '../../core/errors/index.ts';
+import type { Command } from '../arguments/lattice-command.ts';
 
 export function addCaCommands(program: Command): void {
   program
@@ -12,15 +12,12 @@ export function addCaCommands(program: Command): void {
     .description('print the root certificate as PEM, for TLS clients')
     .addOption(dataOption())
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Examples:
   $ lattice ca export > ca.pem
   $ mosquitto_sub -h 192.168.1.10 -p 8883 --cafile ca.pem -u reader -P PASSWORD -t '#'
-  $ curl --cacert ca.pem https://192.168.1.10:8086/ping`,
-    )
-    .action(run(exportCa));
+  $ curl --cacert ca.pem https://192.168.1.10:8086/ping`)
+    .run(exportCa);
 }
 
 async function exportCa({ data, json }: { data: string; json: boolean }): Promise<number> {

@@ -1,9 +1,11 @@
-import { Argument, type Command } from 'commander';
+import type { Command as Commander } from 'commander';
+import { Argument } from 'commander';
+import type { Command } from '../arguments/lattice-command.ts';
 
 /** A command path, optionally ending in a flag that takes a value, and the words that can follow it. */
 type Context = [path: string, words: string];
 
-function contexts(command: Command, path: string): Context[] {
+function contexts(command: Commander, path: string): Context[] {
   const help = command.createHelp();
   const children = help.visibleCommands(command);
   // Commander has no public accessor for the default subcommand, whose flags also work on its parent.
@@ -72,7 +74,7 @@ export function addCompletionCommand(program: Command): void {
     .command('completion')
     .description('print a shell completion script')
     .addArgument(new Argument('<shell>', 'target shell').choices(Object.keys(SCRIPTS)))
-    .addHelpText('after', '\nExamples:\n  $ eval "$(lattice completion bash)"\n  $ lattice completion fish | source')
+    .details('\nExamples:\n  $ eval "$(lattice completion bash)"\n  $ lattice completion fish | source')
     .action((shell: keyof typeof SCRIPTS) => {
       process.stdout.write(`${SCRIPTS[shell](contexts(program, 'lattice'))}\n`);
     });

@@ -1,11 +1,11 @@
-import type { Command } from 'commander';
-import { configOption, run } from '../../core/command/options.ts';
+import { configOption } from '../../core/command/options.ts';
+import type { Command } from '../arguments/lattice-command.ts';
 
 export function addConsoleCommand(program: Command): void {
   program
     .command('console')
     .description('run the web console')
     .addOption(configOption())
-    .addHelpText('after', '\nExample:\n  $ lattice console --config .lattice/config/console.yaml')
-    .action(run(async ({ config }) => (await import('../../dashboards/index.ts')).runConsole(config)));
+    .details('\nExample:\n  $ lattice console --config .lattice/config/console.yaml')
+    .run(async ({ config }) => (await import('../../dashboards/index.ts')).runConsole(config));
 }

@@ -1,9 +1,10 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { dataOption, jsonOption, run, whole } from '../../core/command/options.ts';
+import { InvalidArgumentError, Option } from 'commander';
+import { dataOption, jsonOption, whole } from '../../core/command/options.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
 import { durationMs } from '../arguments/duration.ts';
+import type { Command } from '../arguments/lattice-command.ts';
 import { isContext } from '../clients/contexts.ts';
 import type { Audited } from './device/lock-out.ts';
 
@@ -65,9 +66,7 @@ export function addFlashCommand(program: Command, audited: Audited): void {
     .option('--yes', 'skip confirmation if the target is a regular file', false)
     .addOption(dataOption())
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 The card holds the shim, Node.js and device credentials, so the first boot needs no network. That boot removes the
 secrets from the boot partition. A partly written card does not boot; --verify detects it (exit code 5). Mounted,
 system, virtual, empty, internal and oversized disks are refused (exit code 4). If a Pi does not join, read
@@ -83,33 +82,30 @@ Examples:
   $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name cellar --modbus 'meter=rtu:///dev/ttyUSB0?unit=1&baud=9600' --map sdm120
   $ sudo lattice flash --verify /dev/sdb
   $ sudo lattice flash --reprovision /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883
-  $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883 --reprovision`,
-    )
-    .action(
-      run(async (options, image, target) => {
-        const flashing = await import('../../firmware-shim/flash/flash.ts');
-        if (options.verify) {
-          if (image === undefined || target !== undefined)
-            throw new LatticeError('USAGE', '--verify takes only the target.');
-          return flashing.verify(image, options);
-        }
-        const isWithoutImage = options.reprovision && image !== undefined && target === undefined;
-        if (target === undefined && !isWithoutImage) {
-          const found = await flashing.candidatesFor(options);
-          throw new LatticeError('USAGE', `Specify an image and a target. Available targets: ${found}.`);
-        }
-        if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
-        const { lockOut } = await import('./device/lock-out.ts');
-        const all: FlashOptions = {
-          ...options,
-          ...(isContext(options.data) && {
-            remoteKeys: (await import('../clients/site-keys.ts')).siteKeysOf(options.data),
-          }),
-          checkNames: async (names) =>
-            (await import('../clients/account-admin.ts')).AccountAdmin.assertDeviceNames(options.data, names),
-          lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
-        };
-        return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);
-      }),
-    );
+  $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --broker mqtt://192.168.1.10:1883 --reprovision`)
+    .run(async (options, image, target) => {
+      const flashing = await import('../../firmware-shim/flash/flash.ts');
+      if (options.verify) {
+        if (image === undefined || target !== undefined)
+          throw new LatticeError('USAGE', '--verify takes only the target.');
+        return flashing.verify(image, options);
+      }
+      const isWithoutImage = options.reprovision && image !== undefined && target === undefined;
+      if (target === undefined && !isWithoutImage) {
+        const found = await flashing.candidatesFor(options);
+        throw new LatticeError('USAGE', `Specify an image and a target. Available targets: ${found}.`);
+      }
+      if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
+      const { lockOut } = await import('./device/lock-out.ts');
+      const all: FlashOptions = {
+        ...options,
+        ...(isContext(options.data) && {
+          remoteKeys: (await import('../clients/site-keys.ts')).siteKeysOf(options.data),
+        }),
+        checkNames: async (names) =>
+          (await import('../clients/account-admin.ts')).AccountAdmin.assertDeviceNames(options.data, names),
+        lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
+      };
+      return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);
+    });
 }

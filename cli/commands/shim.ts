@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
-import type { Command } from 'commander';
-import { jsonOption, run } from '../../core/command/options.ts';
+import { jsonOption } from '../../core/command/options.ts';
 import { EXIT } from '../../core/errors/index.ts';
+import type { Command } from '../arguments/lattice-command.ts';
 
 export function addShimCommand(program: Command): void {
   program
@@ -12,23 +12,18 @@ export function addShimCommand(program: Command): void {
     .option('--once', 'print one reading and exit', false)
     .option('--bundle <file>', 'bundle the shim into one file for `lattice artifact put` and exit')
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Examples:
   $ lattice shim --once
   $ lattice shim --config .lattice/config/shim.yaml
-  $ lattice shim --bundle shim.mjs`,
-    )
-    .action(
-      run(async ({ config, sysfsRoot, once, json, bundle }) => {
-        if (bundle !== undefined) {
-          const { bundleShim } = await import('../../firmware-shim/flash/shim-bundle.ts');
-          await writeFile(bundle, await bundleShim());
-          return EXIT.ok;
-        }
-        const { runShim } = await import('../../firmware-shim/index.ts');
-        return runShim({ configFile: config, sysfsRoot, once, json });
-      }),
-    );
+  $ lattice shim --bundle shim.mjs`)
+    .run(async ({ config, sysfsRoot, once, json, bundle }) => {
+      if (bundle !== undefined) {
+        const { bundleShim } = await import('../../firmware-shim/flash/shim-bundle.ts');
+        await writeFile(bundle, await bundleShim());
+        return EXIT.ok;
+      }
+      const { runShim } = await import('../../firmware-shim/index.ts');
+      return runShim({ configFile: config, sysfsRoot, once, json });
+    });
 }

@@ -22,7 +22,8 @@ export const factor =
 
 export const dataOption = (): Option => new Option('--data <dir>', 'data folder of the mesh').default('.lattice');
 export const jsonOption = (): Option => new Option('--json', 'machine-readable output').default(false);
-export const meshOptions = (command: Command): Command => command.addOption(dataOption()).addOption(jsonOption());
+export const meshOptions = <C extends Command>(command: C): C =>
+  command.addOption(dataOption()).addOption(jsonOption());
 export const encryptionOption = (): Option =>
   new Option(
     '--encryption-key-file <file>',
@@ -31,7 +32,7 @@ export const encryptionOption = (): Option =>
 export const configOption = (): Option => new Option('--config <file>', 'YAML configuration').makeOptionMandatory();
 
 /** Options for commands that connect to one broker. */
-export function connectionOptions(command: Command): Command {
+export function connectionOptions<C extends Command>(command: C): C {
   return command
     .addOption(dataOption())
     .option('--broker <url>', "broker URL, such as mqtt://127.0.0.1:1884 (default: the mesh's first broker)")

@@ -1,6 +1,7 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { InvalidArgumentError, Option } from 'commander';
+import { meshOptions, whole } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { destinationOptions } from './destination-options.ts';
 import { addHeartbeatCommands } from './heartbeat-command.ts';
 
@@ -76,60 +77,54 @@ export function addAlertCommands(program: Command): void {
   const alert = program
     .command('alert')
     .description('notify people about thresholds, silent devices and mesh faults')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Examples:
   $ lattice alert add freezer --when 'any temperature > -15' --for 5m --webhook https://ntfy.sh/my-topic
   $ lattice alert test freezer
-  $ lattice alert list`,
-    );
+  $ lattice alert list`);
   const ruleCommand = (name: string, description: string): Command =>
     meshOptions(alert.command(name)).description(description).argument('<name>', 'name of the rule');
   const add = ruleCommand('add', 'add an alert rule').requiredOption('--when <condition>', 'the condition; see below');
   ruleOptions(add).option('--replace', 'replace the rule of this name, if there is one', false);
   destinationOptions(add)
-    .addHelpText('after', ADD_HELP)
-    .action(run(async (options, name) => (await load()).addRule({ ...options, name })));
+    .details(ADD_HELP)
+    .run(async (options, name) => (await load()).addRule({ ...options, name }));
   const edit = ruleCommand('edit', "change some of a rule's settings").option(
     '--when <condition>',
     'see `lattice alert add --help`',
   );
   ruleOptions(edit).option('--remove-destination <label>', 'as `lattice alert list` shows it; repeatable', gather);
   destinationOptions(edit)
-    .addHelpText('after', EDIT_HELP)
-    .action(run(async (options, name) => (await load()).editRule({ ...options, name })));
+    .details(EDIT_HELP)
+    .run(async (options, name) => (await load()).editRule({ ...options, name }));
   meshOptions(alert.command('list'))
     .description('show rules, and pending and firing alerts')
-    .addHelpText('after', '\nExamples:\n  $ lattice alert list\n  $ lattice alert list --json')
-    .action(run(async (options) => (await load()).listRules(options)));
+    .details('\nExamples:\n  $ lattice alert list\n  $ lattice alert list --json')
+    .run(async (options) => (await load()).listRules(options));
   ruleCommand('test', "send a test notification to a rule's destinations")
-    .addHelpText('after', '\nExit code 1 if a destination fails.\n\nExample:\n  $ lattice alert test freezer')
-    .action(run(async (options, name) => (await load()).testRule({ ...options, name })));
+    .details('\nExit code 1 if a destination fails.\n\nExample:\n  $ lattice alert test freezer')
+    .run(async (options, name) => (await load()).testRule({ ...options, name }));
   ruleCommand('silence', "pause a rule's notifications")
     .addOption(new Option('--for <duration>', 'how long').argParser(durationOf).default(3_600_000, '1h'))
     .option('--device <pattern>', 'only these devices or nodes (default: all)')
     .option('--reason <text>', 'shown with the silence')
     .addOption(new Option('--end', "end the rule's silences now").conflicts(['for', 'device', 'reason']))
-    .addHelpText(
-      'after',
-      `
+    .details(`
 An alert that starts during the silence and is still firing at its end notifies then.
 
 Examples:
   $ lattice alert silence freezer --for 2h --device freezer-2 --reason defrosting
-  $ lattice alert silence freezer --end`,
-    )
-    .action(run(async (options, name) => (await load()).silenceRule({ ...options, name })));
+  $ lattice alert silence freezer --end`)
+    .run(async (options, name) => (await load()).silenceRule({ ...options, name }));
   ruleCommand('remove', 'remove a rule and end its alerts')
-    .addHelpText('after', '\nExample:\n  $ lattice alert remove freezer')
-    .action(run(async (options, name) => (await load()).removeRule({ ...options, name })));
+    .details('\nExample:\n  $ lattice alert remove freezer')
+    .run(async (options, name) => (await load()).removeRule({ ...options, name }));
   meshOptions(alert.command('history'))
     .description('show recent firings and recoveries, newest first')
     .argument('[name]', 'only this rule')
     .option('--device <pattern>', 'only these devices')
     .option('--limit <n>', 'number of events', whole(1, 1_000), 50)
-    .addHelpText('after', '\nExamples:\n  $ lattice alert history\n  $ lattice alert history freezer --limit 10 --json')
-    .action(run(async (options, name) => (await load()).showHistory({ ...options, name })));
+    .details('\nExamples:\n  $ lattice alert history\n  $ lattice alert history freezer --limit 10 --json')
+    .run(async (options, name) => (await load()).showHistory({ ...options, name }));
   addHeartbeatCommands(alert, durationOf);
 }

@@ -1,5 +1,6 @@
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { WEBHOOK_FORMATS, WEBHOOK_SERVICES } from '../../../core/webhooks/index.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
 
@@ -18,5 +19,5 @@ export function destinationOptions(command: Command): Command {
     )
     .option('--smtp-ca <file>', "trust this CA, or the mail server's own certificate (PEM)")
     .option('--from <address>', 'sender of e-mails (default: the login if it is an address, else the first recipient)')
-    .addHelpText('after', HELP);
+    .details(HELP);
 }

@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const load = () => import('./heartbeat.ts');
 
@@ -7,11 +7,11 @@ export function addHeartbeatCommands(alert: Command, durationOf: (text: string) 
   const heartbeat = alert
     .command('heartbeat')
     .description('call a URL while readings are stored, so that a monitor notices a dead site')
-    .addHelpText('after', '\nExample:\n  $ lattice alert heartbeat set https://hc-ping.com/UUID');
+    .details('\nExample:\n  $ lattice alert heartbeat set https://hc-ping.com/UUID');
   const add = (name: string, description: string, ...examples: string[]): Command =>
     meshOptions(heartbeat.command(name, { isDefault: name === 'show' }))
       .description(description)
-      .addHelpText('after', `\nExamples:${examples.map((rest) => `\n  $ lattice alert heartbeat ${rest}`).join('')}`);
+      .details(`\nExamples:${examples.map((rest) => `\n  $ lattice alert heartbeat ${rest}`).join('')}`);
   add(
     'set',
     'set the heartbeat URL',
@@ -21,12 +21,10 @@ export function addHeartbeatCommands(alert: Command, durationOf: (text: string) 
     .argument('<url>', 'a ping URL of healthchecks.io, a push URL of Uptime Kuma, or any URL to GET')
     .option('--every <duration>', 'time between calls (default: 1m)', durationOf)
     .option('--idle <duration>', 'stop calling when no reading was stored for this long (default: 15m)', durationOf)
-    .action(run(async (options, url) => (await load()).setHeartbeat({ ...options, url })));
-  add('show', 'show the heartbeat and its last call', 'show').action(
-    run(async (options) => (await load()).showHeartbeat(options)),
+    .run(async (options, url) => (await load()).setHeartbeat({ ...options, url }));
+  add('show', 'show the heartbeat and its last call', 'show').run(async (options) =>
+    (await load()).showHeartbeat(options),
   );
-  add('test', 'call the heartbeat URL once', 'test').action(
-    run(async (options) => (await load()).testHeartbeat(options)),
-  );
-  add('remove', 'stop the heartbeat', 'remove').action(run(async (options) => (await load()).removeHeartbeat(options)));
+  add('test', 'call the heartbeat URL once', 'test').run(async (options) => (await load()).testHeartbeat(options));
+  add('remove', 'stop the heartbeat', 'remove').run(async (options) => (await load()).removeHeartbeat(options));
 }

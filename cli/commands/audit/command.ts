@@ -1,5 +1,5 @@
-import { type Command, Option } from 'commander';
-import { run } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { siteOptions } from '../../arguments/site-options.ts';
 
 const load = () => import('./audit.ts');
@@ -10,36 +10,29 @@ export function addAuditCommands(program: Command): void {
   siteOptions(audit.command('list'))
     .description('print the entries')
     .addOption(fileOption())
-    .addHelpText(
-      'after',
+    .details(
       '\n--json exports the log as NDJSON.\n\nExamples:\n  $ lattice audit list\n  $ lattice audit list --json > ledger.ndjson',
     )
-    .action(run(async (options) => (await load()).auditList(options)));
+    .run(async (options) => (await load()).auditList(options));
   siteOptions(audit.command('verify'))
     .description('verify the hash chain and signatures')
     .addOption(fileOption())
     .option('--root-key <hex>', 'root public key of the log (default: from the data folder)')
     .option('--head-hash <hex>', 'expected hash of the last entry; needed to detect truncation')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Exit code 1 if verification fails; the first bad entry is reported. --file works offline.
 
 Examples:
   $ lattice audit verify
-  $ lattice audit verify --file ledger.ndjson`,
-    )
-    .action(run(async (options) => (await load()).auditVerify(options)));
+  $ lattice audit verify --file ledger.ndjson`)
+    .run(async (options) => (await load()).auditVerify(options));
   siteOptions(audit.command('revoke <name>'))
     .description("revoke a gateway's or operator's signing key")
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Existing entries stay valid. A holder of the site key can enrol a new key. Remove a gateway from the cluster first:
 as leader it could not perform audited operations.
 
 Example:
-  $ lattice gateway remove gateway-3 && lattice audit revoke gateway-3`,
-    )
-    .action(run(async (options, name) => (await load()).auditRevoke({ ...options, name })));
+  $ lattice gateway remove gateway-3 && lattice audit revoke gateway-3`)
+    .run(async (options, name) => (await load()).auditRevoke({ ...options, name }));
 }

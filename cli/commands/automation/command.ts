@@ -1,6 +1,7 @@
-import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { Argument, InvalidArgumentError, Option } from 'commander';
+import { meshOptions, whole } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const load = () => import('./automations.ts');
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
@@ -53,7 +54,7 @@ export function addAutomationCommands(program: Command): void {
   const group = program
     .command('automation')
     .description('switch devices on readings and schedules')
-    .addHelpText('after', examples(FAN, 'automation list'));
+    .details(examples(FAN, 'automation list'));
   const named = (name: string, description: string): Command =>
     meshOptions(group.command(name)).description(description).argument('<name>', 'name of the automation');
   named('add', 'add an automation')
@@ -85,32 +86,32 @@ export function addAutomationCommands(program: Command): void {
     .option('--on-enter <action>', 'run when it turns on; repeatable', gather)
     .option('--on-leave <action>', 'run when it turns off; repeatable', gather)
     .option('--replace', 'replace the automation of this name, if there is one', false)
-    .addHelpText('after', ADD_HELP)
-    .action(run(async (options, name) => (await load()).add({ ...options, name })));
+    .details(ADD_HELP)
+    .run(async (options, name) => (await load()).add({ ...options, name }));
   meshOptions(group.command('list'))
     .description('show automations and the state of their switches')
-    .addHelpText('after', examples('automation list', 'automation list --json'))
-    .action(run(async (options) => (await load()).list(options)));
+    .details(examples('automation list', 'automation list --json'))
+    .run(async (options) => (await load()).list(options));
   named('test', 'show what an automation would do, without switching')
     .option('--value <metric=value>', 'assume this value, as in temperature=35 or power@solar=900; repeatable', gather)
     .addOption(new Option('--run <actions>', 'really run these actions').choices(['enter', 'leave']))
-    .addHelpText('after', examples('automation test fan --value temperature=35', 'automation test fan --run enter'))
-    .action(run(async (options, name) => (await load()).test({ ...options, name })));
+    .details(examples('automation test fan --value temperature=35', 'automation test fan --run enter'))
+    .run(async (options, name) => (await load()).test({ ...options, name }));
   for (const [verb, description] of [
     ['pause', 'pause an automation, and put its switch in the safe state'],
     ['resume', 'resume a paused or stopped automation, or end its lockout'],
     ['remove', 'remove an automation, and put its switch in the safe state'],
   ] as const) {
     named(verb, description)
-      .addHelpText('after', examples(`automation ${verb} fan`))
-      .action(run(async (options, name) => (await load()).change(verb, { ...options, name })));
+      .details(examples(`automation ${verb} fan`))
+      .run(async (options, name) => (await load()).change(verb, { ...options, name }));
   }
   meshOptions(group.command('history'))
     .description('show recent switching and faults, newest first')
     .argument('[name]', 'only this automation or switch')
     .option('--limit <n>', 'number of events', whole(1, 1_000), 50)
-    .addHelpText('after', examples('automation history', 'automation history fan --limit 10 --json'))
-    .action(run(async (options, name) => (await load()).history({ ...options, name })));
+    .details(examples('automation history', 'automation history fan --limit 10 --json'))
+    .run(async (options, name) => (await load()).history({ ...options, name }));
 }
 
 export function addSwitchCommand(device: Command): void {
@@ -119,11 +120,8 @@ export function addSwitchCommand(device: Command): void {
     .argument('<device>', 'DEVICE or DEVICE:OUTPUT')
     .addArgument(new Argument('<state>', '`auto` ends an override').choices(['on', 'off', 'auto']))
     .option('--for <duration>', 'how long (default: 1h if an automation drives the switch)', durationOf)
-    .addHelpText(
-      'after',
-      `
+    .details(`
 After --for, the automation takes over again; a switch without one is turned off. Exit code 1 if the device does not confirm.
-${examples('device switch plug-fan off --for 2h', 'device switch plug-fan auto', 'device switch strip:2 on')}`,
-    )
-    .action(run(async (options, name, state) => (await load()).switchDevice({ ...options, name, state })));
+${examples('device switch plug-fan off --for 2h', 'device switch plug-fan auto', 'device switch strip:2 on')}`)
+    .run(async (options, name, state) => (await load()).switchDevice({ ...options, name, state }));
 }

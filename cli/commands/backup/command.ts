@@ -1,5 +1,6 @@
-import { type Command, Option } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { meshOptions, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addBackupCommands(program: Command): void {
   meshOptions(program.command('backup <file>'))
@@ -14,9 +15,7 @@ export function addBackupCommands(program: Command): void {
         'encryptionKeyFile',
       ),
     )
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Covers readings, keys, accounts, the KV store, shadows, retained messages, artifacts and settings. The file holds the
 site key. From a login context, it is encrypted only with --encryption-key-file. Exit code 1 if the file was written
 but lacks something; a warning says what.
@@ -25,9 +24,8 @@ Examples:
   $ lattice backup site.backup
   $ lattice backup site.backup --encryption-key-file backup.key
 
-To back up on a schedule, see \`lattice backups --help\`.`,
-    )
-    .action(run(async (options, file) => (await import('./backup.ts')).backup(file, options)));
+To back up on a schedule, see \`lattice backups --help\`.`)
+    .run(async (options, file) => (await import('./backup.ts')).backup(file, options));
   meshOptions(program.command('backups'))
     .description('show or change scheduled backups')
     .option(
@@ -37,31 +35,25 @@ To back up on a schedule, see \`lattice backups --help\`.`,
     .option('--folder <dir>', 'where to write them (default: backups in the data folder)')
     .option('--keep <n>', 'how many to keep (default: 7)', whole(1, 1_000))
     .option('--node <name>', 'the node that has the folder (default: this one, or the first that responds)')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Omitted options keep their value. The first backup in a folder starts at once, and a missed one is made up. Without
 options, the exit code is 1 if backups are failing or overdue, as it is for \`lattice status\`.
 
 Examples:
   $ lattice backups --schedule daily --folder /mnt/usb/lattice --keep 14
   $ lattice backups
-  $ lattice backups --schedule off`,
-    )
-    .action(run(async (options) => (await import('./schedule.ts')).backups(options)));
+  $ lattice backups --schedule off`)
+    .run(async (options) => (await import('./schedule.ts')).backups(options));
   meshOptions(program.command('restore <file>'))
     .description('restore a backup into an empty data folder')
     .option('--dry-run', 'only verify the backup and list its contents', false)
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
     .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 A damaged backup changes nothing. A site of several nodes is restored as one node, which the others join again.
 
 Examples:
   $ lattice restore site.backup --dry-run
-  $ lattice restore site.backup --data /var/lib/lattice`,
-    )
-    .action(run(async (options, file) => (await import('./restore.ts')).restore(file, options)));
+  $ lattice restore site.backup --data /var/lib/lattice`)
+    .run(async (options, file) => (await import('./restore.ts')).restore(file, options));
 }

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { addDeleteCommands } from './delete-command.ts';
 import { addExportCommands } from './export-command.ts';
 
@@ -9,6 +9,6 @@ Examples:
 
 export function addDataCommands(program: Command): void {
   const data = program.command('data').description('export or delete stored readings, and show consumption');
-  addExportCommands(data.addHelpText('after', HELP));
+  addExportCommands(data.details(HELP));
   addDeleteCommands(data);
 }

@@ -1,6 +1,7 @@
-import { type Command, InvalidArgumentError } from 'commander';
-import { run } from '../../../core/command/options.ts';
-import { define, withPreview } from '../../arguments/account-options.ts';
+import { InvalidArgumentError } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
+import { withPreview } from '../../arguments/account-options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
 
 function number(text: string): number {
@@ -19,15 +20,15 @@ Examples:
   $ lattice data delete --device freezer --metric temperature --value -127
   $ lattice data delete --device 'bed-*' --metric humidity --below 0 --above 100 --dry-run
   $ lattice data delete --device freezer --from '2026-03-29 14:00' --to '2026-03-29 15:30' --yes`;
-  withPreview(selectionOptions(define(data, 'delete', 'delete readings or single values', help)))
+  withPreview(selectionOptions(meshOptions(data.command('delete'))))
+    .description('delete readings or single values')
+    .details(`\n${help}`)
     .option('--value <n>', 'only values equal to this', number)
     .option('--above <n>', 'only values above this; needs --metric', number)
     .option('--below <n>', 'only values below this; with --above, those outside the range', number)
-    .action(run(async (options) => (await import('./delete.ts')).dataDelete(options)));
-  define(
-    data,
-    'edits',
-    'list unfinished and recent deletions, renames and merges',
-    'Example:\n  $ lattice data edits',
-  ).action(run(async (options) => (await import('./delete.ts')).dataEdits(options)));
+    .run(async (options) => (await import('./delete.ts')).dataDelete(options));
+  meshOptions(data.command('edits'))
+    .description('list unfinished and recent deletions, renames and merges')
+    .details('\nExample:\n  $ lattice data edits')
+    .run(async (options) => (await import('./delete.ts')).dataEdits(options));
 }

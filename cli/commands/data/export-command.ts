@@ -1,6 +1,7 @@
-import { type Command, Option } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
 
 export const FORMATS = ['csv', 'ndjson', 'parquet', 'table'] as const;
@@ -19,9 +20,7 @@ export function addExportCommands(data: Command): void {
   exportOptions(data.command('export'), 'each reading', 'table with --every at a terminal; else csv')
     .option('--no-counter', 'give min, mean and max for counters too')
     .description('export readings as CSV, NDJSON or Parquet')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Writes one row for each value, device by device. --every gives each period's min, mean and max, or a counter's
 consumption, also where only rollups are left. It widens the range to whole periods. The mean is weighted by time,
 and coverage is the share of the period without gaps in the readings.
@@ -32,14 +31,11 @@ Examples:
   $ lattice data export --device 'cold-*' --metric temperature --from 2026-03 --to 2026-04 --output march.csv
   $ lattice data export --metric temperature --from 7d --every 1d
   $ lattice data export --from 7d --locale de --output woche.csv
-  $ lattice data export --output all.parquet`,
-    )
-    .action(run(async (options) => (await import('./export.ts')).exportData(options)));
+  $ lattice data export --output all.parquet`)
+    .run(async (options) => (await import('./export.ts')).exportData(options));
   exportOptions(data.command('consumption'), '1d', 'else table')
     .description("show counters' consumption, such as kWh per day")
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Resets, rollovers, wrong readings and new meters are taken into account, and named in the last column. Without --from,
 --to and --every, it shows the last 30 days.
 
@@ -50,7 +46,6 @@ ${TIMES_HELP}
 Examples:
   $ lattice data consumption
   $ lattice data consumption --device heater --metric energy --every 1mo
-  $ lattice data consumption --metric litres --counter --from yesterday --every 1h`,
-    )
-    .action(run(async (options) => (await import('./export.ts')).showConsumption(options)));
+  $ lattice data consumption --metric litres --counter --from yesterday --every 1h`)
+    .run(async (options) => (await import('./export.ts')).showConsumption(options));
 }

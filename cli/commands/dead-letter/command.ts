@@ -1,13 +1,11 @@
-import type { Command } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { meshOptions, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addDeadLetterCommands(program: Command): void {
   const letters = program
     .command('dead-letter')
     .description('list, replay or discard rejected readings')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Each gateway keeps the latest 64 MiB of rejections with the reason: invalid messages, and points that a store
 rejected. \`lattice status\` exits with 1 until they are replayed or discarded. \`replay\` decodes and writes them
 again, unchanged; correct a malformed payload or a field type conflict on the device, then \`discard\`.
@@ -15,13 +13,12 @@ again, unchanged; correct a malformed payload or a field type conflict on the de
 Examples:
   $ lattice dead-letter list
   $ lattice dead-letter replay gateway-1/17 gateway-1/18
-  $ lattice dead-letter replay --all`,
-    );
+  $ lattice dead-letter replay --all`);
   meshOptions(letters.command('list'))
     .description('list rejected messages and points with reasons, oldest first')
     .option('--limit <n>', 'maximum entries per gateway', whole(1, 1_000), 50)
-    .addHelpText('after', '\nExamples:\n  $ lattice dead-letter list\n  $ lattice dead-letter list --limit 1000 --json')
-    .action(run(async (options) => (await load()).listDeadLetters(options)));
+    .details('\nExamples:\n  $ lattice dead-letter list\n  $ lattice dead-letter list --limit 1000 --json')
+    .run(async (options) => (await load()).listDeadLetters(options));
   const acts = [
     ['replay', 'retry decoding and storing dead letters', 'Exit code 1 if any could not be stored.'],
     ['discard', 'delete dead letters', 'This cannot be undone.'],
@@ -30,11 +27,10 @@ Examples:
     meshOptions(letters.command(`${act} [ids...]`))
       .description(description)
       .option('--all', 'all dead letters on all gateways', false)
-      .addHelpText(
-        'after',
+      .details(
         `\nAn id is GATEWAY/NUMBER, as \`list\` shows it. ${more}\nRecorded in the audit log.\n\nExamples:\n  $ lattice dead-letter ${act} gateway-1/17\n  $ lattice dead-letter ${act} --all`,
       )
-      .action(run(async (options, ids) => (await load()).actOnDeadLetters(act, { ...options, ids })));
+      .run(async (options, ids) => (await load()).actOnDeadLetters(act, { ...options, ids }));
   }
 }
 

@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addDecodeCommand(program: Command): void {
   meshOptions(program.command('decode'))
@@ -8,9 +8,7 @@ export function addDecodeCommand(program: Command): void {
     .argument('<payload>', 'its payload; - reads standard input')
     .option('--account <name>', 'the device account that publishes it (default: an operator)')
     .option('--config <file>', "a gateway's YAML configuration (default: settings.yaml in the data folder)")
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Runs the gateway's decoders and your rules. It needs no running mesh and publishes nothing, so it knows
 neither the units and aliases that earlier messages declared nor the store's field count.
 Exit code 1 if the message is rejected or ignored.
@@ -18,7 +16,6 @@ Exit code 1 if the message is rejected or ignored.
 Examples:
   $ lattice decode mesh/v1/home/kitchen/state '{"temperature":21.5}'
   $ lattice decode tele/plug/SENSOR '{"ENERGY":{"Power":61,"Total":154.4}}' --json
-  $ lattice decode spBv1.0/plant/NBIRTH/edge - < birth.bin`,
-    )
-    .action(run(async (options, topic, payload) => (await import('./decode.ts')).decode(topic, payload, options)));
+  $ lattice decode spBv1.0/plant/NBIRTH/edge - < birth.bin`)
+    .run(async (options, topic, payload) => (await import('./decode.ts')).decode(topic, payload, options));
 }

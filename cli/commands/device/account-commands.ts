@@ -1,8 +1,9 @@
-import { type Command, Option } from 'commander';
-import { run, whole } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
-import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
+import { defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import type { Audited } from './lock-out.ts';
 import { hasPollOptions, withPolling } from './poll-options.ts';
 
@@ -17,13 +18,10 @@ function withCertificate(command: Command): Command {
 }
 
 export function addDeviceAccountCommands(device: Command, audited: Audited): void {
-  const add = withCertificate(
-    withGrants(
-      define(
-        device,
-        'add <name>',
-        'create MQTT credentials or an upload URL for a device, or poll it',
-        `Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
+  const add = withCertificate(withGrants(meshOptions(device.command('add <name>'))))
+    .description('create MQTT credentials or an upload URL for a device, or poll it')
+    .details(`
+Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
 A kind that sends HTTP requests (${HTTP_KIND_NAMES.join(', ')}) gets a URL instead.
 With --modbus or --poll, the site polls the device instead, and the command prints the first poll.
 
@@ -35,87 +33,69 @@ Examples:
   $ lattice device add logger --kind http
   $ lattice device add meter --modbus tcp://192.168.1.50:502/1 --map meter.yaml --every 10s
   $ lattice device add inverter --poll http://192.168.1.60/status --every 1m
-  $ lattice device add pump --publish 'plant/pump/#' --subscribe 'plant/commands/#'`,
-      ),
-    ),
-  ).addOption(
-    new Option(
-      '--kind <firmware>',
-      "grant the firmware's topics and print its settings (default: Lattice's topics)",
-    ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES]),
+  $ lattice device add pump --publish 'plant/pump/#' --subscribe 'plant/commands/#'`)
+    .addOption(
+      new Option(
+        '--kind <firmware>',
+        "grant the firmware's topics and print its settings (default: Lattice's topics)",
+      ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES]),
+    );
+  withPolling(add).run(async (options, name) => {
+    if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('add', name, options, audited);
+    return (await import('./accounts.ts')).deviceAdd(name, options, audited);
+  });
+  defineAcl(device, 'plug').run(async (options, name) =>
+    (await import('./accounts.ts')).deviceAcl(name, options, audited),
   );
-  withPolling(add).action(
-    run(async (options, name) => {
-      if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('add', name, options, audited);
-      return (await import('./accounts.ts')).deviceAdd(name, options, audited);
-    }),
-  );
-  defineAcl(device, 'plug').action(
-    run(async (options, name) => (await import('./accounts.ts')).deviceAcl(name, options, audited)),
-  );
-  define(
-    device,
-    'list',
-    'list registered devices and those that have published',
-    'Example:\n  $ lattice device list',
-  ).action(run(async (options) => (await import('./list.ts')).deviceList(options)));
-  define(
-    device,
-    'show <name>',
-    "show a device's account and latest values",
-    'Example:\n  $ lattice device show kitchen',
-  ).action(run(async (options, name) => (await import('./list.ts')).deviceShow(name, options)));
-  const set = define(
-    device,
-    'set <name>',
-    "set a device's label and location, or how it is polled",
-    `The label and location are shown in the console and by device list. An empty text removes one, or all headers.
+  meshOptions(device.command('list'))
+    .description('list registered devices and those that have published')
+    .details('\nExample:\n  $ lattice device list')
+    .run(async (options) => (await import('./list.ts')).deviceList(options));
+  meshOptions(device.command('show <name>'))
+    .description("show a device's account and latest values")
+    .details('\nExample:\n  $ lattice device show kitchen')
+    .run(async (options, name) => (await import('./list.ts')).deviceShow(name, options));
+  const set = meshOptions(device.command('set <name>'))
+    .description("set a device's label and location, or how it is polled")
+    .details(`
+The label and location are shown in the console and by device list. An empty text removes one, or all headers.
 Polling settings that are not given stay as they are.
 
 Examples:
   $ lattice device set kitchen --label 'Freezer 2' --location Cellar
   $ lattice device set kitchen --location ''
-  $ lattice device set meter --every 1m --map meter.yaml`,
-  )
+  $ lattice device set meter --every 1m --map meter.yaml`)
     .option('--label <text>', 'display name, up to 100 characters')
     .option('--location <text>', 'where the device is, up to 100 characters');
-  withPolling(set).action(
-    run(async (options, name) => {
-      if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options, audited);
-      return (await import('./labels.ts')).deviceSet(name, options);
-    }),
-  );
-  withCertificate(
-    define(
-      device,
-      'rotate <name>',
-      'issue a new password or upload URL, and revoke the earlier passwords and certificates',
-      'The device is disconnected; its persistent session is kept.\n\nExamples:\n  $ lattice device rotate kitchen\n  $ lattice device rotate meter --certificate',
-    ),
-  ).action(run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, audited)));
-  define(
-    device,
-    'remove [name]',
-    "revoke a device's access and clear its live state",
-    `Closes its connections and deletes its sessions, retained messages and Home Assistant discovery.
+  withPolling(set).run(async (options, name) => {
+    if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options, audited);
+    return (await import('./labels.ts')).deviceSet(name, options);
+  });
+  withCertificate(meshOptions(device.command('rotate <name>')))
+    .description('issue a new password or upload URL, and revoke the earlier passwords and certificates')
+    .details(
+      '\nThe device is disconnected; its persistent session is kept.\n\nExamples:\n  $ lattice device rotate kitchen\n  $ lattice device rotate meter --certificate',
+    )
+    .run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, audited));
+  meshOptions(device.command('remove [name]'))
+    .description("revoke a device's access and clear its live state")
+    .details(`
+Closes its connections and deletes its sessions, retained messages and Home Assistant discovery.
 Its history, shadow, label and location are kept. A pattern with * lists the matching devices, and asks first.
 
 Examples:
   $ lattice device remove kitchen --yes
   $ lattice device remove 'test-*'
-  $ lattice device remove --simulated`,
-  )
+  $ lattice device remove --simulated`)
     .option('--simulated', 'instead of a name: all devices that `lattice sim` left behind', false)
     .option('--delete-history', 'with --simulated: also delete their readings', false)
     .addOption(yesOption())
-    .action(
-      run(async (options, name) => {
-        if (options.simulated === (name !== undefined))
-          throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
-        if (options.deleteHistory && !options.simulated)
-          throw new LatticeError('USAGE', '--delete-history needs --simulated; see `lattice data delete`.');
-        if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options);
-        return (await import('./accounts.ts')).deviceRemove(name, options, audited);
-      }),
-    );
+    .run(async (options, name) => {
+      if (options.simulated === (name !== undefined))
+        throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
+      if (options.deleteHistory && !options.simulated)
+        throw new LatticeError('USAGE', '--delete-history needs --simulated; see `lattice data delete`.');
+      if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options);
+      return (await import('./accounts.ts')).deviceRemove(name, options, audited);
+    });
 }

@@ -1,5 +1,6 @@
-import { type Command, Option } from 'commander';
-import { connectionOptions, jsonOption, meshOptions, run, whole } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { connectionOptions, jsonOption, meshOptions, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { addSwitchCommand } from '../automation/command.ts';
 import { addDeviceAccountCommands } from './account-commands.ts';
 import type { Audited } from './lock-out.ts';
@@ -16,9 +17,7 @@ export function addDeviceCommands(program: Command, audited: Audited): void {
     .option('--timeout-s <n>', 'timeout in seconds, 1 to 600', whole(1, 600), 10)
     .option('--id <text>', 'idempotency key, to retry an earlier call (default: random)')
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Arguments are a JSON object. Built-in methods, where supported:
   ping                             check connectivity
   identify                         describe the device and list its methods
@@ -35,14 +34,11 @@ Exit codes: 1 method failed, 2 invalid method or arguments, 3 device unknown, of
 Examples:
   $ lattice device call this-machine ping
   $ lattice device call pi gpio '{"output":"fan","value":1}' --timeout-s 30
-  $ lattice device call pi logs '{"lines":20}' --json`,
-    )
-    .action(
-      run(async (options, name, method, params) => {
-        const { deviceCall } = await import('./call.ts');
-        return deviceCall({ ...options, device: name, method, params });
-      }),
-    );
+  $ lattice device call pi logs '{"lines":20}' --json`)
+    .run(async (options, name, method, params) => {
+      const { deviceCall } = await import('./call.ts');
+      return deviceCall({ ...options, device: name, method, params });
+    });
 
   meshOptions(device.command('lock-out <device>'))
     .description('disconnect a lost device and block its passwords')
@@ -53,20 +49,15 @@ Examples:
       whole(0, Number.MAX_SAFE_INTEGER),
     )
     .addOption(new Option('--undo', 'lift the lock-out').default(false).conflicts('issuedSince'))
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Offline brokers apply the lock-out when they reconnect. To restore access, write a new card with \`lattice flash\` or
 use --undo. Recorded in the audit log.
 
 Examples:
   $ lattice device lock-out kitchen
-  $ lattice device lock-out kitchen --undo`,
-    )
-    .action(
-      run(async (options, name) => {
-        const { deviceLockOut } = await import('./lock-out.ts');
-        return deviceLockOut(name, options, audited);
-      }),
-    );
+  $ lattice device lock-out kitchen --undo`)
+    .run(async (options, name) => {
+      const { deviceLockOut } = await import('./lock-out.ts');
+      return deviceLockOut(name, options, audited);
+    });
 }

@@ -1,6 +1,7 @@
-import { type Command, Option } from 'commander';
-import { run } from '../../../core/command/options.ts';
-import { define, withPreview } from '../../arguments/account-options.ts';
+import { Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
+import { withPreview } from '../../arguments/account-options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addDeviceMoveCommands(device: Command): void {
   const rename = `Its history, label, location, metric settings, alert rules and automations follow. The device itself needs
@@ -8,18 +9,22 @@ no change: it keeps its login and topics, and its readings are stored under the 
 
 Example:
   $ lattice device rename tasmota_A1B2C3 freezer`;
-  define(device, 'rename <old> <new>', 'rename a device and keep its history', rename)
+  meshOptions(device.command('rename <old> <new>'))
+    .description('rename a device and keep its history')
+    .details(`\n${rename}`)
     .option('--dry-run', 'only show what would change', false)
     .addOption(new Option('--yes', 'accepted for symmetry with merge').hideHelp())
-    .action(run(async (options, old, name) => (await import('./move.ts')).deviceRename(old, name, options)));
+    .run(async (options, old, name) => (await import('./move.ts')).deviceRename(old, name, options));
   const merge = `Use it when <new> has replaced <old>. Both histories continue under one name, with the label, location, metric
 settings and rules of both, except the offset and scale of <old>.
 
 Examples:
   $ lattice device merge freezer freezer-2
   $ lattice device merge freezer tasmota_D4E5F6 --keep old --yes`;
-  withPreview(define(device, 'merge <old> <new>', "join a replaced device's history with its successor's", merge))
+  withPreview(meshOptions(device.command('merge <old> <new>')))
+    .description("join a replaced device's history with its successor's")
+    .details(`\n${merge}`)
     .addOption(new Option('--keep <name>', 'the name to keep').choices(['new', 'old']).default('new'))
     .option('--interleave', 'merge even where both have readings, and keep them all', false)
-    .action(run(async (options, old, name) => (await import('./move.ts')).deviceMerge(old, name, options)));
+    .run(async (options, old, name) => (await import('./move.ts')).deviceMerge(old, name, options));
 }

@@ -1,13 +1,12 @@
-import type { Command } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { meshOptions, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addDoctorCommand(program: Command): void {
   meshOptions(program.command('doctor'))
     .description('probe every path and report the failing hop')
     .option('--timeout-s <n>', 'probe timeout in seconds, 1 to 600', whole(1, 600), 10)
-    .addHelpText(
-      'after',
+    .details(
       '\nHops: broker, rights (ACL), link, gateway, store, dashboard query.\n\nExamples:\n  $ lattice doctor\n  $ lattice doctor --json --timeout-s 3',
     )
-    .action(run(async (options) => (await import('./doctor.ts')).doctor(options)));
+    .run(async (options) => (await import('./doctor.ts')).doctor(options));
 }

@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import type { Audited } from '../device/lock-out.ts';
 
 export function addDrainCommand(program: Command, audited: Audited): void {
@@ -7,22 +7,17 @@ export function addDrainCommand(program: Command, audited: Audited): void {
     .description('move clients off a broker for maintenance')
     .option('--undo', 'accept clients again', false)
     .option('--wait', 'wait until all clients have left', false)
-    .addHelpText(
-      'after',
-      `
+    .details(`
 The broker refuses new clients. Lattice devices and gateways finish in-flight messages and switch brokers; after 5
 s, other clients are disconnected in batches. Federation links, operators and consoles stay connected. A drain
 persists across restarts until --undo.
 
 Examples:
   $ lattice drain broker-1 --wait
-  $ lattice drain broker-1 --undo`,
-    )
-    .action(
-      run(async (options, broker) => {
-        const { drain } = await import('./drain.ts');
-        const act = { act: options.undo ? 'broker.undrain' : 'broker.drain', details: { broker } };
-        return audited(options.data, act, () => drain({ ...options, broker }));
-      }),
-    );
+  $ lattice drain broker-1 --undo`)
+    .run(async (options, broker) => {
+      const { drain } = await import('./drain.ts');
+      const act = { act: options.undo ? 'broker.undrain' : 'broker.drain', details: { broker } };
+      return audited(options.data, act, () => drain({ ...options, broker }));
+    });
 }

@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { jsonOption, run } from '../../../core/command/options.ts';
+import { jsonOption } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const EXAMPLES = `
 Examples:
@@ -11,25 +11,19 @@ export function addEncryptionCommands(program: Command): void {
   const encryption = program
     .command('encryption')
     .description('create a key for encryption at rest, or read an encrypted file')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Other commands find the key by the path that the data folder remembers, or in LATTICE_ENCRYPTION_KEY_FILE.
-${EXAMPLES}`,
-    );
+${EXAMPLES}`);
   encryption
     .command('generate-key <file>')
     .description('write a new random key, readable by you only')
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `\nAn existing file is never replaced. Without the key, the data cannot be recovered.\n${EXAMPLES}`,
-    )
-    .action(run(async (options, file) => (await import('./encryption.ts')).generateKey(file, options)));
+    .details(`\nAn existing file is never replaced. Without the key, the data cannot be recovered.\n${EXAMPLES}`)
+    .run(async (options, file) => (await import('./encryption.ts')).generateKey(file, options));
   encryption
     .command('decrypt <file>')
     .description('print a file such as mesh.json, secrets.json or a backup, decrypted')
     .option('--encryption-key-file <file>', "key (default: that of the file's data folder)")
-    .addHelpText('after', `\nIt does not read log segments or store chunks.\n${EXAMPLES}`)
-    .action(run(async (options, file) => (await import('./encryption.ts')).decryptFile(file, options)));
+    .details(`\nIt does not read log segments or store chunks.\n${EXAMPLES}`)
+    .run(async (options, file) => (await import('./encryption.ts')).decryptFile(file, options));
 }

@@ -1,5 +1,6 @@
-import { type Command, Option } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const siteOption = (): Option =>
   new Option('--site <name>', 'site; repeatable (default: from the data folder)').argParser(
@@ -13,30 +14,26 @@ export function addFleetCommands(program: Command): void {
     .description('change desired settings in one transaction')
     .argument('<pairs...>', 'DEVICE/SETTING VALUE pairs; null deletes a setting')
     .addOption(siteOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Values are parsed as JSON, falling back to text. If a site times out or a concurrent change conflicts, nothing
 changes (TRANSACTION_ABORTED).
 
 Examples:
   $ lattice fleet set pump/mode eco
   $ lattice fleet set --site north --site south pump/intervalS 30 pump/mode eco
-  $ lattice fleet set pump/mode null`,
-    )
-    .action(run(async (options, pairs) => (await import('./fleet.ts')).fleetSet(options, pairs)));
+  $ lattice fleet set pump/mode null`)
+    .run(async (options, pairs) => (await import('./fleet.ts')).fleetSet(options, pairs));
 
   meshOptions(fleet.command('get <device>'))
     .description("show a device's desired settings")
     .addOption(siteOption())
-    .addHelpText('after', '\nExample:\n  $ lattice fleet get pump --site north --site south')
-    .action(run(async (options, device) => (await import('./fleet.ts')).fleetGet(options, device)));
+    .details('\nExample:\n  $ lattice fleet get pump --site north --site south')
+    .run(async (options, device) => (await import('./fleet.ts')).fleetGet(options, device));
 
   meshOptions(fleet.command('status'))
     .description('show sites and pending or in-doubt transactions')
-    .addHelpText(
-      'after',
+    .details(
       '\nExit code 1 if a site is unreachable or a transaction is in doubt.\n\nExample:\n  $ lattice fleet status --json',
     )
-    .action(run(async (options) => (await import('./fleet.ts')).fleetStatus(options)));
+    .run(async (options) => (await import('./fleet.ts')).fleetStatus(options));
 }

@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { configOption, run } from '../../../core/command/options.ts';
+import { configOption } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { siteOptions } from '../../arguments/site-options.ts';
 
 const load = () => import('./members.ts');
@@ -9,32 +9,26 @@ export function addGatewayCommands(program: Command): void {
     .command('gateway')
     .description('run a gateway or manage cluster membership')
     .usage('--config <file> | <command>')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Examples:
   $ lattice gateway --config .lattice/config/gateway-1.yaml    run one
-  $ lattice gateway list                                       show the leader and members`,
-    );
+  $ lattice gateway list                                       show the leader and members`);
   gateway
     .command('run', { isDefault: true })
     .description('run one gateway')
     .addOption(configOption())
-    .addHelpText('after', '\nExample:\n  $ lattice gateway run --config .lattice/config/gateway-1.yaml')
-    .action(run(async ({ config }) => (await import('../../../gateway/index.ts')).runGateway(config)));
+    .details('\nExample:\n  $ lattice gateway run --config .lattice/config/gateway-1.yaml')
+    .run(async ({ config }) => (await import('../../../gateway/index.ts')).runGateway(config));
   siteOptions(gateway.command('list'))
     .description('list cluster members and the leader')
-    .addHelpText(
-      'after',
+    .details(
       '\nExit code 1 if there is no leader.\n\nExamples:\n  $ lattice gateway list\n  $ lattice gateway list --json',
     )
-    .action(run(async (options) => (await load()).listMembers(options)));
+    .run(async (options) => (await load()).listMembers(options));
   siteOptions(gateway.command('add <name> <address>'))
     .description('add a gateway to the cluster')
     .option('--learner', 'join as a non-voting learner', false)
-    .addHelpText(
-      'after',
-      `
+    .details(`
 ADDRESS is host:port of its agreement.listen. Start it with only the existing members listed:
 
   agreement:
@@ -46,22 +40,20 @@ It becomes a voter once it has caught up, unless --learner is set.
 
 Examples:
   $ lattice gateway add gateway-4 10.0.0.4:8284
-  $ lattice gateway add gateway-5 10.0.0.5:8285 --learner`,
-    )
-    .action(run(async (options, name, address) => (await load()).addMember({ ...options, name, address })));
+  $ lattice gateway add gateway-5 10.0.0.5:8285 --learner`)
+    .run(async (options, name, address) => (await load()).addMember({ ...options, name, address }));
   siteOptions(gateway.command('promote <name>'))
     .description('promote a learner to voter')
-    .addHelpText('after', '\nExample:\n  $ lattice gateway promote gateway-4')
-    .action(run(async (options, name) => (await load()).promoteMember({ ...options, name })));
+    .details('\nExample:\n  $ lattice gateway promote gateway-4')
+    .run(async (options, name) => (await load()).promoteMember({ ...options, name }));
   siteOptions(gateway.command('remove <name>'))
     .description('remove a gateway from the cluster')
-    .addHelpText(
-      'after',
+    .details(
       '\nOther gateways take over its devices. Its buffered readings still reach the store.\n\nExample:\n  $ lattice gateway remove gateway-4',
     )
-    .action(run(async (options, name) => (await load()).removeMember({ ...options, name })));
+    .run(async (options, name) => (await load()).removeMember({ ...options, name }));
   siteOptions(gateway.command('transfer <name>'))
     .description('transfer leadership to a gateway')
-    .addHelpText('after', '\nExample:\n  $ lattice gateway transfer gateway-2')
-    .action(run(async (options, name) => (await load()).transferLead({ ...options, name })));
+    .details('\nExample:\n  $ lattice gateway transfer gateway-2')
+    .run(async (options, name) => (await load()).transferLead({ ...options, name }));
 }

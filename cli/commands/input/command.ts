@@ -1,5 +1,6 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { InvalidArgumentError, Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const FORMATS = ['json', 'value', 'line-protocol', 'senml', 'refine'];
 
@@ -16,11 +17,11 @@ export function addInputCommands(program: Command): void {
   const input = program
     .command('input')
     .description('list the topics that nothing reads, and add rules that store them')
-    .addHelpText('after', '\nExamples:\n  $ lattice input list\n  $ lattice input add boiler/flow_temperature');
+    .details('\nExamples:\n  $ lattice input list\n  $ lattice input add boiler/flow_temperature');
   meshOptions(input.command('list'))
     .description("list the rules, and the devices' topics that no decoder or rule reads")
-    .addHelpText('after', '\nExamples:\n  $ lattice input list')
-    .action(run(async (options) => (await load()).listInputs(options)));
+    .details('\nExamples:\n  $ lattice input list')
+    .run(async (options) => (await load()).listInputs(options));
   meshOptions(input.command('add <topic>'))
     .description('store a topic, or refine what a decoder makes of it')
     .option('--device <name>', 'device name; {name} is a capture or a JSON field (default: the publishing account)')
@@ -35,9 +36,7 @@ export function addInputCommands(program: Command): void {
     .addOption(new Option('--ignore', 'neither store nor list the topic').conflicts('format'))
     .option('--sample <payload>', 'preview this payload instead of the latest message')
     .option('--dry-run', 'only show the rule and its preview', false)
-    .addHelpText(
-      'after',
-      `
+    .details(`
 The rule applies from the next message, without a restart, and is recorded in the audit log. Field options can be repeated,
 and name a field as it is before --rename. Adding a topic again changes its rule; remove it to start over.
 
@@ -46,13 +45,12 @@ Examples:
   $ lattice input add 'plant/{device}/{metric}' --dry-run
   $ lattice input add roof/data --rename t=temperature --scale t=0.1 --unit t=°F
   $ lattice input add tele/plug/SENSOR --offset temperature=-0.4
-  $ lattice input add 'boiler/log/#' --ignore`,
-    )
-    .action(run(async (options, topic) => (await load()).addInput(topic, options)));
+  $ lattice input add 'boiler/log/#' --ignore`)
+    .run(async (options, topic) => (await load()).addInput(topic, options));
   meshOptions(input.command('remove <topic>'))
     .description('remove an added rule; stored readings stay')
-    .addHelpText('after', '\nExamples:\n  $ lattice input remove boiler/flow_temperature')
-    .action(run(async (options, topic) => (await load()).removeInput(topic, options)));
+    .details('\nExamples:\n  $ lattice input remove boiler/flow_temperature')
+    .run(async (options, topic) => (await load()).removeInput(topic, options));
 }
 
 const load = () => import('./inputs.ts');

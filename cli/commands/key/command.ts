@@ -1,12 +1,13 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { InvalidArgumentError, Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addKeyCommands(program: Command): void {
   const key = program
     .command('key')
     .description('replace the site key, and see which devices have moved')
-    .addHelpText('after', '\nExamples:\n  $ lattice key rotate\n  $ lattice key status\n  $ lattice key end-grace');
+    .details('\nExamples:\n  $ lattice key rotate\n  $ lattice key status\n  $ lattice key end-grace');
   meshOptions(key.command('rotate'))
     .description('replace the site key; all parts restart, and shims move to a new password')
     .addOption(
@@ -17,40 +18,34 @@ export function addKeyCommands(program: Command): void {
         .default(durationMs('7d'), '7d')
         .argParser(parseGrace),
     )
-    .addHelpText(
-      'after',
-      `
+    .details(`
 During the grace period, whoever has the old key can log in as any device and fetch its new password. After a theft,
 remove the node first, and follow docs/keys.md.
 
 Examples:
   $ lattice key rotate
-  $ lattice key rotate --grace 0 --json`,
-    )
-    .action(run(async (options) => (await import('./rotate.ts')).rotateKey(options)));
+  $ lattice key rotate --grace 0 --json`)
+    .run(async (options) => (await import('./rotate.ts')).rotateKey(options));
   meshOptions(key.command('status'))
     .description('show the grace period, and the nodes and devices that are still on an old key')
-    .addHelpText('after', '\nExamples:\n  $ lattice key status\n  $ lattice key status --json')
-    .action(run(async (options) => (await import('./status.ts')).keyStatus(options)));
+    .details('\nExamples:\n  $ lattice key status\n  $ lattice key status --json')
+    .run(async (options) => (await import('./status.ts')).keyStatus(options));
   meshOptions(key.command('end-grace'))
     .description('refuse old device passwords from now on; brokers and gateways restart')
-    .addHelpText('after', '\nExample:\n  $ lattice key end-grace')
-    .action(run(async (options) => (await import('./rotate.ts')).endGrace(options)));
+    .details('\nExample:\n  $ lattice key end-grace')
+    .run(async (options) => (await import('./rotate.ts')).endGrace(options));
   key
     .command('derive <name>')
     .description('print the `credentials` of a hand-written console or store, as one line of JSON')
     .requiredOption('--config <file>', "a broker's or gateway's configuration, which has the site key")
     .option('--writers <names...>', 'for a store: the gateways, and the other stores of its group')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 NAME is "console" or the name of a store.
 
 Examples:
   $ lattice key derive console --config broker.yaml
-  $ lattice key derive store-1 --config broker.yaml --writers gateway-1 store-2`,
-    )
-    .action(run(async (options, name) => (await import('./derive.ts')).deriveCredentials(name, options)));
+  $ lattice key derive store-1 --config broker.yaml --writers gateway-1 store-2`)
+    .run(async (options, name) => (await import('./derive.ts')).deriveCredentials(name, options));
 }
 
 function parseGrace(text: string): number {

@@ -1,5 +1,6 @@
-import { type Command, Option } from 'commander';
-import { run, whole } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { siteOptions } from '../../arguments/site-options.ts';
 
 const REVISION_MAX = Number.MAX_SAFE_INTEGER;
@@ -21,16 +22,13 @@ export function addKvCommands(program: Command): void {
         .choices(['linearizable', 'lease', 'serializable'])
         .default('linearizable'),
     )
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Exit code 1 if the key does not exist. The lattice/ prefix is reserved.
 
 Examples:
   $ lattice kv get app/limit
-  $ lattice kv get locks/ --prefix --json`,
-    )
-    .action(run(async (options, key) => (await load()).kvGet({ ...options, key })));
+  $ lattice kv get locks/ --prefix --json`)
+    .run(async (options, key) => (await load()).kvGet({ ...options, key }));
   siteOptions(kv.command('put <key> [value]'))
     .description('set the value of a key')
     .option('--file <path>', 'read the value from a file; - for standard input')
@@ -39,42 +37,33 @@ Examples:
       'write only if the key has this version; 0 if it must not exist',
       whole(0, REVISION_MAX),
     )
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Exit code 1 on a version mismatch.
 
 Examples:
   $ lattice kv put app/limit 10
   $ lattice kv put app/limit 20 --if-version 1
-  $ lattice kv put app/plan --file plan.json`,
-    )
-    .action(run(async (options, key, value) => (await load()).kvPut({ ...options, key, value })));
+  $ lattice kv put app/plan --file plan.json`)
+    .run(async (options, key, value) => (await load()).kvPut({ ...options, key, value }));
   siteOptions(kv.command('delete <key>'))
     .description('delete a key')
     .addOption(prefixOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Exit code 1 when there was nothing to delete.
 
 Examples:
   $ lattice kv delete app/limit
-  $ lattice kv delete app/ --prefix`,
-    )
-    .action(run(async (options, key) => (await load()).kvDelete({ ...options, key })));
+  $ lattice kv delete app/ --prefix`)
+    .run(async (options, key) => (await load()).kvDelete({ ...options, key }));
   siteOptions(kv.command('watch <key>'))
     .description('stream changes until Ctrl-C')
     .addOption(prefixOption())
     .option('--from <revision>', 'start at this revision (default: new changes only)', whole(1, REVISION_MAX))
-    .addHelpText(
-      'after',
-      `
+    .details(`
 The watch resumes without gaps after a gateway or leader failure.
 
 Examples:
   $ lattice kv watch app/ --prefix
-  $ lattice kv watch app/limit --from 17 --json`,
-    )
-    .action(run(async (options, key) => (await load()).kvWatch({ ...options, key })));
+  $ lattice kv watch app/limit --from 17 --json`)
+    .run(async (options, key) => (await load()).kvWatch({ ...options, key }));
 }

@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { run, whole } from '../../../core/command/options.ts';
+import { whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { siteOptions } from '../../arguments/site-options.ts';
 
 const load = () => import('./lock.ts');
@@ -10,9 +10,7 @@ export function addLockCommand(program: Command): void {
     .usage('[options] <name> -- <command...>')
     .option('--timeout-s <n>', 'seconds to wait for the lock (default: no limit)', whole(1, 31_536_000))
     .option('--ttl-s <n>', 'lease TTL in seconds; frees the lock if this machine fails', whole(1, 3_600), 10)
-    .addHelpText(
-      'after',
-      `
+    .details(`
 The command receives LATTICE_LOCK_NAME and LATTICE_FENCING_TOKEN in its environment. Tokens increase with each
 holder, so a resource can reject a stale holder.
 
@@ -21,7 +19,6 @@ then SIGKILL after 5 s; outside a terminal, so does its process group. --json wr
 
 Examples:
   $ lattice lock backup -- ./backup.sh --full
-  $ lattice lock migration --timeout-s 60 -- sh -c 'echo "token $LATTICE_FENCING_TOKEN"'`,
-    )
-    .action(run(async (options, name, command) => (await load()).lock({ ...options, name, command })));
+  $ lattice lock migration --timeout-s 60 -- sh -c 'echo "token $LATTICE_FENCING_TOKEN"'`)
+    .run(async (options, name, command) => (await load()).lock({ ...options, name, command }));
 }

@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Command, Option } from 'commander';
-import { jsonOption, run } from '../../../core/command/options.ts';
+import type { Command as Commander } from 'commander';
+import { Option } from 'commander';
+import { jsonOption } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
 
 /** Commands whose --data is always a local folder. */
@@ -26,62 +28,53 @@ export function addLoginCommands(program: Command): void {
     .option('--ca-file <file>', 'CA to verify the site with, from `lattice ca export` (default: trust it on first use)')
     .option('--name <context>', 'name of the saved context (default: the host and port)')
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 The URL is that of any gateway or console; a host alone means TLS on port 8181. The context is saved in ~/.config/lattice
 and becomes the current one. Commands use it unless they are given --data or --context.
 
 Examples:
   $ lattice login 192.168.1.10
-  $ lattice login https://barn.local:8080 --ca-file ca.pem --name barn --username ada --password-stdin < password.txt`,
-    )
-    .action(
-      run(async (options, url) =>
-        (await import('./login.ts')).login(url, { name: program.opts()['context'], ...options }),
-      ),
+  $ lattice login https://barn.local:8080 --ca-file ca.pem --name barn --username ada --password-stdin < password.txt`)
+    .run(async (options, url) =>
+      (await import('./login.ts')).login(url, { name: program.opts()['context'], ...options }),
     );
   program
     .command('logout [context]')
     .description('delete a saved login (default: the current one)')
     .addOption(jsonOption())
-    .addHelpText('after', '\nExample:\n  $ lattice logout barn')
-    .action(
-      run(async (options, name) =>
-        (await import('./contexts.ts')).logout(name ?? chosenContext(program) ?? currentContext(), options),
-      ),
+    .details('\nExample:\n  $ lattice logout barn')
+    .run(async (options, name) =>
+      (await import('./contexts.ts')).logout(name ?? chosenContext(program) ?? currentContext(), options),
     );
   const context = program.command('context').description('list saved logins, or switch between them');
   context
     .command('list', { isDefault: true })
     .description('list saved logins')
     .addOption(jsonOption())
-    .addHelpText('after', '\nExample:\n  $ lattice context list')
-    .action(
-      run(async (options) =>
-        (await import('./contexts.ts')).listContexts(chosenContext(program) ?? currentContext(), options),
-      ),
+    .details('\nExample:\n  $ lattice context list')
+    .run(async (options) =>
+      (await import('./contexts.ts')).listContexts(chosenContext(program) ?? currentContext(), options),
     );
   context
     .command('use <name>')
     .description('set the current context; `local` means the data folder')
     .addOption(jsonOption())
-    .addHelpText('after', '\nExamples:\n  $ lattice context use barn\n  $ lattice context use local')
-    .action(run(async (options, name) => (await import('./contexts.ts')).switchContext(name, options)));
+    .details('\nExamples:\n  $ lattice context use barn\n  $ lattice context use local')
+    .run(async (options, name) => (await import('./contexts.ts')).switchContext(name, options));
 }
 
-export function followsContext(command: Command): boolean {
+export function followsContext(command: Commander): boolean {
   let top = command;
   while (top.parent?.parent) top = top.parent;
   return !LOCAL_COMMANDS.includes(top.name()) && command.options.some(({ long }) => long === '--data');
 }
 
-function chosenContext(program: Command): string | undefined {
+function chosenContext(program: Commander): string | undefined {
   return program.opts()['context'] ?? (process.env['LATTICE_CONTEXT'] || undefined);
 }
 
 /** Points --data at the context's folder. Throws USAGE. */
-async function applyContext(program: Command, command: Command): Promise<void> {
+async function applyContext(program: Commander, command: Commander): Promise<void> {
   const source = command.getOptionValueSource('data');
   if (source === undefined) return;
   if (source !== 'default' || !followsContext(command)) {

@@ -1,7 +1,8 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { InvalidArgumentError, Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { SETTABLE } from './settable.ts';
 
 function number(text: string): number {
@@ -18,14 +19,11 @@ export function addMetricCommands(program: Command): void {
   const metric = program
     .command('metric')
     .description("correct a device's measurements, set their valid range, unit and label, and compute new ones")
-    .addHelpText(
-      'after',
-      '\nExamples:\n  $ lattice metric list\n  $ lattice metric set cellar temperature --offset -0.7',
-    );
+    .details('\nExamples:\n  $ lattice metric list\n  $ lattice metric set cellar temperature --offset -0.7');
   meshOptions(metric.command('list [device]'))
     .description('list metrics with their latest and raw values and their settings')
-    .addHelpText('after', '\nExamples:\n  $ lattice metric list\n  $ lattice metric list cellar')
-    .action(run(async (options, device) => (await load()).listMetrics(device, options)));
+    .details('\nExamples:\n  $ lattice metric list\n  $ lattice metric list cellar')
+    .run(async (options, device) => (await load()).listMetrics(device, options));
   meshOptions(metric.command('set <device> <metric>'))
     .description('calibrate a metric, or set its valid range, kind, unit or label')
     .option('--scale <factor>', 'multiply the raw value', number)
@@ -38,9 +36,7 @@ export function addMetricCommands(program: Command): void {
     .addOption(new Option('--counter', 'like --kind total, or daily for a name such as energy_today'))
     .addOption(new Option('--no-counter', 'like --kind measurement'))
     .option('--optional', 'do not alert when it is missing, as for a probe that was removed')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 The value is raw × scale + offset, in the metric's stored unit; the range applies to the result. Options that you do not name are
 kept. The change applies to readings that arrive after it, and their raw values are stored as METRIC~raw.
 
@@ -51,16 +47,14 @@ Examples:
   $ lattice metric set cellar temperature --offset -0.7
   $ lattice metric set cellar temperature --min -50 --max 80
   $ lattice metric set grid energy --kind net
-  $ lattice metric set tank level --scale 0.1 --unit cm --label 'Water level'`,
-    )
-    .action(run(async (options, device, name) => (await load()).setMetric(device, name, options)));
+  $ lattice metric set tank level --scale 0.1 --unit cm --label 'Water level'`)
+    .run(async (options, device, name) => (await load()).setMetric(device, name, options));
   meshOptions(metric.command('clear <device> <metric>'))
     .description('remove the named settings of a metric, or all of them; stored readings stay')
-    .addHelpText(
-      'after',
+    .details(
       '\nExamples:\n  $ lattice metric clear cellar temperature --offset\n  $ lattice metric clear cellar temperature',
     )
-    .action(run(async (options, device, name) => (await load()).clearMetric(device, name, options)));
+    .run(async (options, device, name) => (await load()).clearMetric(device, name, options));
   for (const option of SETTABLE) metric.commands.at(-1)?.option(`--${option}`, `remove the ${option} setting`);
   meshOptions(metric.command('add <device> <name>'))
     .description('add a metric that a formula computes, or replace its formula')
@@ -75,9 +69,7 @@ Examples:
     )
     .option('--unit <unit>', "unit of the result (default: a built-in function's)")
     .option('--label <text>', 'name to show in the console and Home Assistant')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Operators: + - * / % ^, < <= > >= == !=, and, or, not, CONDITION ? A : B
 Functions: dew_point(°C, %), vpd(°C, %), absolute_humidity(°C, %), sea_level_pressure(hPa, metres, °C),
            abs, min, max, avg, round, floor, ceil, sqrt, pow, exp, ln, log10, clamp
@@ -86,13 +78,12 @@ A missing or stale input gives no value. A new device name creates a virtual dev
 Examples:
   $ lattice metric add greenhouse dew_point --formula 'dew_point(temperature, humidity)'
   $ lattice metric add greenhouse gain --formula 'temperature - temperature@outside' --unit K
-  $ lattice metric add house power --formula 'power@plug-1 + power@plug-2'`,
-    )
-    .action(run(async (options, device, name) => (await load()).addMetric(device, name, options)));
+  $ lattice metric add house power --formula 'power@plug-1 + power@plug-2'`)
+    .run(async (options, device, name) => (await load()).addMetric(device, name, options));
   meshOptions(metric.command('remove <device> <name>'))
     .description('remove a computed metric; its stored values stay')
-    .addHelpText('after', '\nExamples:\n  $ lattice metric remove greenhouse dew_point')
-    .action(run(async (options, device, name) => (await load()).removeMetric(device, name, options)));
+    .details('\nExamples:\n  $ lattice metric remove greenhouse dew_point')
+    .run(async (options, device, name) => (await load()).removeMetric(device, name, options));
 }
 
 const load = () => import('./metrics.ts');

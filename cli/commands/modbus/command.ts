@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { jsonOption, run, whole } from '../../../core/command/options.ts';
+import { jsonOption, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const READ_HELP = `
 URLs:
@@ -37,13 +37,13 @@ export function addModbusCommands(program: Command): void {
     .option('--map <name|file>', 'read every point of this map instead')
     .option('--length <registers>', 'registers to show as text (default: 4)', whole(1, 125))
     .addOption(jsonOption())
-    .addHelpText('after', READ_HELP)
-    .action(run(async (options, url, address) => (await import('./read.ts')).read(url, address, options)));
+    .details(READ_HELP)
+    .run(async (options, url, address) => (await import('./read.ts')).read(url, address, options));
   modbus
     .command('maps')
     .description('list the shipped register maps, or check and print one')
     .argument('[name|file]', 'the map to print as YAML')
     .addOption(jsonOption())
-    .addHelpText('after', MAPS_HELP)
-    .action(run(async (options, name) => (await import('./maps.ts')).maps(name, options)));
+    .details(MAPS_HELP)
+    .run(async (options, name) => (await import('./maps.ts')).maps(name, options));
 }

@@ -1,6 +1,7 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { InvalidArgumentError, Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addTokenCommands(program: Command): void {
   const help = `
@@ -10,7 +11,7 @@ online for the join.
 Examples:
   $ lattice token create
   $ lattice token create --ttl 10m --json`;
-  const token = program.command('token').description('create tokens for joining a site').addHelpText('after', help);
+  const token = program.command('token').description('create tokens for joining a site').details(help);
   meshOptions(token.command('create'))
     .description('print a single-use token for `lattice serve --join`')
     .addOption(
@@ -18,19 +19,19 @@ Examples:
         .default(durationMs('1h'), '1h')
         .argParser(parseTtl),
     )
-    .addHelpText('after', help)
-    .action(run(async (options) => (await import('./nodes.ts')).createToken(options)));
+    .details(help)
+    .run(async (options) => (await import('./nodes.ts')).createToken(options));
 }
 
 export function addNodeCommands(program: Command): void {
   const node = program
     .command('node')
     .description('list or remove the machines of a site')
-    .addHelpText('after', '\nExamples:\n  $ lattice node list\n  $ lattice node remove node-3');
+    .details('\nExamples:\n  $ lattice node list\n  $ lattice node remove node-3');
   meshOptions(node.command('list'))
     .description("show each node's address, state, Raft role and copy of the readings")
-    .addHelpText('after', '\nExamples:\n  $ lattice node list\n  $ lattice node list --json')
-    .action(run(async (options) => (await import('./nodes.ts')).listNodes(options)));
+    .details('\nExamples:\n  $ lattice node list\n  $ lattice node list --json')
+    .run(async (options) => (await import('./nodes.ts')).listNodes(options));
   meshOptions(node.command('remove <names...>'))
     .description('remove dead, wiped or retired nodes for good')
     .option(
@@ -38,8 +39,8 @@ export function addNodeCommands(program: Command): void {
       'also if a node is online, is needed for the quorum, or may have the only copy of readings',
       false,
     )
-    .addHelpText('after', '\nExamples:\n  $ lattice node remove node-3\n  $ lattice node remove node-1 node-2 --force')
-    .action(run(async (options, names) => (await import('./nodes.ts')).removeNodes({ ...options, names })));
+    .details('\nExamples:\n  $ lattice node remove node-3\n  $ lattice node remove node-1 node-2 --force')
+    .run(async (options, names) => (await import('./nodes.ts')).removeNodes({ ...options, names }));
 }
 
 /** In milliseconds. A bare number is seconds. */

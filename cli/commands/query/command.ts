@@ -1,13 +1,11 @@
-import type { Command } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addQueryCommand(program: Command): void {
   meshOptions(program.command('query'))
     .description('query live fleet-wide aggregates')
     .argument('<question...>', 'query text, preferably quoted')
-    .addHelpText(
-      'after',
-      `
+    .details(`
   [top N] FUNCTION(METRIC) [by NAME, …] [where NAME = VALUE and …] [last TIME]
 
   p95(m) median(m) quantile(m, 0.999)    percentiles, within 0.2 %
@@ -24,7 +22,6 @@ Examples:
   $ lattice query "p95(temperature) by site last 10m"
   $ lattice query "top 5 changes(temperature) last 10m"
   $ lattice query "distinct(device) where site = home last 1h"
-  $ lattice query "last(battery)" --json`,
-    )
-    .action(run(async (options, question) => (await import('./query.ts')).query(options, question)));
+  $ lattice query "last(battery)" --json`)
+    .run(async (options, question) => (await import('./query.ts')).query(options, question));
 }

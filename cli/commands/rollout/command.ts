@@ -1,5 +1,6 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { factor, meshOptions, run, whole } from '../../../core/command/options.ts';
+import { InvalidArgumentError, Option } from 'commander';
+import { factor, meshOptions, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const load = () => import('./rollouts.ts');
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
@@ -18,22 +19,17 @@ export function addRolloutCommands(program: Command): void {
   const rollout = program
     .command('rollout')
     .description('manage staged OTA rollouts')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Examples:
   $ lattice rollout start shim --device 'pump-*'
   $ lattice rollout status
-  $ lattice rollout halt shim-7`,
-    );
+  $ lattice rollout halt shim-7`);
   meshOptions(rollout.command('start'))
     .description('start a rollout that halts if too many devices fail')
     .argument('<artifact>', 'NAME for the latest version, or NAME@VERSION')
-    .addOption(
-      new Option('--device <pattern>', 'device name or * pattern; repeatable (default: all)').argParser(gather),
-    )
-    .addOption(new Option('--site <name>', 'site; repeatable (default: from the data folder)').argParser(gather))
-    .addOption(new Option('--first <device>', 'canary device to update first; repeatable').argParser(gather))
+    .option('--device <pattern>', 'device name or * pattern; repeatable (default: all)', gather)
+    .option('--site <name>', 'site; repeatable (default: from the data folder)', gather)
+    .option('--first <device>', 'canary device to update first; repeatable', gather)
     .addOption(
       new Option('--waves <list>', 'cumulative device counts or percentages; a final wave covers the rest')
         .argParser(wavesOf)
@@ -41,9 +37,7 @@ Examples:
     )
     .option('--failing-max <percent>', 'halt if more than this percentage of targeted devices fail', factor(0, 100), 5)
     .option('--patience-s <n>', 'update timeout per device, in seconds', whole(1, 604_800), 900)
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Each device downloads and starts the release, and rolls back if it is unhealthy. The next wave starts when every
 online device has updated or failed; offline devices update when they reconnect. A rollout survives leader failover.
 Recorded in the audit log.
@@ -51,17 +45,15 @@ Recorded in the audit log.
 Examples:
   $ lattice rollout start shim@7 --device 'pump-*' --waves 2,25%
   $ lattice rollout start shim --first kitchen --failing-max 0
-  $ lattice rollout start shim --site north --site south`,
-    )
-    .action(run(async (options, artifact) => (await load()).startRollout({ ...options, artifact })));
+  $ lattice rollout start shim --site north --site south`)
+    .run(async (options, artifact) => (await load()).startRollout({ ...options, artifact }));
   meshOptions(rollout.command('status'))
     .description('show rollout progress by wave')
     .argument('[id]', 'rollout id (default: active rollouts and the latest)')
-    .addHelpText(
-      'after',
+    .details(
       '\nExit code 1 if a listed rollout is halted.\n\nExamples:\n  $ lattice rollout status\n  $ lattice rollout status shim-7 --json',
     )
-    .action(run(async (options, id) => (await load()).showRollouts({ ...options, id })));
+    .run(async (options, id) => (await load()).showRollouts({ ...options, id }));
   for (const [command, description, help] of [
     ['halt', 'halt a rollout', 'Updates in progress finish; no new ones start.'],
     ['resume', 'resume a halted rollout', 'Failed devices retry the update.'],
@@ -69,7 +61,7 @@ Examples:
     meshOptions(rollout.command(command))
       .description(description)
       .argument('<id>', 'rollout id from `lattice rollout status`')
-      .addHelpText('after', `\n${help}\n\nExample:\n  $ lattice rollout ${command} shim-7`)
-      .action(run(async (options, id) => (await load()).changeRollout({ ...options, id, change: command })));
+      .details(`\n${help}\n\nExample:\n  $ lattice rollout ${command} shim-7`)
+      .run(async (options, id) => (await load()).changeRollout({ ...options, id, change: command }));
   }
 }

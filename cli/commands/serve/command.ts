@@ -1,7 +1,8 @@
-import { type Command, Option } from 'commander';
-import { encryptionOption, meshOptions, run, whole } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { encryptionOption, meshOptions, whole } from '../../../core/command/options.ts';
 import { ROLES } from '../../../server/roles.ts';
 import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import { parseRoles } from '../../arguments/roles.ts';
 
 export function addServeCommand(program: Command): void {
@@ -39,9 +40,7 @@ export function addServeCommand(program: Command): void {
       false,
     )
     .addOption(encryptionOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Without --join, an empty data folder starts a new site. --json prints one line with addresses and credentials when
 ready. Warnings go to standard error; LATTICE_LOG_LEVEL=info logs more.
 Settings are in settings.yaml in the data folder; see \`lattice config check\` and docs/deployment.md.
@@ -57,19 +56,15 @@ Examples:
   $ lattice serve --join TOKEN
   $ lattice serve --join TOKEN --replace node-3
   $ lattice serve --join TOKEN --roles broker,gateway
-  $ lattice serve --data /var/lib/lattice --port-base 21000 --json`,
-    )
-    .action(run(async (options) => (await import('./serve.ts')).serve(options)));
+  $ lattice serve --data /var/lib/lattice --port-base 21000 --json`)
+    .run(async (options) => (await import('./serve.ts')).serve(options));
 }
 
 export function addConfigCommands(program: Command): void {
   const examples = '\nExamples:\n  $ lattice config check\n  $ lattice config check new-settings.yaml --json';
-  const config = program
-    .command('config')
-    .description('validate the settings of `lattice serve`')
-    .addHelpText('after', examples);
+  const config = program.command('config').description('validate the settings of `lattice serve`').details(examples);
   meshOptions(config.command('check [file]'))
     .description('report every error in a settings file (default: settings.yaml in the data folder)')
-    .addHelpText('after', examples)
-    .action(run(async (options, file) => (await import('./config-check.ts')).checkConfig({ ...options, file })));
+    .details(examples)
+    .run(async (options, file) => (await import('./config-check.ts')).checkConfig({ ...options, file }));
 }

@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { meshOptions, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const EXAMPLES = `
 Examples:
@@ -11,10 +11,7 @@ const UNIT_FILE = '/etc/systemd/system/lattice.service';
 
 /** `entry` is the script that the service runs. */
 export function addServiceCommands(program: Command, entry: string): void {
-  const service = program
-    .command('service')
-    .description('run this node as a systemd service')
-    .addHelpText('after', EXAMPLES);
+  const service = program.command('service').description('run this node as a systemd service').details(EXAMPLES);
   meshOptions(service.command('install'))
     .description('write a hardened systemd unit for `lattice serve`')
     .option('--user <name>', "system user to run as (default: the data folder's owner, else you, unless that is root)")
@@ -29,20 +26,17 @@ export function addServiceCommands(program: Command, entry: string): void {
     .option('--output <file>', 'unit file to write', UNIT_FILE)
     .option('--force', 'replace files with other content', false)
     .option('--dry-run', 'print the files and change nothing', false)
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Creates the data folder if needed, and prints the commands that start the service. To join a site or choose roles, run
 \`lattice serve\` once beforehand; the data folder remembers both. Install again after moving Lattice or Node.js.
 If the site has a floating address, it also writes a unit, a configuration and a health check for keepalived.
-${EXAMPLES}`,
-    )
-    .action(run(async (options) => (await import('./install.ts')).installService({ ...options, entry })));
+${EXAMPLES}`)
+    .run(async (options) => (await import('./install.ts')).installService({ ...options, entry }));
   service
     .command('uninstall')
     .description('remove the files that `service install` wrote; the data folder stays')
     .option('--output <file>', 'unit file to remove', UNIT_FILE)
     .option('--json', 'print JSON', false)
-    .addHelpText('after', EXAMPLES)
-    .action(run(async (options) => (await import('./files.ts')).uninstallService(options)));
+    .details(EXAMPLES)
+    .run(async (options) => (await import('./files.ts')).uninstallService(options));
 }

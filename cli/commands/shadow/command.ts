@@ -1,13 +1,11 @@
-import type { Command } from 'commander';
-import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
+import { dataOption, jsonOption } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addShadowCommands(program: Command): void {
   const shadow = program
     .command('shadow')
     .description('show or change a device shadow')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 A shadow holds desired and reported state and their delta. Without a quorum, a change stays pending but applies to
 reachable devices. It commits when quorum returns, unless the same setting changed meanwhile: \`get\` shows that
 conflict and \`settle\` resolves it.
@@ -16,38 +14,31 @@ Only the shim applies calibration; \`lattice metric set\` corrects any device.
 
 Examples:
   $ lattice shadow set pi intervalMs 1000
-  $ lattice shadow get pi`,
-    );
+  $ lattice shadow get pi`);
   options(shadow.command('get <device>'))
     .description('print the shadow of a device')
-    .addHelpText(
-      'after',
+    .details(
       '\nExit code 1 if the shadow is missing or has a conflict.\n\nExamples:\n  $ lattice shadow get pi\n  $ lattice shadow get pi --json',
     )
-    .action(run(async (given, device) => (await load()).shadowGet(given, device)));
+    .run(async (given, device) => (await load()).shadowGet(given, device));
   options(shadow.command('set <device> <pairs...>'))
     .description("change a device's desired state")
     .usage('[options] <device> <setting> <value> [<setting> <value> ...]')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Values are parsed as JSON, falling back to text. Objects are merged; null deletes a setting.
 
 Examples:
   $ lattice shadow set pi intervalMs 1000
-  $ lattice shadow set pi calibration '{"temperature":{"offset":-0.4}}'`,
-    )
-    .action(run(async (given, device, pairs) => (await load()).shadowSet(given, device, pairs)));
+  $ lattice shadow set pi calibration '{"temperature":{"offset":-0.4}}'`)
+    .run(async (given, device, pairs) => (await load()).shadowSet(given, device, pairs));
   options(shadow.command('settle <device> <setting> <value>'))
     .description('resolve a conflict by setting a value')
-    .addHelpText('after', '\nExample:\n  $ lattice shadow settle pi intervalMs 1000')
-    .action(
-      run(async (given, device, setting, value) => (await load()).shadowSettle(given, device, { setting, value })),
-    );
+    .details('\nExample:\n  $ lattice shadow settle pi intervalMs 1000')
+    .run(async (given, device, setting, value) => (await load()).shadowSettle(given, device, { setting, value }));
   options(shadow.command('watch <device>'))
     .description('print the shadow after each change, until Ctrl-C')
-    .addHelpText('after', '\nExample:\n  $ lattice shadow watch pi --json')
-    .action(run(async (given, device) => (await load()).shadowWatch(given, device)));
+    .details('\nExample:\n  $ lattice shadow watch pi --json')
+    .run(async (given, device) => (await load()).shadowWatch(given, device));
 }
 
 function options(command: Command): Command {

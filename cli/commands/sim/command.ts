@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Command, Option } from 'commander';
-import { dataOption, factor, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { Option } from 'commander';
+import { dataOption, factor, jsonOption, whole } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const DEMO_SCENARIO = fileURLToPath(new URL('../../../device-sim/scenarios/demo.yaml', import.meta.url));
 
@@ -54,9 +55,7 @@ export function addSimCommand(program: Command): void {
     .option('--hash', 'with --dry-run: print the SHA-256 of the readings instead', false)
     .addOption(new Option('--demo', 'the scenario of `lattice up`').hideHelp().default(false))
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Stops on Ctrl-C or a limit, then reports latency and sent, acknowledged, received, lost, duplicate and reordered readings.
 Exit code 1 when readings are lost, or a budget of the scenario is exceeded.
 
@@ -77,29 +76,26 @@ Examples:
   $ lattice sim --devices 100 --interval-ms 500 --duration-s 60 --json
   $ lattice sim --tls --devices 100
   $ lattice sim --dry-run --seed 7 --readings 100
-  $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`,
-    )
-    .action(
-      run(async (options, scenario) => {
-        const { fleetTarget } = await import('./fleet-target.ts');
-        const { runSim } = await import('../../../device-sim/index.ts');
-        const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);
-        const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
-        const site = target.isOwnSite && !options.demo ? await import('./site-devices.ts') : undefined;
-        // With --username, the names may be that account's own.
-        const prepare = options.username === undefined ? site?.fitToSite.bind(null, options.data) : undefined;
-        // The demo skips the final check, since its summary is not shown.
-        const code = await runSim({
-          ...options,
-          ...target,
-          scenarioFile,
-          prepare,
-          check: options.check && !options.demo,
-        });
-        site?.printRemovalHint(options.data);
-        return code;
-      }),
-    );
+  $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`)
+    .run(async (options, scenario) => {
+      const { fleetTarget } = await import('./fleet-target.ts');
+      const { runSim } = await import('../../../device-sim/index.ts');
+      const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);
+      const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
+      const site = target.isOwnSite && !options.demo ? await import('./site-devices.ts') : undefined;
+      // With --username, the names may be that account's own.
+      const prepare = options.username === undefined ? site?.fitToSite.bind(null, options.data) : undefined;
+      // The demo skips the final check, since its summary is not shown.
+      const code = await runSim({
+        ...options,
+        ...target,
+        scenarioFile,
+        prepare,
+        check: options.check && !options.demo,
+      });
+      site?.printRemovalHint(options.data);
+      return code;
+    });
 
   sim
     .command('score')
@@ -108,13 +104,11 @@ Examples:
     .argument('<alerts>', "output of `lattice sub 'mesh/v1/+/+/alert' --json` or `lattice detect`")
     .option('--tolerance-s <n>', 'seconds after a fault ends in which an alert still counts', whole(0, 86_400), 10)
     .addOption(jsonOption())
-    .addHelpText('after', '\nExample:\n  $ lattice sim score truth.ndjson alerts.ndjson')
-    .action(
-      run(async (options, truth, alerts) => {
-        const { scoreFiles } = await import('../../../device-sim/index.ts');
-        return scoreFiles(truth, alerts, options);
-      }),
-    );
+    .details('\nExample:\n  $ lattice sim score truth.ndjson alerts.ndjson')
+    .run(async (options, truth, alerts) => {
+      const { scoreFiles } = await import('../../../device-sim/index.ts');
+      return scoreFiles(truth, alerts, options);
+    });
 }
 
 /** `device-sim/scenarios/NAME` means the scenario that ships with Lattice, unless the working directory has such a file. */

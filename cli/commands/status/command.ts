@@ -1,12 +1,11 @@
-import type { Command } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addStatusCommand(program: Command): void {
   meshOptions(program.command('status'))
     .description('show component health and delivery accounting')
-    .addHelpText(
-      'after',
+    .details(
       '\nReadings are counted from the broker on: received = stored + queued + duplicates + rejected + dropped.\nExit code 1 for an unacknowledged loss (`lattice gap`), rejected readings (`lattice dead-letter`), an unhealthy\ncomponent, or counts that cannot be checked; 3 if no broker or gateway responds.\n\nExamples:\n  $ lattice status\n  $ lattice status --json',
     )
-    .action(run(async (options) => (await import('./status.ts')).status(options)));
+    .run(async (options) => (await import('./status.ts')).status(options));
 }

@@ -1,6 +1,7 @@
-import { type Command, InvalidArgumentError } from 'commander';
-import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { InvalidArgumentError } from 'commander';
+import { meshOptions, whole } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 const COUNT_MAX = 50;
 const TIMEOUT_MS_MAX = 86_400_000;
@@ -17,9 +18,7 @@ export function addTraceCommand(program: Command): void {
     .argument('<device>', 'device or account name')
     .option('--count <n>', `messages to follow, 1 to ${COUNT_MAX}`, whole(1, COUNT_MAX), 1)
     .option('--timeout <duration>', 'time to wait for all of them, such as 30s or 10m', timeout, '2m')
-    .addHelpText(
-      'after',
-      `
+    .details(`
 Hops: broker, link, gateway, decoder, buffer, store. A refused login counts as a message; a valid message without a
 reading does not. Exits with 0 if every message was stored, and with 1 if one stopped, still waits or never came.
 
@@ -27,7 +26,6 @@ Examples:
   $ lattice trace kitchen
   $ lattice trace plug --count 3 --timeout 10m
   $ lattice trace zigbee.lamp       a device behind the account "zigbee"
-  $ lattice trace kitchen --json    one JSON object per line`,
-    )
-    .action(run(async (options, device) => (await import('./trace.ts')).trace({ ...options, device })));
+  $ lattice trace kitchen --json    one JSON object per line`)
+    .run(async (options, device) => (await import('./trace.ts')).trace({ ...options, device }));
 }

@@ -1,6 +1,6 @@
-import type { Command } from 'commander';
-import { dataOption, encryptionOption, jsonOption, run, whole } from '../../../core/command/options.ts';
+import { dataOption, encryptionOption, jsonOption, whole } from '../../../core/command/options.ts';
 import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 
 /** `entry` is the script that the mesh's processes run. */
 export function addUpCommand(program: Command, entry: string): void {
@@ -37,9 +37,7 @@ export function addUpCommand(program: Command, entry: string): void {
     )
     .addOption(encryptionOption())
     .addOption(jsonOption())
-    .addHelpText(
-      'after',
-      `
+    .details(`
 --json prints one line with addresses and credentials when ready. Warnings go to standard error.
 
 The demo includes a simulated greenhouse and cold room, with eight days of generated history and the automation
@@ -62,7 +60,6 @@ Examples:
   $ lattice up --port-base 21000 --data /tmp/mesh --devices 1000
   $ lattice up --stores 3
   $ lattice up --store http://localhost:8428
-  $ lattice up --no-demo --json`,
-    )
-    .action(run(async (options) => (await import('./up.ts')).up({ ...options, entry })));
+  $ lattice up --no-demo --json`)
+    .run(async (options) => (await import('./up.ts')).up({ ...options, entry }));
 }

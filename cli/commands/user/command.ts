@@ -1,6 +1,7 @@
-import { type Command, Option } from 'commander';
-import { run } from '../../../core/command/options.ts';
-import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
+import { Option } from 'commander';
+import { meshOptions } from '../../../core/command/options.ts';
+import { defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
 import type { Audited } from '../device/lock-out.ts';
 
 function withPassword(command: Command): Command {
@@ -15,22 +16,16 @@ function withPassword(command: Command): Command {
 
 export function addUserCommands(program: Command, audited: Audited): void {
   const user = program.command('user').description('manage user and integration accounts');
-  withPassword(
-    withGrants(
-      define(
-        user,
-        'add <name>',
-        'create a user',
-        `A reader (read-only) or operator (full access) can use MQTT, the console, the store and the gateway API.
+  withPassword(withGrants(meshOptions(user.command('add <name>'))))
+    .description('create a user')
+    .details(`
+A reader (read-only) or operator (full access) can use MQTT, the console, the store and the gateway API.
 A client can use only MQTT, and only the topics granted to it.
 
 Examples:
   $ lattice user add grafana
   $ lattice user add node-red --role operator --password-stdin < password.txt
-  $ lattice user add display --subscribe 'tele/+/SENSOR'`,
-      ),
-    ),
-  )
+  $ lattice user add display --subscribe 'tele/+/SENSOR'`)
     .addOption(
       new Option('--role <role>', 'reader by default, or client with --subscribe').choices([
         'reader',
@@ -38,49 +33,38 @@ Examples:
         'client',
       ]),
     )
-    .action(run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited)));
-  define(
-    user,
-    'import <password-file>',
-    "import users from Mosquitto's password and ACL files",
-    `The users keep their passwords and get the role client (MQTT only). Importing again updates them.
+    .run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited));
+  meshOptions(user.command('import <password-file>'))
+    .description("import users from Mosquitto's password and ACL files")
+    .details(`
+The users keep their passwords and get the role client (MQTT only). Importing again updates them.
 
 Examples:
   $ lattice user import /etc/mosquitto/passwd --acl /etc/mosquitto/acl --dry-run
-  $ lattice user import /etc/mosquitto/passwd --acl /etc/mosquitto/acl`,
-  )
+  $ lattice user import /etc/mosquitto/passwd --acl /etc/mosquitto/acl`)
     .option('--acl <file>', 'the acl_file (default: allow every topic except control topics)')
     .option('--skip-existing', 'skip names that are in use, instead of failing', false)
     .option('--dry-run', 'show the result without changing anything', false)
-    .action(run(async (options, file) => (await import('./import.ts')).userImport(file, options, audited)));
-  defineAcl(user, 'node-red').action(
-    run(async (options, name) => (await import('./users.ts')).userAcl(name, options, audited)),
+    .run(async (options, file) => (await import('./import.ts')).userImport(file, options, audited));
+  defineAcl(user, 'node-red').run(async (options, name) =>
+    (await import('./users.ts')).userAcl(name, options, audited),
   );
   user
     .command('hash')
     .description('hash a password for `accounts` in a hand-written configuration')
-    .addHelpText(
-      'after',
-      '\nPrompts for the password, or reads it from standard input.\n\nExample:\n  $ lattice user hash',
-    )
-    .action(run(async () => (await import('./users.ts')).userHash()));
-  define(user, 'list', 'list users and their roles', 'Example:\n  $ lattice user list').action(
-    run(async (options) => (await import('./users.ts')).userList(options)),
-  );
-  withPassword(
-    define(
-      user,
-      'passwd <name>',
-      "change a user's password and close its connections",
-      'Example:\n  $ lattice user passwd operator',
-    ),
-  ).action(run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, audited)));
-  define(
-    user,
-    'remove <name>',
-    'delete a user and close its connections',
-    'Example:\n  $ lattice user remove grafana --yes',
-  )
+    .details('\nPrompts for the password, or reads it from standard input.\n\nExample:\n  $ lattice user hash')
+    .run(async () => (await import('./users.ts')).userHash());
+  meshOptions(user.command('list'))
+    .description('list users and their roles')
+    .details('\nExample:\n  $ lattice user list')
+    .run(async (options) => (await import('./users.ts')).userList(options));
+  withPassword(meshOptions(user.command('passwd <name>')))
+    .description("change a user's password and close its connections")
+    .details('\nExample:\n  $ lattice user passwd operator')
+    .run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, audited));
+  meshOptions(user.command('remove <name>'))
+    .description('delete a user and close its connections')
+    .details('\nExample:\n  $ lattice user remove grafana --yes')
     .addOption(yesOption())
-    .action(run(async (options, name) => (await import('./users.ts')).userRemove(name, options, audited)));
+    .run(async (options, name) => (await import('./users.ts')).userRemove(name, options, audited));
 }
