@@ -10,6 +10,7 @@ export { callThroughBroker, editDevices } from './devices.ts';
 export { httpSettings } from './http-settings.ts';
 export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
+export { LabelMirror } from './label-mirror.ts';
 export { writeLabelPoints } from './label-points.ts';
 export { nearNames } from './near-names.ts';
 export { SiteFormulas } from './site-formulas.ts';

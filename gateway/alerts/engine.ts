@@ -4,6 +4,7 @@ import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { type AlertsStatus, type GatewayStatus, shardOf } from '../../core/protocol/index.ts';
 import { type Random, randomDigits } from '../../core/random/index.ts';
 import { type Clock, type ClockStep, delay, type TimeTrust } from '../../core/time/index.ts';
+import type { LabelMirror } from '../admin/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
@@ -22,7 +23,7 @@ import {
   type SiteView,
   subjectOf,
 } from './core/index.ts';
-import { Directory, type DirectoryOptions } from './directory.ts';
+import type { Directory } from './directory.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Evaluator, type NewEvent } from './evaluator.ts';
 import { Excursions } from './excursions.ts';
@@ -60,7 +61,8 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
     transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
   };
   devices: Pick<FleetState['devices'], 'entries' | 'lastSeen'>;
-  entryOf: DirectoryOptions['entryOf'];
+  entryOf: Directory['entryOf'];
+  labels: LabelMirror;
   freshnessOf: WatcherOptions['freshnessOf'];
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
@@ -135,8 +137,9 @@ export class Engine {
       bootId: randomDigits(random, 1, 16),
       onQueued: () => this.#wake(),
     });
-    const onMoved = (device: string): void => this.watcher.moved(device);
-    const directory = new Directory({ ...options, group: agreement.coordinator, onMoved, signal: this.signal });
+    const { entryOf, labels } = options;
+    const directory = { entryOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
+    labels.onMoved((device) => this.watcher.moved(device));
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
     const hasPeers = (): boolean => this.gateways.length > 1;
     this.directory = directory;
@@ -346,7 +349,7 @@ export class Engine {
       this.#renewTenure();
     }
     this.#writer.forgetApplied();
-    if (this.mirror.rules.size > 0) void this.directory.load();
+    if (this.mirror.rules.size > 0) void this.#options.labels.load();
     // Updates the rule evaluator's time after a rule change, since it needs the current time before it evaluates its first rule.
     if (this.#rulesVersion !== this.mirror.rulesVersion) this.#tick();
     this.#rulesVersion = this.mirror.rulesVersion;
@@ -475,7 +478,7 @@ export class Engine {
       isWarm,
       isCovered,
       alone,
-      directory: this.directory,
+      directory: { ...this.directory, isLoaded: this.#options.labels.isLoaded },
     };
   }
 }

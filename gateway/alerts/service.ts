@@ -163,7 +163,7 @@ export class AlertService {
   /** Checks a new or changed rule against the devices' latest values. */
   async #started(record: RuleRecord): Promise<AlertRule> {
     const { engine } = this;
-    await Promise.all([engine.refreshReport(), engine.directory.load()]);
+    await Promise.all([engine.refreshReport(), this.#options.labels.load()]);
     const sources = this.#sources();
     const rule = engine.mirror.rules.get(record.name);
     if (rule !== undefined) for (const entry of sources.devices.values()) engine.watcher.seed(rule, entry);

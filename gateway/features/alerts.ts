@@ -8,7 +8,8 @@ import { AlertService, type AlertServiceOptions, fillAlertMetrics } from '../ale
 import { Alerts } from '../analytics/anomalies/index.ts';
 import { alertRoutes } from '../api/index.ts';
 import { isCaughtUp } from '../pipeline/accounting/index.ts';
-import type { Feature, Running, Site } from '../wiring/index.ts';
+import type { Feature, Site } from '../wiring/index.ts';
+import { automations } from './automations.ts';
 import { DowntimeWatch } from './downtime.ts';
 
 const LOW_WEAR_FACTOR = 10;
@@ -20,7 +21,7 @@ const FULL_PERCENT = 99.9;
 const EMBEDDED = /^embedded ([^/]+)\//;
 
 /** Anomaly detection, and on a gateway with consensus the users' alert rules. */
-export const alerts: Feature<Running & { service: AlertService | undefined }> = {
+export const alerts: Feature = {
   name: 'alerts',
   start(site) {
     const { config, broker, state } = site;
@@ -30,7 +31,6 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
     state.settings.onChange(() => engine?.watcher.reindex());
     engine?.start();
     return {
-      service,
       routes: (app) => alertRoutes(app, service),
       observe(batch, from, to) {
         engine?.excursions.note(batch, from, to);
@@ -78,7 +78,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
     alongside: (engine) => downtime.run(engine),
-    automationProblems: () => site.features.get({ name: 'automations' })?.findings?.(),
+    automationProblems: () => site.features.get(automations)?.findings?.(),
     agreement,
     author,
     publish: site.broker.publish,
@@ -89,6 +89,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
     devices: state.devices,
     entryOf: site.devices.entry,
+    labels: site.devices.labels,
     freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
     trust: timeTrust,

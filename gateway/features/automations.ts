@@ -7,7 +7,6 @@ import { automationRoutes } from '../api/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from '../automations/index.ts';
 import { brokersOf } from '../config.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
-import { alerts } from './alerts.ts';
 
 type Automations = Running & { effects?: MeshEffects };
 
@@ -21,8 +20,8 @@ async function start(site: Site): Promise<Automations> {
     return { routes: (app) => automationRoutes(app, config, undefined) };
   const { timeZone } = decoding;
   const path = join(config.dataDir, 'automations.json');
-  const labels = site.features.get(alerts)?.service?.engine.directory;
-  const directory = { ...devices, locationOf: (device: string) => labels?.locationOf(device) };
+  const { labels } = devices;
+  const directory = { ...devices, locationOf: labels.locationOf };
   /** Reads a switch's state from a message that bypassed the pipeline. Its other values are ignored, as they are not calibrated. */
   const onReport = (topic: string, payload: Buffer): void => {
     if (topic.startsWith(`${MESH_ROOT}/`)) return;
@@ -67,11 +66,11 @@ async function start(site: Site): Promise<Automations> {
     save: (saved) => writeMirrored(path, JSON.stringify(saved)),
     onNewRules: (rules) => {
       tap.seed(rules);
-      if (rules.some(({ locations }) => locations.length > 0)) void labels?.load().then(() => tap.seed(rules));
+      if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
     },
     onChange: () => {
       if (tap.refresh()) readings.feed.restart();
-      if (tap.usesLocations) void labels?.load();
+      if (tap.usesLocations) void labels.load();
     },
     log,
   });

@@ -4,7 +4,6 @@ import { GATEWAY } from '../../core/operations/gateway.ts';
 import { waitAtMost } from '../../core/time/index.ts';
 import { router } from '../api/index.ts';
 import type { Feature, Site } from '../wiring/index.ts';
-import { alerts } from './alerts.ts';
 
 /** Without a quorum, a scrape does not wait longer for the labels, and uses this node's copy. */
 const LABELS_TIMEOUT_MS = 2_000;
@@ -12,17 +11,16 @@ const LABELS_TIMEOUT_MS = 2_000;
 /** The devices' latest values, for Prometheus to scrape. */
 export const prometheus: Feature = { name: 'prometheus', start: (site) => ({ routes: (app) => serve(app, site) }) };
 
-function serve(app: FastifyInstance, { config: { site }, clock, state, devices: { live }, features }: Site): void {
-  const directory = features.get(alerts)?.service?.engine.directory;
+function serve(app: FastifyInstance, { config: { site }, clock, state, devices: { live, labels } }: Site): void {
   function* devices() {
     for (const [device] of [...state.devices.lastSeen(site)]) {
       const entry = state.devices.latest(site, device, live(device));
-      if (entry !== undefined) yield { ...entry, ...directory?.labelOf(device) };
+      if (entry !== undefined) yield { ...entry, ...labels.labelOf(device) };
     }
   }
   router(app)(GATEWAY.readingMetrics, async ({ query: { maxAgeS } }) => {
     const { readingsPage } = await import('../api/prometheus/page.ts');
-    if (directory !== undefined) await waitAtMost(clock, LABELS_TIMEOUT_MS, directory.load());
+    await waitAtMost(clock, LABELS_TIMEOUT_MS, labels.load());
     const source = { devices: devices(), nowMs: clock.wallMs(), maxAgeMs: maxAgeS && maxAgeS * 1_000 };
     return Readable.from(await readingsPage(source), { objectMode: false });
   });

@@ -1,5 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { deviceKey } from '../../core/protocol/index.ts';
+import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
 import type { FleetParts } from './fleet.ts';
 
@@ -11,6 +12,7 @@ export function deviceDirectory(
   ownSite: string,
   fleet: Pick<FleetParts, 'state' | 'names'>,
   registry: DeviceRegistry,
+  labels: LabelMirror,
 ): DeviceDirectory {
   const complete = (own: DeviceEntry): DeviceEntry | undefined =>
     fleet.state ? fleet.state.devices.complete(own) : own;
@@ -30,6 +32,7 @@ export function deviceDirectory(
   return {
     entry: (device) => entryIn(ownSite, device),
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
+    labels,
     entryIn,
     ofAllSites,
     live: (device) => registry.find(ownSite, device),
@@ -51,6 +54,7 @@ export interface DeviceDirectory {
   ofAllSites: () => DeviceEntry[];
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
+  labels: LabelMirror;
   ownName: (device: string) => string;
   nameOf: (ownName: string) => string;
   /** The device in a route's path. Throws USAGE if it belongs to another site. */

@@ -27,7 +27,7 @@ export class Features {
   }
 
   /** What a feature's `start` returned; undefined until then. */
-  get<R extends Running>(feature: Pick<Feature<R>, 'name'> & Partial<Feature<R>>): R | undefined {
+  get<R extends Running>(feature: Feature<R>): R | undefined {
     return this.#running.get(feature.name) as R | undefined;
   }
 

@@ -4,6 +4,7 @@ import { Authenticator } from '../../core/auth/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
+import { LabelMirror } from '../admin/index.ts';
 import type { AdminApi } from '../api/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
@@ -117,7 +118,8 @@ export class Site {
       owns: this.owns,
       beforeCommit: () => this.shards?.watermarks.publish(),
     });
-    this.devices = deviceDirectory(config.site, this.fleet, this.readings.live.registry);
+    const labels = new LabelMirror(() => cluster.agreement && { ...deps, group: cluster.agreement.coordinator });
+    this.devices = deviceDirectory(config.site, this.fleet, this.readings.live.registry, labels);
   }
 
   /** Whether this gateway ingests the devices of a shard. */
@@ -192,6 +194,7 @@ export class Site {
       () => readings.live.stream.stop(),
       () => this.broker.client.stop(),
       ...features.shutdown('close'),
+      () => this.devices.labels.stop(),
       () => this.#accounts.stop(),
       () => this.shards?.stop(),
       () => readings.stop(),

@@ -14,8 +14,8 @@ import {
   type StampedReading,
 } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { delay, StepLog, VirtualClock } from '../../../core/time/index.ts';
-import { changeLabel } from '../../../gateway/admin/index.ts';
+import { aborted, delay, StepLog, VirtualClock } from '../../../core/time/index.ts';
+import { changeLabel, LabelMirror } from '../../../gateway/admin/index.ts';
 import type { Report } from '../../../gateway/alerts/core/index.ts';
 import { AlertService } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
@@ -245,7 +245,10 @@ export class Site {
         return () => {};
       };
     const keys = { siteKey: 'a-site-key-for-tests' };
+    const labels = new LabelMirror(() => ({ group: coordinator, clock }));
     gateway.service = new AlertService({
+      labels,
+      alongside: ({ signal }) => aborted(signal).then(() => labels.stop()),
       site: 'home',
       gateway: name,
       keys,
