@@ -1,53 +1,13 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import mqtt from 'mqtt';
-import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { basicAuthHeader, hashPassword } from '../../../../core/auth/index.ts';
-import { systemRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
-import { gatewayConfigSchema } from '../../../../gateway/config.ts';
-import { startGateway } from '../../../../gateway/gateway.ts';
-import { cleanup, credentials, SITE, SITE_KEY, startBroker } from '../../../broker/support/harness.ts';
+import { basicAuthHeader } from '../../../../core/auth/index.ts';
+import { cleanup, credentials, SITE, startBroker } from '../../../broker/support/harness.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { freePorts } from '../../../support/free-port.ts';
-
-const OPERATOR = { username: 'ann', password: 'right' };
-
-/** Starts a single-member gateway on this broker and returns its API address. */
-async function gatewayAt(brokerPort: number): Promise<string> {
-  const dataDir = await mkdtemp(join(tmpdir(), 'lattice-shadow-'));
-  cleanup(() => rm(dataDir, { recursive: true, force: true }));
-  const [port, dead] = (await freePorts(2)) as [number, number];
-  const accounts = [
-    { username: OPERATOR.username, passwordHash: await hashPassword(OPERATOR.password), role: 'operator' },
-  ];
-  const config = gatewayConfigSchema.parse({
-    id: 'gateway-1',
-    site: SITE,
-    members: ['gateway-1'],
-    dataDir,
-    accounts,
-    siteKey: SITE_KEY,
-    http: { port: 0 },
-    broker: { url: `mqtt://127.0.0.1:${brokerPort}` },
-    store: { url: `http://127.0.0.1:${dead}`, database: 'none' },
-    agreement: {
-      driver: 'raft',
-      listen: { port },
-      members: [{ name: 'gateway-1', address: `127.0.0.1:${port}` }],
-    },
-  });
-  const deps = { clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }) };
-  const gateway = await startGateway(config, deps);
-  cleanup(() => gateway.stop());
-  return gateway.detail['http'] as string;
-}
+import { gatewayAt, OPERATOR } from '../../lone-gateway.ts';
 
 test('a device on a real broker gets its delta from a real gateway, and its report appears in the API', async () => {
   const { port } = await startBroker();
-  const url = `${await gatewayAt(port)}/devices/${SITE}/lamp/shadow`;
+  const url = `${(await gatewayAt(port)).url}/devices/${SITE}/lamp/shadow`;
   const headers = {
     authorization: basicAuthHeader(OPERATOR.username, OPERATOR.password),
     'content-type': 'application/json',

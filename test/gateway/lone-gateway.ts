@@ -1,0 +1,43 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pino } from 'pino';
+import { hashPassword } from '../../core/auth/index.ts';
+import { systemRandom } from '../../core/random/index.ts';
+import { systemClock } from '../../core/time/index.ts';
+import { gatewayConfigSchema } from '../../gateway/config.ts';
+import { startGateway } from '../../gateway/gateway.ts';
+import { cleanup, SITE, SITE_KEY } from '../broker/support/harness.ts';
+import { freePorts } from '../support/free-port.ts';
+
+export const OPERATOR = { username: 'ann', password: 'right' };
+
+/** Starts a single-member gateway on this broker without a store. */
+export async function gatewayAt(brokerPort: number, features?: Parameters<typeof startGateway>[2]) {
+  const dataDir = await mkdtemp(join(tmpdir(), 'lattice-gateway-'));
+  cleanup(() => rm(dataDir, { recursive: true, force: true }));
+  const [port, dead] = (await freePorts(2)) as [number, number];
+  const accounts = [
+    { username: OPERATOR.username, passwordHash: await hashPassword(OPERATOR.password), role: 'operator' },
+  ];
+  const config = gatewayConfigSchema.parse({
+    id: 'gateway-1',
+    site: SITE,
+    members: ['gateway-1'],
+    dataDir,
+    accounts,
+    siteKey: SITE_KEY,
+    http: { port: 0 },
+    broker: { url: `mqtt://127.0.0.1:${brokerPort}` },
+    store: { url: `http://127.0.0.1:${dead}`, database: 'none' },
+    agreement: {
+      driver: 'raft',
+      listen: { port },
+      members: [{ name: 'gateway-1', address: `127.0.0.1:${port}` }],
+    },
+  });
+  const deps = { clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }) };
+  const gateway = await startGateway(config, deps, features);
+  cleanup(() => gateway.stop());
+  return { ...gateway, url: gateway.detail['http'] as string };
+}

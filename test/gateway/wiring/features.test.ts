@@ -1,0 +1,62 @@
+import mqtt from 'mqtt';
+import { expect, it } from 'vitest';
+import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { addGauge } from '../../../core/net/http/index.ts';
+import { FEATURES } from '../../../gateway/features/index.ts';
+import { Features } from '../../../gateway/wiring/features.ts';
+import type { Feature, Site } from '../../../gateway/wiring/index.ts';
+import { cleanup, credentials, SITE, startBroker } from '../../broker/support/harness.ts';
+import { gatewayAt, OPERATOR } from '../lone-gateway.ts';
+
+it('calls the hooks of a feature that is only listed, and stops it while the broker still delivers', async () => {
+  const { port } = await startBroker();
+  const events: string[] = [];
+  const feature = (name: string): Feature => ({
+    name,
+    start: ({ devices, broker }) => ({
+      routes: (app) => void app.get(`/${name}`, async () => devices.entry('lamp')?.metrics),
+      observe: (batch, from) => void events.push(`${name} saw ${batch.reading(from).device}`),
+      findings: () => [{ code: 'USAGE', reason: `found by ${name}` }],
+      fillMetrics: (registry) => addGauge(registry, `of_${name}`, 'A test').set(7),
+      stop: () => events.push(`${name} stopped, connected: ${broker.client.isUp}`),
+      close: () => events.push(`${name} closed`),
+    }),
+  });
+  const unused = { name: 'unused', start: () => undefined };
+  const gateway = await gatewayAt(port, [feature('first'), unused, ...FEATURES, feature('last')]);
+  const headers = { authorization: basicAuthHeader(OPERATOR.username, OPERATOR.password) };
+  const get = async (path: string) => (await fetch(gateway.url + path, { headers })).text();
+  const lamp = await mqtt.connectAsync(`mqtt://127.0.0.1:${port}`, credentials('device', 'lamp'));
+  cleanup(() => lamp.endAsync(true));
+
+  await lamp.publishAsync(`mesh/v1/${SITE}/lamp/state`, '{"power":9}', { qos: 1 });
+  await expect.poll(() => events).toEqual(['first saw lamp', 'last saw lamp']);
+  expect(await get('/first')).toBe('{"power":9}');
+  expect((await fetch(`${gateway.url}/first`)).status).toBe(401);
+  expect(await get('/status')).toMatch(/found by first.*found by last/);
+  expect(await get('/metrics')).toContain('of_last 7');
+
+  await gateway.stop();
+  expect(events.slice(2)).toEqual([
+    'last stopped, connected: true',
+    'first stopped, connected: true',
+    'last closed',
+    'first closed',
+  ]);
+});
+
+it('reports a change of a device to all features, or fails so that it is retried', async () => {
+  const features = new Features();
+  const change = { kind: 'remove', site: SITE, device: 'lamp' } as const;
+  const told: string[] = [];
+  const feature = (name: string): Feature => ({ name, start: async () => ({ onDevice: async () => told.push(name) }) });
+  const starting = features.start([feature('first'), feature('last')], {} as Site);
+  await expect(features.onDevice(change)).rejects.toThrow('still starting');
+  await starting;
+  await features.onDevice(change);
+  expect(told).toEqual(['first', 'last']);
+});
+
+it('gives each feature a name of its own', () => {
+  expect(new Set(FEATURES.map(({ name }) => name)).size).toBe(FEATURES.length);
+});
