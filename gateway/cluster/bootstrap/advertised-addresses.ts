@@ -1,20 +1,17 @@
 import { hostname } from 'node:os';
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
-import type { Coordinator } from '../coordination/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import { type Coordinator, type Followed, follow } from '../coordination/index.ts';
 import { formatAddress, isAddress, parseAddress, type TcpTransport } from '../transport/index.ts';
 
 const PREFIX = 'lattice/gateways/';
-const POLL_INTERVAL_MS = 1_000;
-const POLL_TIMEOUT_MS = 5_000;
 const EVERY_INTERFACE: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
 export interface AdvertisedAddressesOptions {
   name: string;
   /** All gateways of the site. */
   members: readonly string[];
-  coordinator: Pick<Coordinator, 'range' | 'put'>;
+  coordinator: Pick<Coordinator, 'range' | 'watch' | 'put'>;
   /** The host to advertise, if different from the listen address. */
   advertise?: string | undefined;
   /** Must already be started. */
@@ -26,9 +23,7 @@ export interface AdvertisedAddressesOptions {
 /** Gateways publish their addresses in the site's KV store, so that peers need not be configured by hand. */
 export class AdvertisedAddresses {
   readonly #options: AdvertisedAddressesOptions;
-  #known: ReadonlyMap<string, string> = new Map();
-  #pollTimer: Timer | undefined;
-  #isUnavailable = false;
+  #known: Followed['records'] = new Map();
 
   constructor(options: AdvertisedAddressesOptions) {
     this.#options = options;
@@ -36,44 +31,32 @@ export class AdvertisedAddresses {
 
   /** A gateway's host:port; undefined until it has published one. */
   of(name: string): string | undefined {
-    return this.#known.get(name);
+    return this.#known.get(PREFIX + name)?.value;
   }
 
-  start(): void {
-    void this.#poll();
-    this.#pollTimer = repeat(this.#options.clock, POLL_INTERVAL_MS, () => this.#poll());
-  }
-
-  stop(): void {
-    this.#pollTimer?.cancel();
-    this.#pollTimer = undefined;
-  }
-
-  async #poll(): Promise<void> {
-    const { log } = this.#options;
-    try {
-      await this.#exchange();
-      this.#isUnavailable = false;
-    } catch (error) {
-      // Log once per outage, and not for a request that fails because of shutdown.
-      if (this.#isUnavailable || this.#pollTimer === undefined) return;
-      this.#isUnavailable = true;
-      log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to look up peer gateway addresses');
-    }
-  }
-
-  async #exchange(): Promise<void> {
-    const { name: own, members, coordinator, transport, advertise } = this.#options;
+  run(signal: AbortSignal): Promise<void> {
+    const { name, coordinator: group, transport, advertise } = this.#options;
     const { host, port } = transport.address;
     const address = formatAddress({ host: advertise ?? (EVERY_INTERFACE.has(host) ? hostname() : host), port });
-    const options = { timeoutMs: POLL_TIMEOUT_MS };
-    const { keyValues } = await coordinator.range({ prefix: PREFIX }, options);
-    this.#known = new Map(keyValues.map(({ key, value }) => [key.slice(PREFIX.length), value]));
-    // Publish our address if the stored one differs, e.g. because the port changed in a restart.
-    if (this.#known.get(own) !== address) await coordinator.put(`${PREFIX}${own}`, address, options);
+    return follow({ ...this.#options, group }, { prefix: PREFIX }, signal, {
+      unloaded: 'wait',
+      // Without the saved addresses, a gateway that starts during an outage of the engine would take its peers for down.
+      saved: (keys) => this.#connect(keys),
+      current: async (keys) => {
+        this.#connect(keys);
+        // The stored address may differ after a restart, for example in its port.
+        if (keys.isReload ? this.of(name) !== address : !this.of(name))
+          await group.put(PREFIX + name, address, { signal });
+      },
+    });
+  }
+
+  #connect({ records }: Followed): void {
+    const { name: own, members, transport } = this.#options;
+    this.#known = records;
     for (const name of members) {
-      const told = this.#known.get(name);
-      if (name !== own && told !== undefined && isAddress(told)) transport.setPeer({ name, ...parseAddress(told) });
+      const address = this.of(name) ?? '';
+      if (name !== own && isAddress(address)) transport.setPeer({ name, ...parseAddress(address) });
     }
   }
 }

@@ -41,7 +41,7 @@ export class ExternalConsensus implements Consensus {
   /** Rejects with PORT_TAKEN or PORT_UNUSABLE. */
   async start(): Promise<void> {
     await this.transport.start();
-    this.#addresses.start();
+    void this.#addresses.run(this.#stopped.signal);
     this.#campaigning = this.#campaign();
   }
 
@@ -103,7 +103,6 @@ export class ExternalConsensus implements Consensus {
 
   async stop(): Promise<void> {
     this.#stopped.abort();
-    this.#addresses.stop();
     await this.#campaigning;
     await this.coordinator.close();
     await this.transport.stop();

@@ -10,6 +10,7 @@ import { seedEtcd, seedZooKeeper } from './external-seed.ts';
 import { guardEngine } from './guarded-engine.ts';
 import { RaftConsensus } from './raft-consensus.ts';
 import { progressSchema, RollbackDetector } from './rollback-detector.ts';
+import { withSavedSettings } from './saved-settings.ts';
 import { readSeed, removeSeed } from './seed.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
 
@@ -17,7 +18,7 @@ export async function openConsensus(config: ConsensusConfig, options: ConsensusO
   const agreement =
     config.driver === 'raft'
       ? new RaftConsensus(config, options)
-      : new ExternalConsensus(await openGuarded(config, options), config, options);
+      : new ExternalConsensus(await withSavedSettings(await openGuarded(config, options), options), config, options);
   await agreement.start();
   return agreement;
 }

@@ -56,7 +56,7 @@ export class ScheduledBackups {
       if (changed.length > 0) this.#follow(backupsIn(records.get(KEY)?.value), isReload ? RETRY_MS.min : 0);
     };
     // Without a quorum, the last known setting stays in force.
-    return follow(this.#options, { key: KEY }, this.#stopped.signal, {
+    return follow(this.#options, { prefix: KEY }, this.#stopped.signal, {
       unloaded: 'wait',
       saved: apply,
       current: apply,

@@ -1,0 +1,53 @@
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '../../../core/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { type Coordinator, type Followed, follow } from '../coordination/index.ts';
+import type { ConsensusOptions } from './types.ts';
+
+/** Alerts, automations and the shard map are not listed, because they have files of their own. */
+const PREFIXES = ['lattice/gateways/', 'lattice/labels/devices/', 'lattice/boards/v1/boards/', 'lattice/backups'];
+
+type Copies = Map<string, Awaited<ReturnType<Coordinator['range']>>>;
+
+/**
+ * Keeps a copy of the site's settings on disk, and answers serializable reads of their prefixes from it. A gateway can then restart
+ * while etcd or ZooKeeper is unreachable, as a Raft member can from its log.
+ */
+export async function withSavedSettings(engine: Coordinator, options: ConsensusOptions): Promise<Coordinator> {
+  const file = join(options.dataDir, 'kv-copy.json');
+  const warn = (error: unknown): undefined =>
+    void options.log.warn({ file, reason: messageOf(error) }, 'failed to use the saved settings');
+  const parse = (bytes: Buffer): Copies => new Map(JSON.parse(bytes.toString()).copies);
+  const copies: Copies = (await loadMirrored(file, parse, options).catch(warn)) ?? new Map();
+  const closed = new AbortController();
+  let [saving, isUnsaved] = [Promise.resolve(), false];
+  const save = async (): Promise<void> => {
+    if (!isUnsaved) return;
+    isUnsaved = false;
+    await writeMirrored(file, JSON.stringify({ version: 1, copies: [...copies] })).catch((error: unknown) => {
+      isUnsaved = true;
+      warn(error);
+    });
+  };
+  for (const prefix of PREFIXES) {
+    const current = ({ records, revision }: Followed): void => {
+      const keyValues = [...records.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+      isUnsaved ||= !isDeepStrictEqual(keyValues, copies.get(prefix)?.keyValues);
+      copies.set(prefix, { keyValues, revision, hasMore: false });
+      saving = saving.then(save);
+    };
+    void follow({ ...options, group: engine }, { prefix }, closed.signal, { unloaded: 'wait', saved: 'wait', current });
+  }
+  return {
+    ...engine,
+    async range(range, read) {
+      const isLocal = read?.consistency === 'serializable' && !read.revision && !read.limit && 'prefix' in range;
+      return (isLocal && copies.get(range.prefix)) || engine.range(range, read);
+    },
+    async close() {
+      closed.abort();
+      await Promise.all([engine.close(), saving.then(save)]);
+    },
+  };
+}
