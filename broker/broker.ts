@@ -20,6 +20,7 @@ import { createMonitoring } from './wiring/monitoring.ts';
 import type { BrokerContext, BrokerPart } from './wiring/part.ts';
 import { createPublishPaths } from './wiring/publishing.ts';
 import { createSessions, type Sessions } from './wiring/sessions.ts';
+import { afterSettings } from './wiring/settings-wait.ts';
 
 export interface BrokerAddresses {
   id: string;
@@ -135,7 +136,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
     isStopping: () => stopped.signal.aborted,
   });
   const listening: BrokerPart = {
-    async start() {
+    start: afterSettings(context, federation, async () => {
       listeners = await openListeners({
         ...context,
         serve: (stream, address, certificate) => server.serve(stream, address, certificate),
@@ -144,7 +145,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
         onSocket: (socket) => traffic.watch(socket),
         onRefused: () => counters.refused++,
       });
-    },
+    }),
     health: () => ({
       urls: clientUrls({ ...broker.addresses, advertise: listen.advertise, isTls: config.tls?.required }),
     }),
@@ -196,6 +197,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
       return balancer.isAnyAvailable(federation.reachable().filter((peer) => !silent.includes(peer)));
     },
     unavailableReason() {
+      if (listeners === undefined) return "it is waiting for the site's settings";
       if (balancer.isDraining) return 'it is draining';
       const state = replication?.state();
       if (state?.canAcknowledge === false) return `it cannot make a second copy: ${state.reason}`;

@@ -5,6 +5,7 @@ import { systemRandom } from '../core/random/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { type Broker, createBroker } from './broker.ts';
 import { type BrokerConfig, brokerConfigSchema } from './config/config.ts';
+import type { BrokerDeps } from './wiring/broker-data.ts';
 import { BrokerTime } from './wiring/time/broker-time.ts';
 
 /** Runs a broker in this process until it is stopped. Resolves with the exit code. */
@@ -24,12 +25,13 @@ export async function startBroker(
   config: BrokerConfig,
   log: Logger,
   timeServerReady: Promise<unknown> = Promise.resolve(),
+  sitePeers?: BrokerDeps['sitePeers'],
 ): Promise<Service & { broker: Broker }> {
   const random = systemRandom();
   const time = config.time && new BrokerTime(config, { clock: systemClock, random: random.fork('time'), log });
   const clockUncertaintyMs = (): number => time?.clock.uncertaintyMs() ?? 0;
   const deps = { clock: time?.clock ?? systemClock, clockUncertaintyMs, timeTrust: time?.trust, random, log };
-  const broker = await createBroker(config, deps);
+  const broker = await createBroker(config, { ...deps, sitePeers });
   await broker.start();
   time?.watchSystemClock();
   void timeServerReady.then(() => time?.start());

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
+import { markAccountsPending } from '../core/accounts/index.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import { writeFileAtomic } from '../core/files/index.ts';
 import {
@@ -82,6 +83,7 @@ export async function joinSite(
   });
   const state = { ...site, joinedWith: hashOf(token.secret) };
   await saveCredentials(dataDir, { ca, caKey, cert, key });
+  await markAccountsPending(nodeFile(dataDir, ''));
   const settingsFile = join(dataDir, 'settings.yaml');
   if (Object.keys(settings).length > 0 && !existsSync(settingsFile))
     await writeFileAtomic(settingsFile, stringify(settings));

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { Logger } from 'pino';
-import type { Broker } from '../broker/index.ts';
+import type { Broker, BrokerDeps } from '../broker/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import { merged } from '../core/local-mesh/index.ts';
 import { hostPort, isWildcard } from '../core/net/index.ts';
@@ -93,7 +93,7 @@ export class Parts {
   }
 
   /** Starts missing parts and restarts those whose configuration changed. New broker peers are applied without a restart. */
-  async apply(configs: PartConfigs, roster: Roster): Promise<void> {
+  async apply(configs: PartConfigs, roster: Roster, sitePeers: BrokerDeps['sitePeers']): Promise<void> {
     const withoutPeers = (config = {}): unknown => merged(config, { links: { peers: [] } });
     await this.stop(
       (role) => !isDeepStrictEqual(withoutPeers(configs[role]), withoutPeers(this.#configs[role])),
@@ -108,7 +108,7 @@ export class Parts {
       await allFinished(
         stage.map(async (role) => {
           if (configs[role] && !this.#running.has(role))
-            this.#running.set(role, await this.#start(role, roster, started.promise));
+            this.#running.set(role, await this.#start(role, roster, started.promise, sitePeers));
         }),
       );
     }
@@ -136,7 +136,12 @@ export class Parts {
     }
   }
 
-  async #start(role: Role, roster: Roster, allStarted: Promise<void>): Promise<Part> {
+  async #start(
+    role: Role,
+    roster: Roster,
+    allStarted: Promise<void>,
+    sitePeers: BrokerDeps['sitePeers'],
+  ): Promise<Part> {
     const config = this.#configs[role];
     const log = this.#log.child({ part: role });
     switch (role) {
@@ -149,7 +154,7 @@ export class Parts {
         return startNodeGateway(config, roster, log);
       case 'broker': {
         const { brokerConfigSchema, startBroker } = await import('../broker/index.ts');
-        return startBroker(brokerConfigSchema.parse(config), log, allStarted);
+        return startBroker(brokerConfigSchema.parse(config), log, allStarted, sitePeers);
       }
       case 'console': {
         const { consoleConfigSchema, startConsole } = await import('../dashboards/index.ts');

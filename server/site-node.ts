@@ -163,7 +163,10 @@ export class SiteNode {
       if (this.own.isRemoved)
         throw new LatticeError('NODE_REMOVED', `${nodeName(this.own)} was removed from its site.`);
       trustConfigured(tlsOf(siteLayout(this.setup), this.setup.dataDir));
-      await this.parts.apply(partConfigs(this.setup), nodes);
+      const running = activeNodes(this.#peers.others, 'broker').filter((node) => this.#peers.statusOf(node));
+      const online = running.map((node) => partId(node, 'broker'));
+      const hasJoined = this.setup.state.joinedWith !== undefined;
+      await this.parts.apply(partConfigs(this.setup), nodes, { online, hasJoined });
       this.#applied = nodes;
       this.#appliedKeys = keyState;
       this.#appliedSettings = settings;

@@ -10,6 +10,7 @@ import { type LinkLimits, linkLimits } from './limits.ts';
 import { Link, type LinkPeer } from './link.ts';
 import { FederationNode, type Hop } from './node.ts';
 import type { Federation, FederationPort } from './port.ts';
+import type { Prefetch } from './retained-sync.ts';
 import {
   type Connection,
   type LinkAddress,
@@ -51,6 +52,8 @@ export interface LinkFederation extends Federation {
   wantsStream?(): boolean;
   /** Replaces `config.peers` after the start. Messages that wait for a `removed` broker are discarded. */
   setPeers?(peers: readonly LinkPeer[], removed: readonly string[]): void;
+  /** Call it before the start. */
+  prefetchRetained?(prefetch: Prefetch): void;
   /** Closes the link to a peer without waiting for its timeout. */
   reconnect?(peer: string, reason: string): void;
   /** Starts a new incarnation, because the peer has records that this journal lacks. */
@@ -196,6 +199,10 @@ class LinkedFederation implements LinkFederation {
 
   onDatagram(kind: string, handler: (from: string, body: Buffer) => void): () => void {
     return this.#node.onDatagram(kind, handler);
+  }
+
+  prefetchRetained(prefetch: Prefetch): void {
+    this.#node.prefetchRetained(prefetch);
   }
 
   interestSettled(timeoutMs: number): Promise<boolean> {

@@ -11,7 +11,7 @@ import type { LinkLimits } from './limits.ts';
 import type { Neighbour, NeighbourEvents } from './neighbour.ts';
 import { OwnIncarnation } from './own-incarnation.ts';
 import type { FederationPort } from './port.ts';
-import { RetainedSync } from './retained-sync.ts';
+import { type Prefetch, RetainedSync } from './retained-sync.ts';
 import { Streams } from './streams.ts';
 import { LinkStateDatabase, type Routes } from './topology/index.ts';
 import { DATAGRAM_BYTES_MAX } from './wire/index.ts';
@@ -265,6 +265,10 @@ export class FederationNode {
   onDatagram(kind: string, handler: (from: string, body: Buffer) => void): () => void {
     this.#datagramHandlers.set(kind, handler);
     return () => this.#datagramHandlers.delete(kind);
+  }
+
+  prefetchRetained(prefetch: Prefetch): void {
+    this.#retained.prefetch = prefetch;
   }
 
   interestSettled(timeoutMs: number): Promise<boolean> {

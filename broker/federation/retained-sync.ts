@@ -2,7 +2,15 @@ import type { Clock } from '../../core/time/index.ts';
 import type { LinkLimits } from './limits.ts';
 import type { Neighbour } from './neighbour.ts';
 import type { FederationPort, RetainedEntry } from './port.ts';
-import { beginComparison, decodeEntries, isBeginning, onDigest, onKeys, RetainedDigest } from './retained/index.ts';
+import {
+  beginComparison,
+  decodeEntries,
+  forcedComparison,
+  isBeginning,
+  onDigest,
+  onKeys,
+  RetainedDigest,
+} from './retained/index.ts';
 import type { Frame } from './wire/index.ts';
 
 export interface RetainedSyncOptions {
@@ -23,6 +31,18 @@ interface Comparison {
   position: number;
   sinceMs: number;
   isDue: boolean;
+  /** During a prefetch: whether our keys have been sent, and the merges of the entries received since. */
+  prefetch?: { hasSentKeys: boolean; merges: Promise<boolean>[] };
+}
+
+/**
+ * Fetches some retained messages from each new neighbour ahead of its backlog, until the signal aborts. The protocol does not mark
+ * the end of a comparison, so a second one is begun after the keys: its response follows the last entry.
+ */
+export interface Prefetch {
+  includes: (topic: string) => boolean;
+  onFetched: (peer: string) => void;
+  signal: AbortSignal;
 }
 
 /**
@@ -31,6 +51,7 @@ interface Comparison {
  * another neighbour supplied updates.
  */
 export class RetainedSync {
+  prefetch: Prefetch | undefined;
   readonly #options: RetainedSyncOptions;
   readonly #digest = new RetainedDigest();
   readonly #comparisons = new Map<Neighbour, Comparison>();
@@ -59,7 +80,11 @@ export class RetainedSync {
   attach(neighbour: Neighbour): void {
     const { port, clock } = this.#options;
     const { durablePosition: position } = port.journal;
-    this.#comparisons.set(neighbour, { position, sinceMs: clock.monotonicMs(), isDue: false });
+    const comparison: Comparison = { position, sinceMs: clock.monotonicMs(), isDue: false };
+    this.#comparisons.set(neighbour, comparison);
+    if (this.prefetch?.signal.aborted !== false) return;
+    comparison.prefetch = { hasSentKeys: false, merges: [] };
+    neighbour.bulk([forcedComparison()]);
   }
 
   detach(neighbour: Neighbour): void {
@@ -71,7 +96,8 @@ export class RetainedSync {
     const nowMs = clock.monotonicMs();
     for (const [neighbour, comparison] of this.#comparisons) {
       const isThrough = comparison.position >= 0 && hasReached(neighbour.peer, comparison.position);
-      if (!comparison.isDue && !isThrough && nowMs - comparison.sinceMs < limits.retainedCompareMs) continue;
+      const isDue = (comparison.isDue || isThrough) && comparison.prefetch === undefined;
+      if (!isDue && nowMs - comparison.sinceMs < limits.retainedCompareMs) continue;
       this.#comparisons.set(neighbour, { position: -1, sinceMs: nowMs, isDue: false });
       neighbour.bulk([beginComparison(this.#digestOf(incoming(neighbour)))]);
     }
@@ -79,12 +105,22 @@ export class RetainedSync {
 
   /** Throws LINK_PROTOCOL. */
   async onFrame(neighbour: Neighbour, { kind, body }: Frame): Promise<void> {
-    const { settled } = this.#options;
+    const { settled, port } = this.#options;
+    const comparison = this.#comparisons.get(neighbour);
+    const prefetch = kind === 'digest' && isBeginning(body) ? undefined : comparison?.prefetch;
     switch (kind) {
       case 'digest': {
+        if (prefetch?.hasSentKeys) {
+          delete comparison?.prefetch;
+          if ((await Promise.all(prefetch.merges)).every(Boolean)) this.prefetch?.onFetched(neighbour.peer);
+          return;
+        }
         await settled();
         const crossing = isBeginning(body) ? outgoing(neighbour) : incoming(neighbour);
         neighbour.bulk(onDigest(body, this.#digestOf(crossing), () => this.#entriesOf(crossing)));
+        if (prefetch === undefined) return;
+        prefetch.hasSentKeys = true;
+        neighbour.bulk([forcedComparison()]);
         return;
       }
       case 'keys':
@@ -92,6 +128,10 @@ export class RetainedSync {
         return;
       case 'entries': {
         const entries = decodeEntries(body).filter(({ topic }) => neighbour.filters.allowsImport(topic));
+        if (prefetch !== undefined) {
+          const merged = port.mergeRetained(entries.filter(({ topic }) => this.prefetch?.includes(topic)));
+          return void prefetch.merges.push(merged.then(Number.isInteger, () => false));
+        }
         const isInTransit = ({ stampBroker }: RetainedEntry): boolean => this.#options.isReachable(stampBroker);
         await this.#merge(
           neighbour,

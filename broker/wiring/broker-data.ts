@@ -22,6 +22,8 @@ export interface BrokerDeps {
   clock: Clock;
   random: Random;
   log: Logger;
+  /** For a node of `lattice serve`: the brokers of the nodes that are running, and whether this node joined an existing site. */
+  sitePeers?: { online: readonly string[]; hasJoined: boolean } | undefined;
   /**
    * The error bound of `clock`'s wall time. Infinity while unknown, as after booting without an RTC; timestamps are then neither
    * rejected nor moved back. Default: 0.

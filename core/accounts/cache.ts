@@ -23,18 +23,24 @@ const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.strin
 export type CachedMessages = Map<string, Buffer>;
 
 /** Reads a process's cached account records and lock-outs, by topic. Throws only for a newer format or a wrong key. */
-export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 'damaged' {
+export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 'pending' | 'damaged' {
   const file = join(dataDir, ACCOUNTS_FILE);
   try {
     const cache = jsonFields(readMirrored(file));
     const unknown = unknownVersion(cache['version'] ?? 1, [1]);
     if (unknown !== undefined) throw unsupportedFormat(file, unknown);
+    if (cache['isPending'] === true) return 'pending';
     const { messages } = cacheSchema.parse(cache);
     return new Map(Object.entries(messages).map(([topic, text]) => [topic, Buffer.from(text, 'base64')]));
   } catch (error) {
     if (isRefusedData(error)) throw error;
     return errnoOf(error) === 'ENOENT' ? 'missing' : 'damaged';
   }
+}
+
+/** Marks a node that has joined a site, so that its processes refuse logins until a broker has sent them the accounts. */
+export function markAccountsPending(dataDir: string): Promise<void> {
+  return writeMirrored(join(dataDir, ACCOUNTS_FILE), JSON.stringify({ version: 1, isPending: true }));
 }
 
 /** Reads the account caches of a mesh's gateways, stores and console. Empty unless meshDir is a mesh's data folder. */

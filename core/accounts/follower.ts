@@ -32,7 +32,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   const own = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
   // If this process has no cache, use that of another process in the mesh, so that revocations stay in force.
   const others = own === 'missing' && dataDir !== undefined ? cachesOfMesh(dirname(resolve(dataDir))) : [];
-  const cache = others.find((each) => typeof each !== 'string') ?? own;
+  const cache = others.find((each) => typeof each !== 'string') ?? (others.includes('pending') ? 'pending' : own);
   const messages: CachedMessages = typeof cache === 'string' ? new Map() : cache;
   directory.isComplete = cache !== 'damaged';
   for (const [topic, payload] of messages) {
@@ -43,6 +43,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   }
   if (!directory.isComplete)
     log?.warn({ dataDir }, 'the account cache is damaged; refusing logins until a broker answers');
+  directory.isComplete &&= cache !== 'pending';
   const writer = dataDir === undefined ? undefined : new AccountCacheWriter(dataDir, messages, options);
   let client: MqttClient | undefined;
   let retry: Timer | undefined;

@@ -1,5 +1,12 @@
 export { isReservedName } from '../auth/index.ts';
-export { ACCOUNTS_FILE, AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
+export {
+  ACCOUNTS_FILE,
+  AccountCacheWriter,
+  type CachedMessages,
+  cachesOfMesh,
+  markAccountsPending,
+  readAccountCache,
+} from './cache.ts';
 export { type Audit, addDevice, forgetDevice, type IssueOptions, removeDevice, rotateDevice } from './devices.ts';
 export { AccountEditor, assertName } from './editor.ts';
 export { followAccounts } from './follower.ts';

@@ -581,6 +581,10 @@ export const ERROR_CODES = {
     what: 'The shared state reached its document limit; only existing documents can be updated.',
     remedy: 'Remove retired devices, or raise `state.docsMax` on every gateway.',
   },
+  SETTINGS_NOT_LOADED: {
+    what: "The node does not have the site's settings yet, so it stores no readings.",
+    remedy: 'Start the other nodes, and etcd or ZooKeeper if the site uses one. Remove nodes that are gone for good.',
+  },
   STATE_BEHIND: {
     what: "This gateway's replica did not catch up with the requested version in time.",
     remedy: 'Retry, or send the request to the gateway that returned that version.',

@@ -38,6 +38,11 @@ export function beginComparison(digest: RetainedDigest): Buffer {
   return encodeFrame('digest', Buffer.concat([Buffer.of(ROOT), digest.groups()]));
 }
 
+/** Begins a comparison with sums that match no digest, so that the peer always responds. */
+export function forcedComparison(): Buffer {
+  return encodeFrame('digest', Buffer.concat([Buffer.of(ROOT), Buffer.alloc(SUMS_BYTES, 0xff)]));
+}
+
 export function isBeginning(body: Buffer): boolean {
   return body[0] === ROOT;
 }

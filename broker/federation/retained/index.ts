@@ -1,2 +1,10 @@
-export { beginComparison, decodeEntries, isBeginning, onDigest, onKeys, type RetainedMessage } from './comparison.ts';
+export {
+  beginComparison,
+  decodeEntries,
+  forcedComparison,
+  isBeginning,
+  onDigest,
+  onKeys,
+  type RetainedMessage,
+} from './comparison.ts';
 export { RetainedDigest } from './retained-digest.ts';

@@ -1,0 +1,51 @@
+import { accountFilters } from '../../core/accounts/index.ts';
+import { filterMatches } from '../../core/protocol/index.ts';
+import { delay } from '../../core/time/index.ts';
+import type { LinkFederation } from '../federation/index.ts';
+import type { BrokerContext } from './part.ts';
+
+const WAIT_MS = 10_000;
+const POLL_MS = 20;
+const RETRY_MS = 60_000;
+
+/**
+ * Delays `listen` until the running peers have sent the site's accounts and input rules. Otherwise a broker that is new or was down
+ * would accept revoked logins, and acknowledge messages that it has no rule to store. After WAIT_MS it uses its saved copy. A broker
+ * without a copy then lets its node start, and listens once any peer has responded. Call this before the links start.
+ */
+export function afterSettings(
+  context: BrokerContext,
+  federation: LinkFederation,
+  listen: () => Promise<void>,
+): () => Promise<void> {
+  const { config, site, store, clock, log, stopped, sitePeers } = context;
+  if (sitePeers === undefined || config.links.peers.length === 0) return listen;
+  const filters = [...accountFilters(site), `lattice/v1/${site}/inputs/+`];
+  const [fetched, done] = [new Set<string>(), new AbortController()];
+  federation.prefetchRetained?.({
+    includes: (topic) => filters.some((filter) => filterMatches(filter, topic)),
+    onFetched: (peer) => fetched.add(peer),
+    signal: done.signal,
+  });
+  const hasCopy =
+    !sitePeers.hasJoined || [...store.state.retained.entries()].some(({ stampBroker }) => stampBroker !== config.id);
+  const until = async (isReached: () => boolean, maxMs: number): Promise<boolean> => {
+    const endMs = clock.monotonicMs() + maxMs;
+    while (!isReached() && !stopped.aborted && clock.monotonicMs() < endMs) await delay(clock, POLL_MS, stopped);
+    return isReached() || stopped.aborted;
+  };
+  // With no peer left, nobody else can have the settings.
+  const isLoaded = (): boolean => hasCopy || fetched.size > 0 || federation.states().length === 0;
+  const open = async (): Promise<void> => {
+    while (!(await until(isLoaded, RETRY_MS)))
+      for (const peer of federation.reachable()) federation.reconnect?.(peer, 'it has not sent the settings');
+    done.abort();
+    if (!stopped.aborted) await listen();
+  };
+  return async () => {
+    await until(() => isLoaded() && sitePeers.online.every((peer) => fetched.has(peer)), WAIT_MS);
+    if (isLoaded()) return open();
+    log.warn({ code: 'SETTINGS_NOT_LOADED' }, "accepting no clients until another broker has sent the site's accounts");
+    open().catch((error: unknown) => log.error({ err: error }, 'failed to listen'));
+  };
+}
