@@ -2,9 +2,11 @@ import { join } from 'node:path';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
 import type { Timer } from '../../core/time/index.ts';
+import type { SharedState } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { ownAccount, shardAccounts } from '../pipeline/accounting/index.ts';
 import type { MeshClient } from '../pipeline/ingest/index.ts';
+import { SettingsGate } from '../pipeline/settings-gate.ts';
 import {
   handOverLosses,
   LoadMeter,
@@ -23,11 +25,13 @@ export interface ShardPartsOptions {
   deps: GatewayDeps;
   cluster: ClusterParts;
   readings: Readings;
+  shared: SharedState;
   client: Pick<MeshClient, 'setShards'>;
 }
 
 export class ShardParts {
   readonly service: ShardService;
+  readonly settings: SettingsGate;
   readonly watermarks: Watermarks;
   /**
    * The shards for which this gateway was the standby or next owner at startup. Their readings are skipped if they arrive by
@@ -35,6 +39,7 @@ export class ShardParts {
    */
   readonly mirrored: ReadonlySet<number>;
   readonly #readings: Readings;
+  readonly #stopped = new AbortController();
   readonly #load: LoadMeter;
   readonly #losses: ReturnType<typeof handOverLosses>;
   readonly #covering: Timer | undefined;
@@ -49,7 +54,7 @@ export class ShardParts {
   }
 
   private constructor(
-    { config, deps, readings, client }: ShardPartsOptions,
+    { config, deps, readings, shared, client }: ShardPartsOptions,
     agreement: NonNullable<ClusterParts['agreement']>,
     mapFile: string,
     savedMap: ShardMap | undefined,
@@ -64,6 +69,14 @@ export class ShardParts {
       monotonicMs: () => deps.clock.monotonicMs(),
     });
     this.#losses = handOverLosses(transport, recovered.delivery);
+    this.settings = new SettingsGate({
+      shared,
+      clock: deps.clock,
+      isAlone: config.members.length === 1,
+      // `lattice serve` sets `machines`, and its sites always begin with one node.
+      mayBootstrap: config.machines === undefined,
+      hasShardMap: () => this.service.roles.map !== undefined,
+    });
     let peers: string[] = [];
     this.service = new ShardService({
       ...deps,
@@ -81,6 +94,7 @@ export class ShardParts {
         this.#losses.send(peers);
         readings.feed.restart(gained);
       },
+      hasSettings: () => this.settings.isOpen,
       onLost: (shards) => readings.forget(shards),
     });
     const { roles } = this.service;
@@ -108,14 +122,21 @@ export class ShardParts {
     });
   }
 
-  start(): void {
+  /** Resolves when the gateway has its settings, or is stopping. */
+  async start(): Promise<void> {
     this.#load.start();
     this.service.start();
     this.watermarks.start();
+    const { hasCopy } = this.settings;
+    const opened = this.settings.wait(this.#stopped.signal);
+    if (this.settings.isOpen) return;
+    await opened;
+    if (this.settings.isOpen) this.service.resume(!hasCopy);
   }
 
   /** Call it after closing the broker connection, and before closing the buffer and consensus. */
   async stop(): Promise<void> {
+    this.#stopped.abort();
     this.#covering?.cancel();
     this.#stopListening();
     this.#losses.stop();
@@ -138,7 +159,7 @@ export class ShardParts {
   }
 
   /** Ingests the standby log of format 1, if the data folder has one. */
-  async migrate({ config, deps, readings }: Omit<ShardPartsOptions, 'client'>): Promise<void> {
+  async migrate({ config, deps, readings }: Omit<ShardPartsOptions, 'client' | 'shared'>): Promise<void> {
     try {
       await migrateStandbyLog({
         dataDir: config.dataDir,

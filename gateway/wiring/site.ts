@@ -3,7 +3,7 @@ import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator } from '../../core/auth/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { LabelMirror } from '../admin/index.ts';
 import type { AdminApi } from '../api/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
@@ -21,6 +21,8 @@ import { FleetParts } from './fleet.ts';
 import { createInputParts, type InputParts } from './inputs.ts';
 import { Readings, type ReadingsOptions } from './readings.ts';
 import { ShardParts } from './shards.ts';
+
+const SETTINGS_WAIT_MS = 5_000;
 
 /** The services of one gateway, on which its features are built. Features get it after `open` and before `start`. */
 export class Site {
@@ -124,7 +126,9 @@ export class Site {
 
   /** Whether this gateway ingests the devices of a shard. */
   readonly owns = (shard: number): boolean =>
-    this.shards === undefined ? this.fixedShards.includes(shard) : this.shards.service.roles.of(shard) === 'owner';
+    this.shards === undefined
+      ? this.fixedShards.includes(shard)
+      : this.shards.settings.hasCopy && this.shards.service.roles.of(shard) === 'owner';
 
   /** The CRDT state that the gateways share. */
   get state(): FleetState {
@@ -154,7 +158,14 @@ export class Site {
     }
     this.declarations.open(this.state.shared);
     fleet.followClockSteps(readings.live.registry);
-    this.shards = await ShardParts.open({ config, deps, cluster, readings, client: broker.client });
+    this.shards = await ShardParts.open({
+      config,
+      deps,
+      cluster,
+      readings,
+      shared: this.state.shared,
+      client: broker.client,
+    });
     if (this.shards !== undefined) broker.client.setShards(this.shards.service.wanted);
     cluster.leaderTasks?.start();
     this.inspector = new SiteInspector({
@@ -180,8 +191,10 @@ export class Site {
     this.#accounts.start();
     this.broker.client.start();
     this.readings.start();
-    this.shards?.start();
-    this.readings.feed.start();
+    const loaded = this.shards?.start();
+    this.readings.feed.start(() => this.shards?.settings.isOpen !== false);
+    // A new gateway normally has its settings within this time, and `status` then succeeds as soon as it is ready.
+    if (loaded && !this.shards?.settings.hasCopy) await waitAtMost(this.clock, SETTINGS_WAIT_MS, loaded);
   }
 
   /** Stops the features, and then the services in reverse dependency order. One failure does not keep the others from flushing. */

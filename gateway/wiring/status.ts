@@ -21,6 +21,7 @@ export async function wholeStatus(site: Site): Promise<GatewayStatus> {
     delivery: readings.delivery.status(),
     problems: [
       ...faultsOf(site),
+      ...(site.shards?.settings.problems() ?? []),
       ...readings.retimer.problems(),
       ...features.with('findings').flatMap((each) => each.findings()),
       ...damageProblems(config.dataDir),

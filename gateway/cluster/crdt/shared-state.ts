@@ -19,6 +19,7 @@ import type { SharedStateCounters, SharedStateOptions } from './options.ts';
 import { checkpointFrames, StateStore } from './storage/index.ts';
 import {
   INTRODUCTIONS,
+  isSite,
   SYNC_DEFAULTS,
   type SyncEffect,
   type SyncEvent,
@@ -116,6 +117,28 @@ export class SharedState {
   /** Whether a peer gateway has just connected and may still have writes that this one lacks. */
   get isCatchingUp(): boolean {
     return this.#options.clock.monotonicMs() < this.#catchUpEndMs && !(this.isWhole && this.#node.isUpToDate);
+  }
+
+  /** The site's other gateways (undefined until the members are known), and whether this replica has the writes of those it reaches. */
+  get progress(): { peers: number | undefined; reachable: number; isUpToDate: boolean } {
+    const isGateway = (name: string): boolean => !isSite(name);
+    return {
+      peers: this.#node.stability.required?.filter(isGateway).length,
+      reachable: this.#peers.filter(isGateway).length,
+      isUpToDate: this.isWhole && this.#node.isUpToDate,
+    };
+  }
+
+  /** False while this replica has only merged with others that also started empty, so that it cannot know the site's settings. */
+  get hasSiteState(): boolean {
+    return [...this.state.docs(INTRODUCTIONS)].some(
+      (doc) => doc.key.startsWith(`${this.#options.site}/`) && !Object(doc.leaf('=gateway')?.value).startedEmpty,
+    );
+  }
+
+  /** Call when no other gateway can have an earlier state, as in a new site. */
+  adoptAsSiteState(): void {
+    if (!this.hasSiteState) this.#introduce(true);
   }
 
   get #hasPeers(): boolean {
@@ -247,13 +270,13 @@ export class SharedState {
     }
   }
 
-  #introduce(): void {
+  #introduce(isAdopting = false): void {
     const { name, clock } = this.#options;
     const { replica } = this.state;
-    if (this.state.doc(INTRODUCTIONS, replica) !== undefined) return;
+    if (!isAdopting && this.state.doc(INTRODUCTIONS, replica) !== undefined) return;
     this.state.write(
       { collection: INTRODUCTIONS, key: replica, leaf: '=gateway' },
-      { name, sinceMs: Math.round(clock.wallMs()) },
+      { name, sinceMs: Math.round(clock.wallMs()), ...(!isAdopting && { startedEmpty: true }) },
     );
   }
 

@@ -37,6 +37,7 @@ export class FeedConsumer {
   readonly #readers = new Map<string, OriginReader>();
   readonly #running = new Set<Promise<void>>();
   readonly #stopped = new AbortController();
+  #hasSettings: OriginReaderOptions['hasSettings'];
   #gainedMs = 0;
   #wake: () => void = () => {};
 
@@ -45,7 +46,9 @@ export class FeedConsumer {
     setMaxListeners(0, this.#stopped.signal);
   }
 
-  start(): void {
+  /** Nothing is fetched until `hasSettings` returns true. */
+  start(hasSettings?: () => boolean): void {
+    this.#hasSettings = hasSettings;
     const { clock, client, delivery, removed = [] } = this.#options;
     for (const journal of removed.flatMap((broker) => delivery.journals.current(broker) ?? [])) {
       delivery.noteJournalLost(journal, Math.round(clock.wallMs()));
@@ -161,7 +164,7 @@ export class FeedConsumer {
       this.takeovers.lastMs = Math.round(this.#options.clock.monotonicMs() - this.#gainedMs);
     };
     const onCopies: OriginReaderOptions['onCopies'] = (copies) => this.#noteCopies(copies);
-    return { ...this.#options, onInherited, onCopies, onBatch: () => this.#wake() };
+    return { ...this.#options, hasSettings: this.#hasSettings, onInherited, onCopies, onBatch: () => this.#wake() };
   }
 
   /** Commits cursors in a loop, and polls for changes that are not pushed: new brokers, lost commits, other gateways' cursors. */

@@ -34,6 +34,8 @@ export interface OriginReaderOptions {
   /** A message on one of these shards ends the pause between fetches. */
   urgentShards?: () => number[] | undefined;
   owns: (shard: number) => boolean;
+  /** Nothing is fetched while this is false. Default: always true. */
+  hasSettings?: (() => boolean) | undefined;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
   /** Called with the number of messages that were waiting in shards taken over from another gateway. */
@@ -85,7 +87,8 @@ export class OriginReader {
       const { signal } = this.#interrupted;
       try {
         const journal = await this.refresh(signal);
-        if (journal !== undefined) await this.#follow(journal, signal, stopped);
+        if (journal !== undefined && this.#options.hasSettings?.() !== false)
+          await this.#follow(journal, signal, stopped);
       } catch (error) {
         const why = { origin: this.#origin, code: codeOf(error), reason: messageOf(error) };
         if (!stopped.aborted) log.error(why, 'failed to ingest a batch; retrying');

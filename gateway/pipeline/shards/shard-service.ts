@@ -29,6 +29,8 @@ export interface ShardServiceOptions {
   subscribe: (shards: readonly number[], again: readonly number[]) => void;
   /** How long a removed gateway keeps its shards. Default 10,000. */
   leaveAfterMs?: number;
+  /** No shard is handed over to this gateway while this is false. Default: always true. */
+  hasSettings?: () => boolean;
   onLost: (shards: ReadonlySet<number>) => void;
 }
 
@@ -40,6 +42,7 @@ export class ShardService {
   #staying: AbortController | undefined;
   /** The newest map from the leader. */
   #latest: ShardMap | undefined;
+  #subscribed: readonly number[] = [];
   #covered: readonly string[] = [];
   readonly #reporter: Reporter;
   readonly #stopped = new AbortController();
@@ -78,9 +81,15 @@ export class ShardService {
 
   /** Call when the broker's session covers exactly these shards. */
   subscribed(shards: readonly number[]): void {
-    const got = new Set(shards);
-    const ready = [...got].filter((shard) => this.#roles.isNext(shard));
+    this.#subscribed = shards;
+    const ready = this.#options.hasSettings?.() === false ? [] : shards.filter((shard) => this.#roles.isNext(shard));
     this.#reporter.ready(this.#roles.epoch, ready);
+  }
+
+  /** Call once the settings have loaded. `hasSkipped` requests the retained messages again. */
+  resume(hasSkipped: boolean): void {
+    this.#options.subscribe(this.wanted, hasSkipped ? this.#roles.with('owner') : []);
+    this.subscribed(this.#subscribed);
   }
 
   view(): ShardsView {
