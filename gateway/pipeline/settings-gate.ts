@@ -22,7 +22,7 @@ export interface SettingsGateOptions {
  * deletions and declarations. A saved copy is used if no peer can confirm it. Without a copy, the wait has no limit.
  */
 export class SettingsGate {
-  isOpen = true;
+  isOpen = false;
   /** False until the gate opens, if the gateway started without saved settings. */
   hasCopy: boolean;
   readonly #options: SettingsGateOptions;
@@ -30,7 +30,7 @@ export class SettingsGate {
 
   constructor(options: SettingsGateOptions) {
     this.#options = options;
-    this.hasCopy = true;
+    this.hasCopy = options.shared.hasSiteState;
     this.#startedMs = options.clock.monotonicMs();
   }
 
