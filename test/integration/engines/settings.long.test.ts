@@ -1,0 +1,185 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { callSite } from '../../../cli/clients/gateway-api.ts';
+import { queryStore } from '../../../cli/clients/store-query.ts';
+import { gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
+import { startEtcd } from '../../gateway/cluster/coordination/etcd-server.ts';
+import { Ensemble } from '../../gateway/cluster/coordination/zookeeper-server.ts';
+import { connect, httpLogins, json, kill, type Login, mqttLogin } from '../../server/served-node.ts';
+import { eventually } from '../../support/eventually.ts';
+import type { TestMesh } from '../../support/mesh.ts';
+import { describeWithPeers, ZOOKEEPER_JAR } from '../../support/peers.ts';
+import { TasmotaPlug } from '../../support/tasmota-plug.ts';
+import { WebhookReceiver } from '../../support/webhook.ts';
+import { command, newNode } from './site.ts';
+
+const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 30_000, 250);
+const TANKS = ['tank-0', 'tank-1', 'tank-2', 'tank-3'];
+
+/** A site of two nodes with one setting of each kind. Its tests share the nodes, and run in order. */
+class Site {
+  first!: TestMesh;
+  second!: TestMesh;
+  webhook!: WebhookReceiver;
+  revoked!: Login;
+  rounds = 0;
+
+  async start(...options: string[]): Promise<void> {
+    [this.first, this.second, this.webhook] = [await newNode(), await newNode(), await WebhookReceiver.start()];
+    const { first } = this;
+    const at = { data: first.dataDir };
+    await first.up(...options);
+    const client = await connect(first, first.endpoints);
+    await TasmotaPlug.attach(client, 'plug');
+    for (const device of [...TANKS, 'old-name', 'freezer'])
+      await client.publishAsync(`mesh/v1/home/${device}/state`, '{"temperature":-20,"level":0}', { qos: 1 });
+    await soon(async () => expect(await this.get(first, 1, '/devices')).toContain('freezer'));
+    const lines = [
+      'device set freezer --location Cellar',
+      'device rename old-name new-name',
+      'input add plant/{device}/{metric} --format value',
+      `alert add thaw --when temperature>0 --location Cellar --webhook ${this.webhook.url}`,
+    ];
+    await Promise.all([this.revoke('gone'), ...lines.map((line) => command(first, line))]);
+    await Promise.all([
+      ...TANKS.map((device) =>
+        callSite(at, METRIC_SETTINGS.set, { params: { site: 'home', device }, body: { metric: 'level', scale: 0.1 } }),
+      ),
+      callSite(at, METRIC_SETTINGS.add, {
+        params: { site: 'home', device: 'tank-0' },
+        body: { metric: 'twice', formula: 'level * 2' },
+      }),
+      command(first, 'automation add cool --when temperature>0 --location Cellar --switch plug --min-off 0s'),
+    ]);
+    await client.endAsync();
+  }
+
+  async revoke(device: string): Promise<void> {
+    this.revoked = await json(this.first, `device add ${device}`);
+    await command(this.first, `device remove ${device} --yes`);
+  }
+
+  async get({ endpoints }: TestMesh, number: number, path: string): Promise<string> {
+    const http = endpoints.gateways.find(({ id }) => id === `gateway-${number}`)?.http;
+    return (await gatewayRequest(`${http}${path}`, { account: endpoints })).text();
+  }
+
+  /** Starts the second node, and uses its broker from the moment that its port opens. */
+  async startSecond(...options: string[]): Promise<void> {
+    const { first, second } = this;
+    const port = second.portBase + first.broker(0).port - first.portBase;
+    const early = { broker: () => ({ port }) } as unknown as TestMesh;
+    let isUp = false;
+    const publish = async (): Promise<void> => {
+      const client = await eventually(() => connect(early, first.endpoints), 90_000, 5);
+      const login = mqttLogin(early, this.revoked);
+      do {
+        await client.publishAsync('plant/fern/level', '50', { qos: 1 });
+        await client.publishAsync('mesh/v1/home/old-name/state', '{"level":50}', { qos: 1 });
+        for (const tank of TANKS) await client.publishAsync(`mesh/v1/home/${tank}/state`, '{"level":500}', { qos: 1 });
+        this.rounds++;
+        await pause(100);
+      } while (!isUp);
+      await client.endAsync();
+      expect.soft(await login, 'the CONNACK code of a revoked login').toBe(4);
+    };
+    await Promise.all([publish(), second.up(...options).finally(() => (isUp = true))]);
+    expect(await httpLogins(second, this.revoked)).not.toContain(200);
+  }
+
+  async join(): Promise<void> {
+    await this.startSecond('--join', (await json<{ token: string }>(this.first, 'token create')).token);
+    await this.expectStored();
+    await soon(async () => expect(await this.get(this.second, 2, '/automations')).toContain('cool'));
+    await soon(async () => expect(await this.get(this.second, 2, '/alerts')).toContain('thaw'));
+  }
+
+  async expectStored(): Promise<void> {
+    const query =
+      'SELECT count(level), min(level), max(level), sum(twice) FROM reading WHERE level > 0 GROUP BY device';
+    const rowOf = (device: string) => [device, this.rounds, 50, 50, device === 'tank-0' ? 100 * this.rounds : null];
+    await soon(async () => {
+      const series = await queryStore(this.first.endpoints, query);
+      const rows = series.map(({ tags, values }) => [tags?.['device'], ...(values?.[0]?.slice(1) ?? [])]);
+      expect(rows).toEqual(['fern', 'new-name', ...TANKS].map(rowOf));
+    });
+  }
+
+  async expectAlertAndSwitch(): Promise<void> {
+    const client = await connect(this.second, this.second.endpoints);
+    onTestFinished(() => client.endAsync(true));
+    const plug = await TasmotaPlug.attach(client, 'plug');
+    await soon(async () => {
+      await client.publishAsync('mesh/v1/home/freezer/state', '{"temperature":5}', { qos: 1 });
+      expect([plug.toggles, this.webhook.states[0]]).toEqual([['ON'], 'firing']);
+    });
+    await client.publishAsync('mesh/v1/home/freezer/state', '{"temperature":-20}', { qos: 1 });
+    await soon(() => expect(this.webhook.states).toContain('resolved'));
+    expect(this.webhook.states).toEqual(['firing', 'resolved']);
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.first?.destroy(), this.second?.destroy(), this.webhook?.stop()]);
+  }
+}
+
+describe('settings on Raft', () => {
+  const site = new Site();
+  afterAll(() => site.stop());
+
+  it('apply from the first message of a joining node', async () => {
+    await site.start();
+    await site.join();
+  });
+
+  it('apply on a node that was down when they changed', async () => {
+    await site.second.interrupt();
+    await site.revoke('gone-later');
+    await site.startSecond();
+    await site.expectStored();
+  });
+
+  it('are awaited by a node that has lost them, which says so', async () => {
+    await Promise.all([kill(site.first), kill(site.second)]);
+    rmSync(join(site.second.dataDir, 'gateway-2', 'state'), { recursive: true });
+    await site.startSecond();
+    expect(await command(site.second, 'status', 1)).toContain("Waiting for the site's settings");
+    await site.first.up();
+    await site.expectStored();
+    await site.expectAlertAndSwitch();
+  });
+});
+
+function engineTests(start: () => Promise<{ option: string; stop(): Promise<void> }>): void {
+  it('apply after a join, and after a restart without the engine', { timeout: 240_000 }, async () => {
+    const [site, engine] = [new Site(), await start()];
+    onTestFinished(() => site.stop().finally(engine.stop));
+    await site.start(engine.option);
+    await site.join();
+    await Promise.all([site.first.interrupt(), site.second.interrupt()]);
+    await engine.stop();
+    await Promise.all([site.first.up(), site.startSecond()]);
+    await site.expectStored();
+    await site.expectAlertAndSwitch();
+    const { agreement, alerts } = JSON.parse(await site.get(site.second, 2, '/status'));
+    expect(agreement.members).toContainEqual(expect.objectContaining({ name: 'gateway-1', isUp: true }));
+    expect(alerts.alone ?? '').not.toContain('cannot reach');
+  });
+}
+
+describeWithPeers('settings on etcd', ['etcd'], () =>
+  engineTests(async () => {
+    const etcd = await startEtcd();
+    return { option: `--etcd=${etcd.url}`, stop: () => etcd.stop() };
+  }),
+);
+
+describeWithPeers('settings on ZooKeeper', [ZOOKEEPER_JAR, 'java'], () =>
+  engineTests(async () => {
+    const ensemble = await Ensemble.start();
+    return { option: `--zookeeper=${ensemble.endpoints.join()}`, stop: () => ensemble.stop() };
+  }),
+);
