@@ -1,9 +1,8 @@
 import { hostname } from 'node:os';
 import type { Registry } from 'prom-client';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
-import { type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
-import { type AuditAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
+import type { Clock, TimeTrust } from '../../core/time/index.ts';
+import { type AuditAuthor, enrolInBackground, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { EditLog } from '../edits/index.ts';
@@ -32,8 +31,6 @@ import {
 import { MapReconciler, type Suspicions } from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import { decodeOptionsOf } from './device-notes.ts';
-
-const ENROL_AGAIN_MS = 1_000;
 
 export interface LeaderTasksOptions extends GatewayDeps {
   config: GatewayConfig;
@@ -119,7 +116,8 @@ export class LeaderTasks {
   }
 
   start(): void {
-    this.#enrolling = this.#enrol();
+    this.#enrolling = enrolInBackground(this.#options, this.#stopped.signal);
+    this.#shards.start();
     this.#runner.start();
     void this.backups?.start();
     this.#reporter?.start();
@@ -206,26 +204,5 @@ export class LeaderTasks {
 
   get #rollsUp(): boolean {
     return this.#options.config.jobs.rollups !== 'off' && this.#rollupStore !== undefined;
-  }
-
-  /** Enrolls this gateway as an audit log author, retrying until it succeeds. */
-  async #enrol(): Promise<void> {
-    const { author, clock, log } = this.#options;
-    const { signal } = this.#stopped;
-    while (!signal.aborted) {
-      try {
-        await author.enrol?.();
-        // The shard map reconciler writes audit log entries, so it starts only after this gateway is enrolled as an author.
-        if (!signal.aborted) this.#shards.start();
-        return;
-      } catch (error) {
-        const isPassing = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT'].includes(codeOf(error));
-        log[isPassing ? 'debug' : 'warn'](
-          { code: codeOf(error), reason: messageOf(error) },
-          'gateway not yet enrolled as an audit log author',
-        );
-        await delay(clock, ENROL_AGAIN_MS, signal);
-      }
-    }
   }
 }

@@ -1,6 +1,8 @@
 import { hkdfSync } from 'node:crypto';
+import type { Logger } from 'pino';
 import { type SigningKey, type SiteKeyRing, signingKeyOfSeed } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
 import { type AuditLogOptions, addAuditAuthor, auditedTransaction, beginAuditLog } from './append.ts';
 import type { AuditAuthor } from './chain.ts';
 import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';
@@ -8,6 +10,7 @@ import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';
 /** The author that initialises the log and enrols other authors. */
 const ROOT_AUTHOR = 'site';
 const SEED_BYTES = 32;
+const RETRY_MS = 1_000;
 
 /**
  * Derives the audit log's root key from the site key, whose holder runs the site and may enrol gateways and operators. Each of
@@ -47,7 +50,35 @@ export function selfEnrolling(
   keys: SiteKeyRing,
   author: AuditAuthor,
 ): AuditAuthor {
-  return { ...author, enrol: () => replaceAuditRoot(log, keys).then(() => enrolAuthor(log, keys.siteKey, author)) };
+  let inFlight: Promise<void> | undefined;
+  const enrol = (): Promise<void> => {
+    // Concurrent appends share one attempt, or each would write an enrolment entry.
+    inFlight ??= replaceAuditRoot(log, keys)
+      .then(() => enrolAuthor(log, keys.siteKey, author))
+      .finally(() => (inFlight = undefined));
+    return inFlight;
+  };
+  return { ...author, enrol };
+}
+
+/**
+ * Enrols an author ahead of its first append, retrying until it succeeds or the signal aborts. Appends need not wait for this. It
+ * ensures that a rotated site key replaces the log's root even if the site appends nothing.
+ */
+export async function enrolInBackground(
+  { author, clock, log }: { author: AuditAuthor; clock: Clock; log: Logger },
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      return await author.enrol?.();
+    } catch (error) {
+      const code = codeOf(error);
+      const level = code === 'COORDINATION_UNAVAILABLE' || code === 'COORDINATION_TIMEOUT' ? 'debug' : 'warn';
+      log[level]({ code, reason: messageOf(error) }, 'gateway not yet enrolled as an audit log author');
+      await delay(clock, RETRY_MS, signal);
+    }
+  }
 }
 
 /**

@@ -8,7 +8,7 @@ export {
 } from './append.ts';
 export type { AuditAuthor } from './chain.ts';
 export { checkedAppend } from './check-append.ts';
-export { enrolAuthor, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
+export { enrolAuthor, enrolInBackground, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
 export type { Act, AuditEntry } from './entry.ts';
 export { HEAD_KEY } from './keys.ts';
 export { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';

@@ -7,6 +7,7 @@ import {
   enrolAuthor,
   replaceAuditRoot,
   revokeAuditAuthor,
+  selfEnrolling,
   siteRootKey,
   verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
@@ -98,4 +99,13 @@ test('a log that names the trusted key but has no signature of it is invalid', a
   const rootKey = siteRootKey('the next key').publicKey;
   await addAuditAuthor({ ...options, author: { name: 'site', key: siteRootKey(SITE_KEY) } }, 'site', rootKey);
   expect(await verifyAuditLogOf(options.group, { rootKey })).toMatchObject({ ok: false, count: 0 });
+});
+
+test('concurrent first appends enrol their author once', async () => {
+  const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
+  const log = { ...options, author: selfEnrolling(options, { siteKey: SITE_KEY }, author('gateway-1')) };
+  await Promise.all([1, 2, 3].map(() => auditedTransaction(log, { act: 'config.set', details: {} })));
+  const verdict = await verifyAuditLogOf(options.group, { rootKey: siteRootKey(SITE_KEY).publicKey });
+  // The log's first entry, one enrolment and the three events.
+  expect(verdict).toMatchObject({ ok: true, count: 5 });
 });
