@@ -1,3 +1,4 @@
+import { EXIT } from '../errors/index.ts';
 import { escapeField } from './terminal.ts';
 
 /** Rounds, and groups digits in threes: 1 234 567. */
@@ -53,4 +54,11 @@ export function signed(value: number, text: (magnitude: number) => string): stri
 export function oneLine(text: string, lengthMax = 120): string {
   const line = text.replace(/[\p{Cc}\s]+/gu, ' ');
   return line.length > lengthMax ? `${line.slice(0, lengthMax - 1)}…` : line;
+}
+
+/** Prints a command's result: `value` with `--json`, otherwise the text. Returns the exit code for success. */
+export function printResult<T>(json: boolean | undefined, value: T, text: string | ((value: T) => string)): number {
+  if (json) process.stdout.write(`${JSON.stringify(value)}\n`);
+  else process.stdout.write(`${typeof text === 'string' ? text : text(value)}\n`);
+  return EXIT.ok;
 }

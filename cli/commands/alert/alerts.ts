@@ -1,9 +1,9 @@
+import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { type AlertRuleRequest, alertNameSchema } from '../../../core/protocol/index.ts';
 import { settingsOf } from '../../../gateway/alerts/core/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { printJson } from '../../clients/site.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
 import { historyText, listText, ruleText, silenceText, testText } from './text.ts';
 
@@ -47,7 +47,9 @@ export async function addRule(options: SettingOptions & { when: string; replace:
   };
   // Validates the condition locally, so that a mistake is reported even while the site is down.
   settingsOf(request);
-  return print(options, await callSite(options, ALERTS.add, { body: request }), (rule) => ruleText('Added', rule));
+  return printResult(options.json, await callSite(options, ALERTS.add, { body: request }), (rule) =>
+    ruleText('Added', rule),
+  );
 }
 
 export async function editRule(options: SettingOptions & { removeDestination?: string[] }): Promise<number> {
@@ -66,16 +68,16 @@ export async function editRule(options: SettingOptions & { removeDestination?: s
   if (destinations.length === 0 && Object.values(change).every((value) => value === undefined))
     throw new LatticeError('USAGE', 'Give a setting to change, such as --when or --for.');
   const rule = await callSite(options, ALERTS.edit, { ...ofRule(options), body: { ...change, destinations } });
-  return print(options, rule, (changed) => ruleText('Changed', changed));
+  return printResult(options.json, rule, (changed) => ruleText('Changed', changed));
 }
 
 export async function listRules(options: Options): Promise<number> {
-  return print(options, await callSite(options, ALERTS.view), listText);
+  return printResult(options.json, await callSite(options, ALERTS.view), listText);
 }
 
 export async function testRule(options: RuleOptions): Promise<number> {
   const result = await callSite(options, ALERTS.test, ofRule(options));
-  print(options, result, testText);
+  printResult(options.json, result, testText);
   return result.results.every(({ ok }) => ok) ? EXIT.ok : EXIT.failed;
 }
 
@@ -86,12 +88,12 @@ export async function silenceRule(
   const rule = await (end
     ? callSite(options, ALERTS.unsilence, ofRule(options))
     : callSite(options, ALERTS.silence, { ...ofRule(options), body: { forMs, device, reason } }));
-  return print(options, rule, silenceText);
+  return printResult(options.json, rule, silenceText);
 }
 
 export async function removeRule(options: RuleOptions): Promise<number> {
   await callSite(options, ALERTS.remove, ofRule(options));
-  return print(options, { removed: options.name }, ({ removed }) => `Removed the rule ${removed}.`);
+  return printResult(options.json, { removed: options.name }, ({ removed }) => `Removed the rule ${removed}.`);
 }
 
 export async function showHistory(
@@ -99,17 +101,11 @@ export async function showHistory(
 ): Promise<number> {
   const { name, device, limit } = options;
   const query = { rule: name || undefined, device: device || undefined, limit };
-  return print(options, await callSite(options, ALERTS.history, { query }), historyText);
+  return printResult(options.json, await callSite(options, ALERTS.history, { query }), historyText);
 }
 
 function ofRule({ name }: { name: string }): { params: { name: string } } {
   if (!alertNameSchema.safeParse(name).success)
     throw new LatticeError('ALERT_RULE_UNKNOWN', `There is no rule ${name}.`);
   return { params: { name } };
-}
-
-export function print<T>({ json }: Options, value: T, textOf: (value: T) => string): number {
-  if (json) printJson(value);
-  else process.stdout.write(`${textOf(value)}\n`);
-  return EXIT.ok;
 }

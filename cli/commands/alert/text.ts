@@ -1,18 +1,12 @@
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { selectionText } from '../../../core/protocol/alert-selection.ts';
+import { span } from '../../../core/protocol/automation-text.ts';
 import type { AlertEvent, AlertRule, AlertsView, AlertTestResult } from '../../../core/protocol/index.ts';
 import { deliveryLines } from '../../views/alert-lines.ts';
 
 const ACTIVE_SHOWN_MAX = 50;
-const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 };
 
 const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
-
-/** Formats a duration in the syntax of `--for`. */
-function span(ms: number): string {
-  const [unit, unitMs] = Object.entries(UNITS_MS).find(([, each]) => ms > 0 && ms % each === 0) ?? ['s', 1_000];
-  return `${ms / unitMs}${unit}`;
-}
 
 function destinationsText({ destinations }: AlertRule): string {
   return ['MQTT', ...destinations.map(({ label }) => label)].join(', ');

@@ -1,7 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
-import { table } from '../../../core/command/output.ts';
+import { printResult, table } from '../../../core/command/output.ts';
 import {
   ARTIFACT_BYTES_MAX,
   artifactNameSchema,
@@ -104,9 +104,7 @@ export async function removeArtifact({ data, json, artifact }: Options & { artif
   if (!artifact.includes('@')) throw new LatticeError('USAGE', 'Specify the version to remove: NAME@VERSION.');
   await callSite({ data }, ARTIFACTS.release, ofRelease(artifact));
   await callAudited({ data }, ARTIFACTS.remove, ofRelease(artifact), { artifact });
-  if (json) printJson({ removed: artifact });
-  else process.stdout.write(`Removed ${artifact}; its chunks are deleted after an hour.\n`);
-  return EXIT.ok;
+  return printResult(json, { removed: artifact }, `Removed ${artifact}; its chunks are deleted after an hour.`);
 }
 
 /** Prints the public key that devices must trust. Throws REFUSED_FOR_SAFETY if other users can read the private key. */
@@ -115,9 +113,7 @@ export async function showArtifactKey(options: Options & { file?: string }): Pro
     options.file === undefined
       ? (await siteKeysOf(options.data).publicKeys()).artifacts
       : (await loadOrCreateSigningKey(resolve(options.file), { isMirrored: false })).publicKey;
-  if (options.json) printJson({ publicKey });
-  else process.stdout.write(`${publicKey}\n`);
-  return EXIT.ok;
+  return printResult(options.json, { publicKey }, publicKey);
 }
 
 async function openContents(file: string): Promise<FileHandle> {

@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
+import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { AutomationRequest, SwitchRequest } from '../../../core/protocol/automations.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { printJson } from '../../clients/site.ts';
 import { addedText, changedText, historyText, listText, switchedText, testText } from './text.ts';
 
 interface Options {
@@ -45,16 +45,16 @@ export async function add(options: Options & Flags & AutomationRequest): Promise
     onLeave,
     replace,
   };
-  return print(options, await callSite(options, AUTOMATIONS.add, { body }), addedText);
+  return printResult(options.json, await callSite(options, AUTOMATIONS.add, { body }), addedText);
 }
 
 export async function list(options: Omit<Options, 'name'>): Promise<number> {
-  return print(options, await callSite(options, AUTOMATIONS.view), listText);
+  return printResult(options.json, await callSite(options, AUTOMATIONS.view), listText);
 }
 
 export async function change(verb: 'pause' | 'resume' | 'remove', options: Options): Promise<number> {
   const automation = await callSite(options, AUTOMATIONS[verb], { params: { name: options.name } });
-  return print(options, automation, (each) => changedText(verb, each));
+  return printResult(options.json, automation, (each) => changedText(verb, each));
 }
 
 export async function test(options: Options & { value?: string[]; run?: 'enter' | 'leave' }): Promise<number> {
@@ -68,13 +68,13 @@ export async function test(options: Options & { value?: string[]; run?: 'enter' 
   const result = await (run
     ? auditedOrDeferred(data, { act: AUTOMATIONS.test.audit, details: { name, run } }, call)
     : call());
-  print(options, result, testText);
+  printResult(options.json, result, testText);
   return result.results.some(({ error }) => error !== undefined) ? EXIT.failed : EXIT.ok;
 }
 
 export async function history(options: Omit<Options, 'name'> & { name?: string; limit: number }): Promise<number> {
   const query = { name: options.name || undefined, limit: options.limit };
-  return print(options, await callSite(options, AUTOMATIONS.history, { query }), historyText);
+  return printResult(options.json, await callSite(options, AUTOMATIONS.history, { query }), historyText);
 }
 
 /** Works without a quorum, so that a pump can always be stopped; the audit entry then follows later. */
@@ -90,12 +90,6 @@ export async function switchDevice(options: Options & { state: string; for?: num
   const view = await auditedOrDeferred(options.data, act, () =>
     callSite(options, AUTOMATIONS.switch, { params, body }),
   );
-  print(options, view, switchedText);
+  printResult(options.json, view, switchedText);
   return view.problem === undefined ? EXIT.ok : EXIT.failed;
-}
-
-function print<T>({ json }: { json: boolean }, value: T, textOf: (value: T) => string): number {
-  if (json) printJson(value);
-  else process.stdout.write(`${textOf(value)}\n`);
-  return EXIT.ok;
 }

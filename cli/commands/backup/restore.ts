@@ -1,8 +1,9 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { printResult } from '../../../core/command/output.ts';
 import { useEncryption } from '../../../core/encryption/index.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
   type EncryptionKey,
   lockDirectory,
@@ -34,8 +35,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   for await (const _record of summary.track('Verifying', readArchive(file, keyOf)));
   const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}${summary.externalStore ? `; its readings are in ${summary.externalStore}, not in the backup` : ''}`;
   if (options.dryRun) {
-    process.stdout.write(`${options.json ? JSON.stringify(summary) : `The backup is intact. It holds ${contents}.`}\n`);
-    return EXIT.ok;
+    return printResult(options.json, summary, `The backup is intact. It holds ${contents}.`);
   }
   await fillFolder(dataDir, async (staging) => {
     if (key !== undefined) await useEncryption({ dataDir: staging, encryptionKeyFile: key.file });
@@ -46,8 +46,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   });
   const command = options.singleNode || summary.hasNodes ? 'serve' : 'up --no-demo';
   const text = `Restored ${contents}.\nAutomations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
-  process.stdout.write(`${options.json ? JSON.stringify({ ...summary, dataDir }) : text}\n`);
-  return EXIT.ok;
+  return printResult(options.json, { ...summary, dataDir }, text);
 }
 
 /** Builds the data in a temporary subfolder, since `dataDir` may be a mount point. No mesh starts while that subfolder exists. */

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { bytes, oneLine } from '../../../core/command/output.ts';
+import { bytes, oneLine, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -32,7 +32,7 @@ export async function backups(
   const view = isChange
     ? await callGateways(endpoints, BACKUPS.set, { body: { schedule, folder, keep }, ...(at && { at }) })
     : await callGateways(endpoints, BACKUPS.get);
-  process.stdout.write(`${options.json ? JSON.stringify(view) : textOf(view)}\n`);
+  printResult(options.json, view, textOf);
   return view.problem === undefined || isChange ? EXIT.ok : EXIT.failed;
 }
 

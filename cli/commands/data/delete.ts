@@ -1,5 +1,4 @@
-import { count, oneLine, table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { count, oneLine, printResult, table } from '../../../core/command/output.ts';
 import { type DeleteRequest, type DeleteResponse, EDITS } from '../../../core/operations/edits.ts';
 import { type EditOptions, runEdit } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -39,6 +38,5 @@ export async function dataEdits(options: { data: string; json: boolean }): Promi
     progress || waitingFor.join('; '),
   ]);
   const text = rows.length === 0 ? 'No deletions, renames or merges yet.' : table(['EDIT', 'STATE', 'DETAIL'], rows);
-  process.stdout.write(`${options.json ? JSON.stringify(edits) : text}\n`);
-  return EXIT.ok;
+  return printResult(options.json, edits, text);
 }

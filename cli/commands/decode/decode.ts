@@ -1,5 +1,5 @@
 import { buffer } from 'node:stream/consumers';
-import { oneLine, table } from '../../../core/command/output.ts';
+import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
   type DecodeFault,
@@ -26,7 +26,7 @@ export async function decode(topic: string, text: string, options: DecodeCommand
   const message = { topic, payload, account, receivedMs: Math.round(systemClock.wallMs()) };
   const added = options.config === undefined ? await addedRules(options.data).catch(() => []) : [];
   const result = explainMessage(message, siteDecoding(options.data, options.config, added));
-  process.stdout.write(`${options.json ? JSON.stringify(result) : explanationText(result)}\n`);
+  printResult(options.json, result, explanationText);
   return result.outcome === 'accepted' ? EXIT.ok : EXIT.failed;
 }
 

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
+import { printResult } from '../../../core/command/output.ts';
 import { callDevice } from '../../../core/device/calls/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isObject, type Json } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -52,8 +53,7 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
       { site, device: own, id, method, params, timeoutMs: timeoutS * 1_000 },
     );
     const result = await Promise.race([called, lost]);
-    process.stdout.write(`${json ? JSON.stringify({ device, id, result }) : textOf(result)}\n`);
-    return EXIT.ok;
+    return printResult(json, { device, id, result }, () => textOf(result));
   } catch (error) {
     if (!(error instanceof LatticeError) || !error.code.startsWith('DEVICE_')) throw error;
     throw new LatticeError(error.code, `${device}, call ${id}: ${error.message}`, { cause: error });

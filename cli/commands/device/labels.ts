@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { assertName } from '../../../core/accounts/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { printResult } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -10,8 +11,7 @@ import type { AccountOptions } from '../../clients/account-admin.ts';
 export async function deviceSet(device: string, options: AccountOptions & DeviceLabel): Promise<number> {
   const set = await setLabel(device, options);
   const text = `${device}\n  Label       ${set.label ?? '-'}\n  Location    ${set.location ?? '-'}`;
-  process.stdout.write(`${options.json ? JSON.stringify(set) : text}\n`);
-  return EXIT.ok;
+  return printResult(options.json, set, text);
 }
 
 export function setLabel(device: string, options: AccountOptions & DeviceLabel): Promise<DeviceLabel> {

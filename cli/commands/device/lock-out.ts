@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { EXIT } from '../../../core/errors/index.ts';
+import { printResult } from '../../../core/command/output.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type DeviceAccess, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -49,8 +49,7 @@ export async function deviceLockOut(device: string, options: LockOutOptions, aud
   const told = undo
     ? `${device} may connect again with its existing passwords and certificates.`
     : `${device} is locked out. To restore access, flash a new card or use --undo.`;
-  process.stdout.write(`${json ? JSON.stringify({ site, device, isLockedOut: !undo }) : told}\n`);
-  return EXIT.ok;
+  return printResult(json, { site, device, isLockedOut: !undo }, told);
 }
 
 async function publishAccess({ data, site, device }: DeviceOfMesh, message: string): Promise<void> {

@@ -3,6 +3,7 @@ import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { printResult } from '../../../core/command/output.ts';
 import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
   decryptStream,
@@ -26,8 +27,7 @@ export async function generateKey(path: string, { json }: { json: boolean }): Pr
   }
   const text = `Wrote a new key to ${file}. Keep a copy elsewhere: without it, the data cannot be recovered.
 Use it with: lattice serve --encryption-key-file ${file}`;
-  process.stdout.write(`${json ? JSON.stringify({ file, keyId: readKeyFile(file).id.toString('hex') }) : text}\n`);
-  return EXIT.ok;
+  return printResult(json, { file, keyId: readKeyFile(file).id.toString('hex') }, text);
 }
 
 /** An unencrypted file is printed unchanged. */

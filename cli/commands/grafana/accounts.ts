@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
 import { generatePassword, hashPassword } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { oneLine } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { oneLine, printResult } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/local-mesh/index.ts';
 import {
   HttpClient,
@@ -53,8 +53,7 @@ export async function withAccounts(
       ? await externalAccounts(endpoints, options.data)
       : givenAccount(options.storeUsername);
   const { json, text } = await command(accounts);
-  process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
-  return EXIT.ok;
+  return printResult(options.json, json, text);
 }
 
 /** Generates a new password. Reuses `previous` only if it is a generated name (grafana-XXXXXXXX), so other accounts are safe. */

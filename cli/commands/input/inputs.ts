@@ -1,5 +1,4 @@
-import { oneLine, table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { ruleOptions } from '../../../core/inputs/index.ts';
 import { type AddResult, INPUTS } from '../../../core/operations/inputs.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -54,6 +53,5 @@ function laterLines({ unreachable }: { unreachable: string[] }): string[] {
 }
 
 function print({ json }: Options, result: object, sections: string[]): number {
-  process.stdout.write(`${json ? JSON.stringify(result) : sections.join('\n\n')}\n`);
-  return EXIT.ok;
+  return printResult(json, result, sections.join('\n\n'));
 }

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
+import { printResult } from '../../../core/command/output.ts';
 import { outputField } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type {
@@ -90,8 +91,7 @@ async function readWhole(file: string): Promise<Buffer> {
 /** Exit code 1 when there was nothing to delete. */
 export async function kvDelete(options: RangeOptions): Promise<number> {
   const { revision, deleted } = await openSite(options).coordinator.delete(rangeOf(options));
-  if (options.json) printJson({ revision, deleted });
-  else process.stdout.write(`deleted ${deleted}, revision ${revision}\n`);
+  printResult(options.json, { revision, deleted }, `deleted ${deleted}, revision ${revision}`);
   return deleted > 0 ? EXIT.ok : EXIT.failed;
 }
 

@@ -1,7 +1,7 @@
 import { rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { printResult, table } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { removeMirrored } from '../../../core/files/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import {
@@ -28,8 +28,8 @@ export function listContexts(current: string, options: Options): number {
     [LOCAL, '', 'the data folder', ''],
     ...contexts.map(({ name, site, url, username }) => [name, site, url, username]),
   ];
-  return print(
-    options,
+  return printResult(
+    options.json,
     contexts,
     table(
       ['', 'CONTEXT', 'SITE', 'URL', 'USER'],
@@ -41,7 +41,7 @@ export function listContexts(current: string, options: Options): number {
 export async function switchContext(name: string, options: Options): Promise<number> {
   assertContext(name);
   await setCurrentContext(name);
-  return print(options, { context: name }, `The current context is ${name}.`);
+  return printResult(options.json, { context: name }, `The current context is ${name}.`);
 }
 
 export async function logout(name: string, options: Options): Promise<number> {
@@ -52,10 +52,5 @@ export async function logout(name: string, options: Options): Promise<number> {
     await removeMirrored(join(contextDir(name), file));
   // The folder stays if it holds deferred audit entries, for the next login.
   await rmdir(contextDir(name)).catch(() => {});
-  return print(options, { context: name, isRemoved: true }, `Logged out of ${name}.`);
-}
-
-function print({ json }: Options, value: unknown, text: string): number {
-  process.stdout.write(`${json ? JSON.stringify(value) : text}\n`);
-  return EXIT.ok;
+  return printResult(options.json, { context: name, isRemoved: true }, `Logged out of ${name}.`);
 }

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { oneLine, table } from '../../../core/command/output.ts';
+import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import {
@@ -28,8 +28,7 @@ export async function listMetrics(device: string | undefined, options: Options):
   });
   const text =
     views.length === 0 ? 'No metrics yet: they appear with the first reading.' : table(HEADINGS, views.map(rowOf));
-  process.stdout.write(`${options.json ? JSON.stringify(views) : text}\n`);
-  return EXIT.ok;
+  return printResult(options.json, views, text);
 }
 
 export function setMetric(device: string, metric: string, options: Options): Promise<number> {
@@ -79,7 +78,7 @@ function printChanged(changed: MetricChanged, { json }: { json: boolean }, summa
   const isKindOnly = Object.keys(changed.settings).join() === 'kind';
   const when = isKindOnly ? 'also for its stored readings' : 'from its next reading on';
   const text = summary ?? `${metric} of ${device} has ${settingText(changed.settings) || 'no settings'}, ${when}.`;
-  process.stdout.write(`${json ? JSON.stringify(changed) : oneLine(text, 2_000)}\n`);
+  printResult(json, changed, oneLine(text, 2_000));
   for (const warning of json ? [] : warnings) process.stderr.write(`Warning: ${warning}\n`);
   return EXIT.ok;
 }

@@ -1,6 +1,5 @@
 import { Document, isMap, isSeq } from 'yaml';
-import { table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { printResult, table } from '../../../core/command/output.ts';
 import { loadMap, type RegisterMap, SHIPPED_MAPS } from '../../../core/modbus/index.ts';
 
 export function maps(name: string | undefined, { json }: { json: boolean }): number {
@@ -12,8 +11,7 @@ export function maps(name: string | undefined, { json }: { json: boolean }): num
   const map = name === undefined ? undefined : loadMap(name);
   const rows = list.map(({ name, points, description }) => [name, `${points}`, description]);
   const text = map === undefined ? table(['MAP', 'POINTS', 'DEVICE'], rows) : yamlOf(map);
-  process.stdout.write(`${json ? JSON.stringify(map ?? list) : text}\n`);
-  return EXIT.ok;
+  return printResult(json, map ?? list, text);
 }
 
 /** One point on each line. */

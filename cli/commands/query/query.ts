@@ -1,10 +1,8 @@
-import { duration, table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { duration, printResult, table } from '../../../core/command/output.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
 import { type Answer, GROUPS, parseQuery, type Query, type Row } from '../../../gateway/analytics/queries/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { printJson } from '../../clients/site.ts';
 
 /** Throws QUERY_INVALID, UNREACHABLE. */
 export async function query(options: { data: string; json: boolean }, words: string[]): Promise<number> {
@@ -12,9 +10,7 @@ export async function query(options: { data: string; json: boolean }, words: str
   // Parses locally, so that a syntax error is reported even while the site is down.
   const asked = parseQuery(text);
   const answer = await callSite(options, GATEWAY.query, { query: { q: text } });
-  if (options.json) printJson(answer);
-  else process.stdout.write(`${answerText(answer as Answer, asked)}\n`);
-  return EXIT.ok;
+  return printResult(options.json, answer, () => answerText(answer as Answer, asked));
 }
 
 export function answerText(answer: Answer, asked: Query): string {

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { table } from '../../../core/command/output.ts';
+import { printResult, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
@@ -60,8 +60,7 @@ export async function changeRollout(options: Options & { id: string; change: 'ha
 }
 
 function print(json: boolean, view: RolloutView): void {
-  if (json) printJson(view);
-  else process.stdout.write(`${textOf(view)}\n`);
+  printResult(json, view, textOf);
 }
 
 const PHASES: Record<RolloutView['phase'], string> = {

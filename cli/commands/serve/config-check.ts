@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { EXIT } from '../../../core/errors/index.ts';
+import { printResult } from '../../../core/command/output.ts';
 import { LOOPBACK, loadSettings, settleNetwork } from '../../../core/local-mesh/index.ts';
 import { checkSettings } from '../../../server/config-check.ts';
 import { readState } from '../../../server/folder.ts';
@@ -15,6 +15,5 @@ export async function checkConfig(options: { data: string; file: string | undefi
   const { file } = settings;
   const exists = existsSync(file);
   const text = exists ? `${file} is valid.` : `${file} does not exist; the defaults apply.`;
-  process.stdout.write(`${options.json ? JSON.stringify({ valid: true, file, exists }) : text}\n`);
-  return EXIT.ok;
+  return printResult(options.json, { valid: true, file, exists }, text);
 }

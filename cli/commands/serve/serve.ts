@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { printResult } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { startNodeApi } from '../../../server/api.ts';
@@ -71,8 +72,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
       return true;
     };
     const isReady = await Promise.race([ended.promise.then(() => false), isJoining ? joined() : true]);
-    if (isReady)
-      process.stdout.write(`${options.json ? JSON.stringify(node.endpoints()) : banner(node.endpoints())}\n`);
+    if (isReady) printResult(options.json, node.endpoints(), banner);
     const growth = growHeapWhenBusy({ clock });
     const failure = await ended.promise;
     growth.cancel();

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { oneLine, table } from '../../../core/command/output.ts';
+import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
@@ -78,7 +78,7 @@ function ofDevice({ data, site = loadEndpoints(resolve(data)).site }: ShadowOpti
 }
 
 function print({ json }: ShadowOptions, document: ShadowDocument): void {
-  process.stdout.write(`${json ? JSON.stringify(document) : shadowLines(document).join('\n')}\n`);
+  printResult(json, document, () => shadowLines(document).join('\n'));
   if (document.warning !== undefined) process.stderr.write(`Warning: ${oneLine(document.warning, 500)}\n`);
 }
 

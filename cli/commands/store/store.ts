@@ -2,7 +2,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { bytes, count } from '../../../core/command/output.ts';
+import { bytes, count, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
@@ -25,7 +25,7 @@ interface Maintenance {
 export function storeCompact({ data, json }: StoreOptions): Promise<number> {
   return withStores(resolve(data), 'compact', async (stores) => {
     const { isPartial, ...done } = await onlineMaintenance(stores, '/store/compact');
-    print(json, done, `${count(done.points)} points in ${filesText(done)}, ${bytes(done.bytes)}.`);
+    printResult(json, done, `${count(done.points)} points in ${filesText(done)}, ${bytes(done.bytes)}.`);
     return isPartial ? EXIT.unreachable : EXIT.ok;
   });
 }
@@ -36,7 +36,7 @@ export function storeCheck({ data, json }: StoreOptions): Promise<number> {
     const { isPartial, ...found } = await onlineMaintenance(stores, '/store/check');
     const verdict =
       found.damaged === 0 ? 'nothing is damaged' : `${count(found.damaged)} chunks or log records are DAMAGED`;
-    print(json, found, `${count(found.points)} points in ${filesText(found)}: ${verdict}.`);
+    printResult(json, found, `${count(found.points)} points in ${filesText(found)}: ${verdict}.`);
     if (found.damaged > 0) {
       for (const problem of await storeProblems(stores)) process.stderr.write(`${problem}\n`);
       return EXIT.failed;
@@ -62,8 +62,11 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
       dir: isOne ? directory : join(directory, id),
     }));
     const what = isOne ? 'the store' : `${stores.length} stores`;
-    print(json, { ...done, directory }, `Backed up ${what} to ${directory}: ${filesText(done)}, ${bytes(done.bytes)}.`);
-    return EXIT.ok;
+    return printResult(
+      json,
+      { ...done, directory },
+      `Backed up ${what} to ${directory}: ${filesText(done)}, ${bytes(done.bytes)}.`,
+    );
   });
 }
 
@@ -117,8 +120,4 @@ async function maintenance(
 
 function filesText({ files }: Maintenance): string {
   return files === 1 ? 'one file' : `${count(files)} files`;
-}
-
-function print(json: boolean, value: unknown, text: string): void {
-  process.stdout.write(`${json ? JSON.stringify(value) : text}\n`);
 }
