@@ -12,5 +12,4 @@ export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';
 export { storeRoutes } from './store.ts';
-export { fillHlcMetrics } from './time-metrics.ts';
 export { artifactRoutes, rolloutRoutes } from './updates.ts';

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import { addCounter, addGauge } from '../../core/net/http/index.ts';
+import { addGauge, metricsNamed } from '../../core/net/http/index.ts';
 import { type MembershipStatus, memberStateSchema } from '../../core/protocol/index.ts';
 
 const HELP: Record<string, string> = {
@@ -23,9 +23,7 @@ const HELP: Record<string, string> = {
 };
 
 export function fillMembershipMetrics(registry: Registry, membership: MembershipStatus): void {
-  const gauge = (name: string, help: string, value: number): void => {
-    addGauge(registry, `lattice_membership_${name}`, help).set(value);
-  };
+  const { gauge, counter } = metricsNamed(registry, 'lattice_membership');
   const members = addGauge(registry, 'lattice_membership_members', 'Cluster members, by SWIM state', ['state']);
   for (const state of memberStateSchema.options) {
     members.set({ state }, membership.members.filter((member) => member.state === state).length);
@@ -35,9 +33,8 @@ export function fillMembershipMetrics(registry: Registry, membership: Membership
   gauge('incarnation', 'SWIM incarnation number', membership.incarnation);
   gauge('queued_updates', 'Queued gossip updates', membership.counters['queued'] ?? 0);
   for (const [key, help] of Object.entries(HELP)) {
-    const name = `lattice_membership_${key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}_total`;
-    addCounter(registry, name, help).inc(membership.counters[key] ?? 0);
+    const name = key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+    counter(name, help, membership.counters[key] ?? 0);
   }
-  const refused = addCounter(registry, 'lattice_membership_refused_total', 'Rejected packets', ['reason']);
-  for (const [reason, count] of Object.entries(membership.refused)) refused.inc({ reason }, count);
+  counter('refused', 'Rejected packets', membership.refused, 'reason');
 }

@@ -1,14 +1,9 @@
 import type { Registry } from 'prom-client';
-import { addCounter } from '../../core/net/http/index.ts';
+import { addCounter, metricsNamed } from '../../core/net/http/index.ts';
 
 export function fillStatisticsMetrics(registry: Registry, leftOut: Readonly<Record<string, number>>): void {
-  const counter = addCounter(
-    registry,
-    'lattice_statistics_left_out_total',
-    'Inputs omitted from the fleet statistics',
-    ['cause'],
-  );
-  for (const [cause, count] of Object.entries(leftOut)) counter.inc({ cause }, count);
+  const { counter } = metricsNamed(registry, 'lattice_statistics');
+  counter('left_out', 'Inputs omitted from the fleet statistics', leftOut, 'cause');
 }
 
 export function fillFieldMetrics(registry: Registry, issues: number): void {

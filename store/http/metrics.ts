@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
-import { addCounter, addGauge, metricsPage } from '../../core/net/http/index.ts';
+import { metricsNamed, metricsPage } from '../../core/net/http/index.ts';
 import type { EngineStats } from '../engine/index.ts';
 import type { QueryStats } from '../influxql/index.ts';
 import { authenticate } from './auth.ts';
@@ -17,10 +17,7 @@ export function metricsRoute(app: FastifyInstance, { engine, authenticator, runn
 }
 
 export function fillMetrics(registry: Registry, stats: EngineStats, queries: QueryStats): void {
-  const gauge = (name: string, help: string, value: number): void =>
-    addGauge(registry, `lattice_store_${name}`, help).set(value);
-  const counter = (name: string, help: string, value: number): void =>
-    addCounter(registry, `lattice_store_${name}_total`, help).inc(value);
+  const { gauge, counter } = metricsNamed(registry, 'lattice_store');
   gauge('databases', 'Databases.', stats.databases);
   gauge('measurements', 'Measurements, counted once per retention policy.', stats.measurements);
   gauge('series', 'Series, counted once per retention policy.', stats.series);

@@ -1,4 +1,5 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import { addCounter, addGauge, fillHlcMetrics } from '../../../core/net/http/index.ts';
 import type { BridgeState, BrokerHealth, LinkState, StreamState } from '../../../core/protocol/index.ts';
 
 /** A metric definition. The name has no prefix, and counters end in `_total`. A null value is omitted. */
@@ -73,19 +74,7 @@ const BRIDGE: Row<BridgeState>[] = [
 ];
 
 /** The broker's hybrid logical clock. */
-export interface StampMetrics {
-  driftMs: number;
-  /** Rejected timestamps, by the broker that issued them. */
-  refused: ReadonlyMap<string, number>;
-}
-
-const HLC: Row<StampMetrics>[] = [
-  ['drift_ms', 'How far the hybrid logical clock runs ahead of the wall clock', ({ driftMs }) => driftMs],
-];
-
-const HLC_REFUSED: Row<[peer: string, count: number]>[] = [
-  ['refused_total', 'Peer timestamps rejected as too far in the future', ([, count]) => count],
-];
+export type StampMetrics = Parameters<typeof fillHlcMetrics>[1];
 
 /** The registry must be empty. */
 export function fillMetrics(registry: Registry, health: BrokerHealth, stamps: StampMetrics): void {
@@ -100,8 +89,7 @@ export function fillMetrics(registry: Registry, health: BrokerHealth, stamps: St
   fillDrops(registry, 'lattice_stream', 'to', streamDrops);
   fill(registry, 'lattice_bridge', BRIDGE, bridges, { label: 'id', nameOf: ({ id }) => id });
   fillDrops(registry, 'lattice_bridge', 'id', bridgeDrops);
-  fill(registry, 'lattice_hlc', HLC, [stamps]);
-  fill(registry, 'lattice_hlc', HLC_REFUSED, [...stamps.refused], { label: 'peer', nameOf: ([peer]) => peer });
+  fillHlcMetrics(registry, stamps);
 }
 
 function fill<Thing>(
@@ -112,14 +100,8 @@ function fill<Thing>(
   naming?: { label: string; nameOf: (thing: Thing) => string },
 ): void {
   for (const [name, help, measure] of rows) {
-    const options = {
-      name: `${prefix}_${name}`,
-      help,
-      labelNames: naming === undefined ? [] : [naming.label],
-      registers: [registry],
-    };
-    const isCounter = name.endsWith('_total');
-    const metric = isCounter ? new Counter(options) : new Gauge(options);
+    const add = name.endsWith('_total') ? addCounter : addGauge;
+    const metric = add(registry, `${prefix}_${name}`, help, naming && [naming.label]);
     for (const thing of things) {
       const value = measure(thing);
       if (value !== null)
@@ -134,9 +116,7 @@ function fillDrops(
   label: string,
   things: readonly { name: string; droppedBy: Readonly<Record<string, number>> }[],
 ): void {
-  const name = `${prefix}_dropped_total`;
-  const options = { name, help: 'Dropped messages', labelNames: [label, 'cause'], registers: [registry] };
-  const counter = new Counter(options);
+  const counter = addCounter(registry, `${prefix}_dropped_total`, 'Dropped messages', [label, 'cause']);
   for (const thing of things) {
     for (const [cause, count] of Object.entries(thing.droppedBy)) counter.inc({ [label]: thing.name, cause }, count);
   }

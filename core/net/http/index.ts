@@ -1,3 +1,3 @@
 export { limitBodyNesting } from './body-nesting.ts';
-export { addCounter, addGauge, type MetricsPage, metricsPage } from './metrics-page.ts';
+export { addCounter, addGauge, fillHlcMetrics, type MetricsPage, metricsNamed, metricsPage } from './metrics-page.ts';
 export { letReadersIn } from './readers.ts';

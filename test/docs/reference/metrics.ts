@@ -1,12 +1,12 @@
 import { Registry } from 'prom-client';
 import { fillMetrics as fillBrokerMetrics } from '../../../broker/monitoring/metrics/metrics.ts';
+import { fillHlcMetrics } from '../../../core/net/http/index.ts';
 import { fillMetrics as fillSimMetrics } from '../../../device-sim/summary/metrics.ts';
 import { fillAlertMetrics } from '../../../gateway/alerts/index.ts';
 import { Alerts } from '../../../gateway/analytics/anomalies/alerts.ts';
 import { anomaliesConfigSchema } from '../../../gateway/analytics/anomalies/config.ts';
 import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
 import { fillFieldMetrics, fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
-import { fillHlcMetrics } from '../../../gateway/api/time-metrics.ts';
 import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.ts';
 import { fillJobMetrics } from '../../../gateway/jobs/scheduler/metrics.ts';
 import { fillMetrics as fillStoreMetrics } from '../../../store/http/metrics.ts';

@@ -1,7 +1,8 @@
 import { Registry } from 'prom-client';
 import { describe, expect, it } from 'vitest';
+import { fillHlcMetrics } from '../../../core/net/http/index.ts';
 import { HlcClock } from '../../../core/time/index.ts';
-import { fillHlcMetrics, fillTimeMetrics } from '../../../gateway/api/time-metrics.ts';
+import { fillTimeMetrics } from '../../../gateway/api/time-metrics.ts';
 import { clockStatus, memberStatus, unsynchronised } from '../../support/clocks.ts';
 
 async function metricsOf(gateway: string, time = clockStatus()): Promise<string> {
