@@ -1,10 +1,3 @@
-export {
-  type CheckSeries,
-  checkPanels,
-  type PanelQuery,
-  type PanelResult,
-  queriesOf,
-} from './check.ts';
 export { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from './dashboards.ts';
 export { generatedFiles } from './files.ts';
 export type { CheckOptions } from './templates.ts';

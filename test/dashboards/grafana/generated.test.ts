@@ -3,13 +3,9 @@ import type { Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { METRICS } from '../../../core/protocol/index.ts';
-import {
-  DASHBOARDS,
-  generatedFiles,
-  queriesOf,
-  VICTORIAMETRICS_DASHBOARDS,
-} from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS, generatedFiles, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { replacer } from '../../../dashboards/grafana/templates.ts';
+import { queriesOf } from '../support/check-panels.ts';
 import { shown } from '../support/grafana-view.ts';
 import { influx3Fault } from '../support/influx3-rules.ts';
 

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hashPassword } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { checkPanels } from '../../../dashboards/grafana/index.ts';
 import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/outputs/index.ts';
 import { PASSWORD, startEmbedded, type TestServer, USERNAME } from '../../store/servers.ts';
+import { checkPanels } from '../support/check-panels.ts';
 import { panelSuite } from '../support/panel-suite.ts';
 
 describe('dashboards over the embedded store', () => {

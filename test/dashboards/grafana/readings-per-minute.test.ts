@@ -6,9 +6,10 @@ import { expect, it, onTestFinished } from 'vitest';
 import { derivedPassword } from '../../../core/auth/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { DASHBOARDS, queriesOf } from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { createStore, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { startStore, storeConfigSchema } from '../../../store/index.ts';
+import { queriesOf } from '../support/check-panels.ts';
 import { SITE, SITE_KEY } from '../support/mesh.ts';
 
 /** Twenty seconds into a minute. */

@@ -4,10 +4,10 @@ import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard
 import { vi } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { queryOnce } from '../../../core/store-client/index.ts';
-import { textsOf } from '../../../dashboards/grafana/check.ts';
 import { INTERVAL_MIN, METRICSQL_PARAMETERS } from '../../../dashboards/grafana/data-source.ts';
 import { refIdOf } from '../../../dashboards/grafana/dialects/dialect.ts';
 import { choicesOf, interpolate } from '../../../dashboards/grafana/templates.ts';
+import { textsOf } from './check-panels.ts';
 
 /* Loads a dashboard as Grafana's InfluxDB and Prometheus data sources do, according to their source code. */
 

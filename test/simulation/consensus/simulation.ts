@@ -1,6 +1,6 @@
 import { seededRandom } from '../../../core/random/index.ts';
 import { decodeMessage } from '../../../gateway/cluster/consensus/codec/index.ts';
-import { describeMessage } from '../../../gateway/cluster/consensus/raft/index.ts';
+import { describeMessage } from '../../gateway/cluster/consensus/raft/describe.ts';
 import { type RunOptions, type RunResult, violationOf } from '../run.ts';
 import { Violation } from '../violation.ts';
 import { type Fault, faultSchedule, scheduleFaults } from '../world/faults/index.ts';

@@ -1,30 +1,6 @@
 import { type ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import type { ConfState, HardState, NodeId, SnapshotMetadata } from '../raft/types.ts';
+import type { ConfState, NodeId, SnapshotMetadata } from '../raft/types.ts';
 import { decodeWhole } from './fault.ts';
-
-export function encodeHardState({ term, vote, commit }: HardState): Buffer {
-  const writer = new ByteWriter();
-  writer.varint(term);
-  writer.varint(vote);
-  writer.varint(commit);
-  return writer.written();
-}
-
-/** Throws PEER_FRAME_INVALID. */
-export function decodeHardState(bytes: Uint8Array): HardState {
-  return decodeWhole(bytes, (reader) => ({ term: reader.varint(), vote: reader.varint(), commit: reader.varint() }));
-}
-
-export function encodeConfState(confState: ConfState): Buffer {
-  const writer = new ByteWriter();
-  writeConfState(writer, confState);
-  return writer.written();
-}
-
-/** Throws PEER_FRAME_INVALID. */
-export function decodeConfState(bytes: Uint8Array): ConfState {
-  return decodeWhole(bytes, readConfState);
-}
 
 export function encodeSnapshotMetadata(metadata: SnapshotMetadata): Buffer {
   const writer = new ByteWriter();

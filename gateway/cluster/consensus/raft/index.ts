@@ -1,7 +1,6 @@
 export { type AnyConfChange, asConfChangeV2 } from './conf-change.ts';
 export { decodeConfChange, encodeConfChange } from './conf-change-data.ts';
 export type { LogSink, RaftConfig } from './config.ts';
-export { describeEntries, describeEntry, describeMessage, describeReady } from './describe.ts';
 export { isTransferVote } from './election.ts';
 export { RaftError, RaftInvariantError } from './errors.ts';
 export { MemoryStorage } from './log/index.ts';

@@ -1,5 +1,4 @@
 import type { NodeId } from '../types.ts';
-import { describeProgress } from './describe.ts';
 import { MajorityConfig } from './majority.ts';
 import { NodeSet } from './node-set.ts';
 import type { AckedIndex, VoteResult } from './types.ts';
@@ -40,10 +39,6 @@ export class JointConfig {
     const outgoing = this.outgoing.voteResult(votes);
     if (incoming === outgoing) return incoming;
     return incoming === 'VoteLost' || outgoing === 'VoteLost' ? 'VoteLost' : 'VotePending';
-  }
-
-  describe(ackedIndex: AckedIndex): string {
-    return describeProgress(this.ids(), ackedIndex);
   }
 
   /** "(1 2 3)", and "(1 2 3)&&(1 2 4)" while the members change. */

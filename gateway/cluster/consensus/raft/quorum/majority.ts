@@ -1,5 +1,4 @@
 import type { NodeId } from '../types.ts';
-import { describeProgress } from './describe.ts';
 import { NodeSet } from './node-set.ts';
 import type { AckedIndex, VoteResult } from './types.ts';
 
@@ -30,10 +29,5 @@ export class MajorityConfig extends NodeSet {
     const quorum = (this.size >> 1) + 1;
     if (yes >= quorum) return 'VoteWon';
     return yes + missing >= quorum ? 'VotePending' : 'VoteLost';
-  }
-
-  /** A text chart of the voters' acknowledged indexes. A voter's bar has one mark for each voter that it is ahead of. */
-  describe(ackedIndex: AckedIndex): string {
-    return describeProgress(this, ackedIndex);
   }
 }

@@ -2,19 +2,15 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import {
-  decodeConfState,
   decodeEntry,
-  decodeHardState,
   decodeMessage,
   decodeSnapshotMetadata,
-  encodeConfState,
   encodeEntry,
-  encodeHardState,
   encodeMessage,
   encodeSnapshotMetadata,
 } from '../../../../../gateway/cluster/consensus/codec/index.ts';
 import type { Message } from '../../../../../gateway/cluster/consensus/raft/types.ts';
-import { confState, entry, hardState, message, snapshotMetadata } from './arbitraries.ts';
+import { entry, message, snapshotMetadata } from './arbitraries.ts';
 
 const HEARTBEAT: Message = {
   type: 'MsgHeartbeat',
@@ -41,8 +37,6 @@ function faultOf(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): str
 
 const CODECS = [
   { name: 'an entry', values: entry, encode: encodeEntry, decode: decodeEntry },
-  { name: 'a hard state', values: hardState, encode: encodeHardState, decode: decodeHardState },
-  { name: 'a configuration', values: confState, encode: encodeConfState, decode: decodeConfState },
   {
     name: "a snapshot's metadata",
     values: snapshotMetadata,

@@ -1,14 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import {
-  describeEntry,
-  describeMessage,
-  describeReady,
   type Entry,
   entryBytes,
   type Message,
   RaftError,
   RaftInvariantError,
 } from '../../../../../gateway/cluster/consensus/raft/index.ts';
+import { describeEntry, describeMessage, describeReady } from './describe.ts';
 import { ELECTION_TICK, entry, Member, type MemberOptions, message } from './member.ts';
 
 describe('ready and advance', () => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Changer, parseConfChanges } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
+import { Changer } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import {
   describeConfig,
   describeProgressMap,
@@ -8,6 +8,7 @@ import {
   ProgressTracker,
 } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
 import type { ConfChangeSingle, ConfChangeType } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
+import { parseConfChanges } from './notation.ts';
 
 const LAST_INDEX = 4;
 

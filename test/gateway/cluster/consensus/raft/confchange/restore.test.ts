@@ -1,17 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  Changer,
-  formatConfChanges,
-  parseConfChanges,
-  restore,
-} from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
+import { Changer, restore } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import { ProgressTracker } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
 import type {
   ConfChangeSingle,
   ConfChangeType,
   ConfState,
 } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
+import { formatConfChanges, parseConfChanges } from './notation.ts';
 
 const change = fc.record<ConfChangeSingle>({
   type: fc.constantFrom<ConfChangeType>('ConfChangeAddNode', 'ConfChangeRemoveNode', 'ConfChangeAddLearnerNode'),

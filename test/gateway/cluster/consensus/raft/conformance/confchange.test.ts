@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { LatticeError } from '../../../../../../core/errors/index.ts';
-import { Changer, parseConfChanges } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
+import { Changer } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import {
   describeConfig,
   describeProgressMap,
@@ -8,6 +8,7 @@ import {
   ProgressTracker,
 } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
 import { type DataDrivenCase, describeRecorded, readDataDriven } from '../../../../../support/datadriven.ts';
+import { parseConfChanges } from '../confchange/notation.ts';
 
 describeRecorded("etcd's recorded changes of the members", 'etcd-raft/confchange', (files) => {
   const recordings = files.map(readDataDriven);

@@ -6,6 +6,7 @@ import {
 } from '../../../../../../gateway/cluster/consensus/raft/quorum/index.ts';
 import type { NodeId } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
 import { type DataDrivenCase, describeRecorded, readDataDriven } from '../../../../../support/datadriven.ts';
+import { describeProgress } from './describe-quorum.ts';
 
 describeRecorded("etcd's recorded quorums", 'etcd-raft/quorum', (files) => {
   const cases = files.flatMap(readDataDriven);
@@ -50,5 +51,5 @@ function run({ command, args }: DataDrivenCase): string {
   const index = config.committedIndex(ackedIndex);
   expect(swapped.committedIndex(ackedIndex)).toBe(index);
   expect(new JointConfig(incoming, incoming).committedIndex(ackedIndex)).toBe(majority.committedIndex(ackedIndex));
-  return `${config.describe(ackedIndex)}${index === Number.POSITIVE_INFINITY ? '∞' : index}\n`;
+  return `${describeProgress(joint.ids(), ackedIndex)}${index === Number.POSITIVE_INFINITY ? '∞' : index}\n`;
 }

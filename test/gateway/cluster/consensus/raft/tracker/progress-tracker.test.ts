@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Changer, parseConfChanges } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
+import { Changer } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import { ProgressTracker } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
+import { parseConfChanges } from '../confchange/notation.ts';
 
 function tracker(changes: string): ProgressTracker {
   const made = new ProgressTracker(10, 0);

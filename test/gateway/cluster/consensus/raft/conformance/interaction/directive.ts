@@ -1,4 +1,3 @@
-import { parseConfChanges } from '../../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import type {
   AnyConfChange,
   ConfChangeTransition,
@@ -7,6 +6,7 @@ import type {
   Snapshot,
 } from '../../../../../../../gateway/cluster/consensus/raft/index.ts';
 import type { DataDrivenArg, DataDrivenCase } from '../../../../../../support/datadriven.ts';
+import { parseConfChanges } from '../../confchange/notation.ts';
 import type { Recipient } from './group.ts';
 
 const TRANSITIONS: Record<string, ConfChangeTransition> = {

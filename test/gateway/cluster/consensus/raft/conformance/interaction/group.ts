@@ -1,8 +1,5 @@
 import { type Random, seededRandom } from '../../../../../../../core/random/index.ts';
 import {
-  describeEntries,
-  describeMessage,
-  describeReady,
   LOCAL_APPEND_THREAD,
   LOCAL_APPLY_THREAD,
   type Message,
@@ -13,6 +10,7 @@ import {
   type Snapshot,
 } from '../../../../../../../gateway/cluster/consensus/raft/index.ts';
 import { describeProgressMap } from '../../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
+import { describeEntries, describeMessage, describeReady } from '../../describe.ts';
 import { Member } from './member.ts';
 import { type Output, wordsOf } from './output.ts';
 

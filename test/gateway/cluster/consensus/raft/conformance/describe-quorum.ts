@@ -1,5 +1,5 @@
-import type { NodeSet } from './node-set.ts';
-import type { AckedIndex } from './types.ts';
+import type { NodeSet } from '../../../../../../gateway/cluster/consensus/raft/quorum/node-set.ts';
+import type { AckedIndex } from '../../../../../../gateway/cluster/consensus/raft/quorum/types.ts';
 
 /** Draws each voter's acknowledged index, with "?" if unknown, in the format of etcd's test data. */
 export function describeProgress(voters: NodeSet, ackedIndex: AckedIndex): string {

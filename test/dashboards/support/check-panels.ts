@@ -1,7 +1,7 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
-import { messageOf } from '../../core/errors/index.ts';
-import { DASHBOARDS } from './dashboards.ts';
-import { type CheckOptions, choicesOf, replacer } from './templates.ts';
+import { messageOf } from '../../../core/errors/index.ts';
+import { DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
+import { type CheckOptions, choicesOf, replacer } from '../../../dashboards/grafana/templates.ts';
 
 export interface CheckSeries {
   columns: string[];

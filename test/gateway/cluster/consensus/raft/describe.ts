@@ -1,7 +1,6 @@
-import { asConfChangeV2 } from './conf-change.ts';
-import { decodeConfChange } from './conf-change-data.ts';
-import { formatConfChanges } from './confchange/index.ts';
-import type { Ready } from './ready.ts';
+import { asConfChangeV2 } from '../../../../../gateway/cluster/consensus/raft/conf-change.ts';
+import { decodeConfChange } from '../../../../../gateway/cluster/consensus/raft/conf-change-data.ts';
+import type { Ready } from '../../../../../gateway/cluster/consensus/raft/ready.ts';
 import {
   type ConfState,
   type Entry,
@@ -14,7 +13,8 @@ import {
   type ReadState,
   type Snapshot,
   type SoftState,
-} from './types.ts';
+} from '../../../../../gateway/cluster/consensus/raft/types.ts';
+import { formatConfChanges } from './confchange/notation.ts';
 
 /* Formats messages and states like etcd's util.go, so that traces are comparable with etcd's recorded ones. */
 

@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../../../core/errors/index.ts';
-import type { ConfChangeSingle, ConfChangeType } from '../types.ts';
+import { LatticeError } from '../../../../../../core/errors/index.ts';
+import type { ConfChangeSingle, ConfChangeType } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
 
 const LETTERS: Record<ConfChangeType, string> = {
   ConfChangeAddNode: 'v',
