@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
@@ -48,11 +49,11 @@ export class ShareDispatch {
       const { share: filter, message } = delivery;
       // A QoS 2 message that may have arrived must not be reassigned (MQTT 5, 4.8.2).
       if (filter === undefined || (delivery.qos === 2 && delivery.phase !== 'queued')) continue;
-      let isOther = hasOther.get(filter);
-      if (isOther === undefined) {
-        isOther = !isPersistent || router.hasConnected(filter, message.topic, except);
-        hasOther.set(filter, isOther);
-      }
+      const isOther = getOrCreate(
+        hasOther,
+        filter,
+        () => !isPersistent || router.hasConnected(filter, message.topic, except),
+      );
       if (isOther) going.push({ message, filter, delivery });
     }
     if (going.length === 0) return;

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../collections/index.ts';
 import { isTimeZone, zonedToUtcMs } from '../../protocol/index.ts';
 import { utcOffsetMs } from '../../protocol/payload/timestamps.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
@@ -182,11 +183,11 @@ export class TimeColumn {
 
   #surveyLocal(localMs: number, text: string, line: number): void {
     const day = Math.floor(localMs / DAY_MS);
-    let isShort = this.#isShortDay.get(day);
-    if (isShort === undefined) {
-      isShort = this.#utcMs((day + 1) * DAY_MS + HOUR_MS) - this.#utcMs(day * DAY_MS - HOUR_MS) < DAY_MS + 2 * HOUR_MS;
-      this.#isShortDay.set(day, isShort);
-    }
+    const isShort = getOrCreate(
+      this.#isShortDay,
+      day,
+      () => this.#utcMs((day + 1) * DAY_MS + HOUR_MS) - this.#utcMs(day * DAY_MS - HOUR_MS) < DAY_MS + 2 * HOUR_MS,
+    );
     if (isShort && !this.#nearGaps.has(text)) this.#nearGaps.set(text, { line, text });
   }
 

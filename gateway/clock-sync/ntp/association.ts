@@ -88,7 +88,6 @@ export class Association {
   #burstLeft: number;
   #pollMs: number;
   #reach = 0;
-  #samplesDropped = 0;
   #kissCode: string | undefined;
   #lastRefusal: Rejection | undefined;
   #isEnded = false;
@@ -131,11 +130,6 @@ export class Association {
 
   get rejected(): Readonly<Partial<Record<Rejection, number>>> {
     return this.#rejected;
-  }
-
-  /** Samples dropped because a later one contradicted them after a clock step. */
-  get samplesDropped(): number {
-    return this.#samplesDropped;
   }
 
   /** The request to send right now. */
@@ -185,7 +179,7 @@ export class Association {
     this.#reach |= 1;
     this.#kissCode = undefined;
     this.#lastRefusal = undefined;
-    this.#samplesDropped += this.#filter.add(answer);
+    this.#filter.add(answer);
     return { sample: answer };
   }
 

@@ -1,4 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { matchesPattern } from '../../../core/history/index.ts';
 import type { RolloutView } from '../../../core/operations/updates.ts';
 import { delay } from '../../../core/time/index.ts';
 import type { SiteChange } from '../../cluster/transactions/index.ts';
@@ -129,10 +130,10 @@ export class Rollouts {
 
   #chosen(patterns: readonly string[]): Set<string> {
     const chosen = new Set(patterns.filter((pattern) => !pattern.includes('*')));
-    const matchers = patterns.filter((pattern) => pattern.includes('*')).map(matcherOf);
-    if (matchers.length === 0) return chosen;
+    const wildcards = patterns.filter((pattern) => pattern.includes('*'));
+    if (wildcards.length === 0) return chosen;
     for (const device of this.#options.devices()) {
-      if (matchers.some((matches) => matches(device))) chosen.add(device);
+      if (wildcards.some((pattern) => matchesPattern(pattern, device))) chosen.add(device);
     }
     return chosen;
   }
@@ -207,21 +208,4 @@ function countsOf(told: readonly DeviceStatus[]): Omit<RolloutView['waves'][numb
   const counts = { updated: 0, failed: 0, away: 0, waiting: 0 };
   for (const { is } of told) counts[is]++;
   return counts;
-}
-
-/** In the pattern, `*` is any text. */
-export function matcherOf(pattern: string): (device: string) => boolean {
-  const [first = '', ...middle] = pattern.split(/\*+/);
-  const last = middle.pop();
-  if (last === undefined) return (device) => device === first;
-  // Matches with indexOf, since a regular expression would backtrack exponentially on many `*` wildcards.
-  return (device) => {
-    let end = first.length;
-    for (const part of middle) {
-      const at = device.indexOf(part, end);
-      if (at < 0) return false;
-      end = at + part.length;
-    }
-    return device.startsWith(first) && device.endsWith(last) && end + last.length <= device.length;
-  };
 }

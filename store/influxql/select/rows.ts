@@ -1,4 +1,5 @@
 import { RE2JS } from 're2js';
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { CallExpr, Expr, RefExpr, SelectStatement, Source } from '../ast.ts';
 import { type Compiled, compile } from '../expression.ts';
@@ -128,11 +129,7 @@ class Symbols {
 
   #note<E extends RefExpr | CallExpr>(known: Map<string, { expr: E; slot: Slot }>, expr: E): Slot {
     const key = print(expr);
-    let entry = known.get(key);
-    if (entry === undefined) {
-      entry = { expr, slot: { at: this.size++, kind: kindOfResult(expr) } };
-      known.set(key, entry);
-    }
+    const entry = getOrCreate(known, key, () => ({ expr, slot: { at: this.size++, kind: kindOfResult(expr) } }));
     return entry.slot;
   }
 }

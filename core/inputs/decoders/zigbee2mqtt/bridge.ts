@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../../bytes/index.ts';
 import { LatticeError, messageOf } from '../../../errors/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import type { Declarations } from '../../declarations.ts';
@@ -46,7 +47,7 @@ export function hubReports(declared: Declarations, state: unknown): Report[] {
 export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
   // Bypass `parsePayload` and its size limit, because the list has about 5 kB per device. The broker's packet limit still
   // applies.
-  const list: unknown = tryJson(Buffer.from(payload).toString());
+  const list: unknown = tryParseJson(Buffer.from(payload).toString());
   if (!Array.isArray(list)) throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON list of devices.');
   const [members, kept] = [membersOf(declared), new Map<string, boolean>()];
   const reports = list.map(asObject).flatMap(({ friendly_name: name, definition, software_build_id: software }) => {
@@ -72,12 +73,4 @@ export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
   declared.set('members', [...kept]);
   declared.set('isFull', isFull(kept));
   return reports;
-}
-
-function tryJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

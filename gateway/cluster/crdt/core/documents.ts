@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
 import { Doc } from './doc.ts';
 
 /** Maximum number of interned field and collection names; further names are not interned. */
@@ -18,11 +19,7 @@ export class Documents {
   }
 
   getOrAdd(collection: string, key: string): Doc {
-    let docs = this.#collections.get(collection);
-    if (docs === undefined) {
-      docs = new Map();
-      this.#collections.set(collection, docs);
-    }
+    const docs = getOrCreate(this.#collections, collection, () => new Map());
     let doc = docs.get(key);
     if (doc === undefined) {
       doc = new Doc(this.name(collection), key);

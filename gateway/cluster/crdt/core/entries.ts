@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
 import type { DeltaEntry } from './delta.ts';
 import type { Doc } from './doc.ts';
 import { Documents } from './documents.ts';
@@ -21,12 +22,7 @@ export class Entries {
   newestMs = 0;
 
   history(replica: ReplicaId): History {
-    let history = this.#histories.get(replica);
-    if (history === undefined) {
-      history = new History(replica);
-      this.#histories.set(replica, history);
-    }
-    return history;
+    return getOrCreate(this.#histories, replica, () => new History(replica));
   }
 
   /** A copy of the version vector. */

@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { getOrCreate } from '../../../../core/collections/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
 import { backoffMs, type Clock, type Timer } from '../../../../core/time/index.ts';
@@ -174,11 +175,7 @@ export class RpcClient {
   }
 
   #calleeOf(peer: PeerId): Callee {
-    const known = this.#callees.get(peer);
-    if (known !== undefined) return known;
-    const callee = { calls: new Map(), finished: [] };
-    this.#callees.set(peer, callee);
-    return callee;
+    return getOrCreate(this.#callees, peer, () => ({ calls: new Map(), finished: [] }));
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
+import { getOrCreate } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { PeerId } from '../types.ts';
@@ -140,11 +141,10 @@ export class RpcServer {
   }
 
   #callerOf(peer: PeerId): Caller {
-    const known = this.#callers.get(peer);
-    if (known !== undefined) return known;
-    const caller = { running: new Map(), answers: new ResponseCache(this.#options.clock, this.#options.limits) };
-    this.#callers.set(peer, caller);
-    return caller;
+    return getOrCreate(this.#callers, peer, () => ({
+      running: new Map(),
+      answers: new ResponseCache(this.#options.clock, this.#options.limits),
+    }));
   }
 
   #send(peer: PeerId, frame: RpcFrame): void {

@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../../../core/bytes/index.ts';
 import { isHeaderKey, type PayloadRules } from '../../../../core/protocol/index.ts';
 import { SLOTS, SLOTS_MAX } from './template.ts';
 
@@ -64,10 +65,5 @@ function inputRole(key: string, kind: number, depth: number, rules: PayloadRules
 }
 
 function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
+  return tryParseJson(text) !== undefined;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { matcherOf } from '../../../../gateway/devices/rollouts/rollouts.ts';
+import { matchesPattern } from '../../../core/history/index.ts';
 
 it.each([
   ['pi-*', 'pi-1', true],
@@ -12,5 +12,5 @@ it.each([
   ['*b*a*', 'ab', false],
   [`${'*a'.repeat(30)}*b`, 'a'.repeat(64), false],
 ])('matches %s against %s', (pattern, device, isMatch) => {
-  expect(matcherOf(pattern)(device)).toBe(isMatch);
+  expect(matchesPattern(pattern, device)).toBe(isMatch);
 });
