@@ -3,11 +3,10 @@ import type { MqttClient } from 'mqtt';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { BrokerConnector } from '../../core/net/mqtt/index.ts';
+import type { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../core/protocol/index.ts';
 import { type ListedSwitch, SWITCHES_TOPIC } from '../../core/protocol/switch-list.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
-import type { TlsConfig } from '../../core/tls/index.ts';
 import { adminAccount } from '../admin/accounts.ts';
 import { decryptDestinations, sendTo } from '../alerts/channels/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
@@ -25,9 +24,7 @@ const RELIST_MS = 10_000;
 export interface MeshEffectsOptions {
   site: string;
   keys: SiteKeyRing;
-  /** The preferred one first. */
-  brokers: readonly string[];
-  tls?: TlsConfig | undefined;
+  connector: BrokerConnector;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   shadows: Pick<Shadows, 'desire'> | undefined;
@@ -61,7 +58,7 @@ export class MeshEffects implements Effects {
   }
 
   use(isNeeded: boolean): boolean {
-    const { brokers, clock } = this.#options;
+    const { connector, clock } = this.#options;
     if (!this.#options.canIngest()) this.outages.noteRefusal(clock.wallMs());
     const list = this.#switchList();
     const userProperties = { switch: list, ...(!this.#options.canIngest() && { reports: '1' }) };
@@ -79,7 +76,7 @@ export class MeshEffects implements Effects {
       this.#links.clear();
     } else if (!this.isConnected || clock.monotonicMs() - this.#dialledMs >= REDIAL_MS) {
       this.#dialledMs = clock.monotonicMs();
-      for (const url of brokers) if (!this.#links.has(url)) this.#links.set(url, { client: this.#connect(url) });
+      for (const url of connector.urls) if (!this.#links.has(url)) this.#links.set(url, { client: this.#connect(url) });
     }
     return this.isConnected;
   }
@@ -133,7 +130,7 @@ export class MeshEffects implements Effects {
 
   #connect(url: string): MqttClient {
     const { keys, clock, onReport } = this.#options;
-    const client = new BrokerConnector(this.#options).connect(url, {
+    const client = this.#options.connector.connect(url, {
       ...adminAccount(keys.siteKey),
       clientId: `automations-${randomUUID()}`,
       protocolVersion: 5,
@@ -155,7 +152,7 @@ export class MeshEffects implements Effects {
 
   /** The connected ones, the preferred one first. */
   #clients(): MqttClient[] {
-    return this.#options.brokers
+    return this.#options.connector.urls
       .flatMap((url) => this.#links.get(url)?.client ?? [])
       .filter(({ connected }) => connected);
   }

@@ -5,7 +5,6 @@ import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
 import { decodeMessage, filterMatches, MESH_ROOT, valuesOf } from '../../core/protocol/index.ts';
 import { automationRoutes } from '../api/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from '../automations/index.ts';
-import { brokersOf } from '../config.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
 type Automations = Running & { effects?: MeshEffects };
@@ -41,8 +40,7 @@ async function start(site: Site): Promise<Automations> {
   const effects: MeshEffects = new MeshEffects({
     site: config.site,
     keys: config,
-    brokers: brokersOf(config.broker),
-    tls: config.tls,
+    connector: site.broker.connector,
     clock,
     shadows: fleet.shadows,
     ownName: directory.ownName,

@@ -1,5 +1,4 @@
 import { messageOf } from '../../core/errors/index.ts';
-import { brokersOf } from '../config.ts';
 import type { PollingService } from '../polling/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 import { automations } from './automations.ts';
@@ -20,8 +19,7 @@ function start({ config, clock, log, cluster, broker, devices, decoding, feature
       gateway: config.id,
       siteKey: config.siteKey,
       timeZone: decoding.timeZone,
-      brokers: brokersOf(config.broker),
-      tls: config.tls,
+      connector: broker.connector,
       clock,
       transport: cluster.agreement?.transport,
       accounts,

@@ -17,7 +17,7 @@ const ERROR_LENGTH_MAX = 300;
 const SKIPS = { polls: 10, shareMax: 0.25 };
 
 /** What the polled devices of one gateway share. The clock's wallMs() returns mesh time. */
-export interface Host extends Pick<LinkOptions, 'site' | 'brokers' | 'tls' | 'clock'> {
+export interface Host extends Pick<LinkOptions, 'site' | 'connector' | 'clock'> {
   gateway: string;
   siteKey: string;
   timeZone: string;

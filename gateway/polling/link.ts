@@ -1,8 +1,7 @@
 import type { MqttClient } from 'mqtt';
-import { BrokerConnector, type FailoverConnection } from '../../core/net/mqtt/index.ts';
+import type { BrokerConnector, FailoverConnection } from '../../core/net/mqtt/index.ts';
 import { meshTopic, type TopicKind } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
-import type { TlsConfig } from '../../core/tls/index.ts';
 
 const RETRY_MS = 1_000;
 const KEEPALIVE_S = 5;
@@ -10,9 +9,7 @@ const CLOSE_TIMEOUT_MS = 1_000;
 
 export interface LinkOptions {
   site: string;
-  /** The preferred one first. */
-  brokers: readonly string[];
-  tls?: TlsConfig | undefined;
+  connector: BrokerConnector;
   clock: Clock;
   username: string;
   password: string;
@@ -42,7 +39,7 @@ export class BrokerLink {
   connect(): void {
     const { clock, username, password } = this.#options;
     const will = { topic: this.#topic('availability'), payload: Buffer.from('offline'), qos: 1, retain: true } as const;
-    this.#connection = new BrokerConnector(this.#options).keepConnected({
+    this.#connection = this.#options.connector.keepConnected({
       clock,
       retryMs: RETRY_MS,
       prefersFirst: true,

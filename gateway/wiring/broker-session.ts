@@ -1,5 +1,6 @@
 import { derivedPassword } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
+import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import {
   FEED_REQUEST_TOPIC,
   FEED_RESPONSE_TOPIC,
@@ -19,6 +20,8 @@ const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
 
 /** The gateway's MQTT session with one of the site's brokers. It passes each incoming message to the part that handles it. */
 export class BrokerSession {
+  /** Opens further connections, for a feature that logs in with another account than the gateway's. */
+  readonly connector: BrokerConnector;
   readonly client: MeshClient;
   readonly feed: FeedClient;
   readonly topics: GatewayTopics;
@@ -37,11 +40,11 @@ export class BrokerSession {
       (payload) => publish(FEED_REQUEST_TOPIC, payload),
       () => this.client.localFeed,
     );
+    this.connector = new BrokerConnector({ brokers: brokersOf(config.broker), tls: config.tls });
     this.client = new MeshClient({
       ...deps,
       random: deps.random.fork('brokers'),
-      brokers: brokersOf(config.broker),
-      tls: config.tls,
+      connector: this.connector,
       gatewayId: config.id,
       password: derivedPassword(config.siteKey, 'gateway', config.id),
       shards: site.fixedShards,

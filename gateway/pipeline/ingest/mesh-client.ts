@@ -3,11 +3,10 @@ import type { Logger } from 'pino';
 import { asBuffer } from '../../../core/bytes/index.ts';
 import { type ConnectionEnd, connectError, isTurnedAway, Roaming } from '../../../core/device/link/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { BrokerConnector, type LocalFeed, localFeedOf, readPublishes } from '../../../core/net/mqtt/index.ts';
+import { type BrokerConnector, type LocalFeed, localFeedOf, readPublishes } from '../../../core/net/mqtt/index.ts';
 import { BROKERS_TOPIC } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import type { TlsConfig } from '../../../core/tls/index.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** Limit on messages that are waiting for a disk sync. */
@@ -26,9 +25,8 @@ export interface MeshClientOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Seed brokers, the preferred one first. Others are discovered. */
-  brokers: readonly string[];
-  tls?: TlsConfig | undefined;
+  /** Its brokers are the seeds; others are discovered. */
+  connector: BrokerConnector;
   gatewayId: string;
   password: string;
   /** The initial shards; see `setShards`. */
@@ -78,6 +76,7 @@ export class MeshClient {
     });
     this.#roaming = new Roaming({
       ...options,
+      brokers: options.connector.urls,
       ownBroker: 0,
       failoverDelayMs: FAILOVER_DELAY_MS,
       onLeave: () => this.#leave(),
@@ -147,7 +146,7 @@ export class MeshClient {
   #connection(broker: string): Promise<ConnectionEnd> {
     const log = this.#options.log.child({ broker });
     return new Promise((resolve) => {
-      const client = new BrokerConnector(this.#options).connect(broker, this.#clientOptions());
+      const client = this.#options.connector.connect(broker, this.#clientOptions());
       this.#client = client;
       this.#hasFault = false;
       let end: ConnectionEnd = 'failed';

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { derivedPassword } from '../../../core/auth/index.ts';
+import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -16,7 +17,7 @@ export async function brokerTopics(
 ): Promise<TimeTopics> {
   const client = new MeshClient({
     ...deps,
-    brokers: [brokerUrl],
+    connector: new BrokerConnector({ brokers: [brokerUrl] }),
     gatewayId: name,
     shards: [],
     filters: [meshTopic(SITE, name, 'time')],

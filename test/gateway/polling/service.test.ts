@@ -1,6 +1,7 @@
 import pino from 'pino';
 import { expect, it } from 'vitest';
 import { AccountDirectory } from '../../../core/auth/index.ts';
+import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { PollingService } from '../../../gateway/polling/index.ts';
 
@@ -10,7 +11,7 @@ it('has a timer only while a device is to be polled, and reports settings that i
     site: 'home',
     gateway: 'gateway-1',
     siteKey: 'key',
-    brokers: [],
+    connector: new BrokerConnector({ brokers: [] }),
     clock,
     accounts,
     transport: undefined,

@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, it } from 'vitest';
 import { derivedPassword } from '../../../../core/auth/index.ts';
+import { BrokerConnector } from '../../../../core/net/mqtt/index.ts';
 import { shardOf } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
@@ -20,7 +21,7 @@ async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second:
     clock: systemClock,
     random: seededRandom(1),
     log: pino({ level: 'silent' }),
-    brokers: [first, second].map(({ port }) => `mqtt://127.0.0.1:${port}`),
+    connector: new BrokerConnector({ brokers: [first, second].map(({ port }) => `mqtt://127.0.0.1:${port}`) }),
     gatewayId: 'g1',
     password: derivedPassword(SITE_KEY, 'gateway', 'g1'),
     shards: ALL_SHARDS,
@@ -112,7 +113,7 @@ describe("a gateway's connection", () => {
       log: pino({ level: 'silent' }),
       gatewayId: 'g1',
       filters: [],
-      brokers: [`mqtt://127.0.0.1:${broker.port}`],
+      connector: new BrokerConnector({ brokers: [`mqtt://127.0.0.1:${broker.port}`] }),
       password: derivedPassword(SITE_KEY, 'gateway', 'g1'),
       shards: [],
       onSubscribed: (shards) => told.push(shards),
