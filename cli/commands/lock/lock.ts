@@ -2,13 +2,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, hostname } from 'node:os';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { delay } from '../../../core/time/index.ts';
 import { type HeldLock, Lock, Session } from '../../../gateway/cluster/coordination/index.ts';
 import { DEPS, openSite, type SiteOptions } from '../../clients/site.ts';
+import { startWatchdog } from './watchdog.ts';
 
 /** Grace period before SIGKILL for a command whose lock was lost. */
 const KILL_AFTER_MS = 5_000;
-const POLL_MS = 50;
 /**
  * A process group lets signals reach the command's children too. Not used at a terminal, where the command would lose keyboard
  * input.
@@ -57,11 +56,13 @@ export async function lock({ name, command, timeoutS, ttlS, ...options }: LockOp
 
 async function runHolding(held: HeldLock, name: string, command: string[], interrupts: Interrupts): Promise<number> {
   const [program, ...args] = command as [string, ...string[]];
+  const watchdog = await startWatchdog();
   const child = spawn(program, args, {
     stdio: 'inherit',
     detached: HAS_OWN_GROUP,
-    env: { ...process.env, LATTICE_LOCK_NAME: name, LATTICE_FENCING_TOKEN: String(held.fencingToken) },
+    env: { ...process.env, ...watchdog.env, LATTICE_LOCK_NAME: name, LATTICE_FENCING_TOKEN: String(held.fencingToken) },
   });
+  if (child.pid !== undefined) watchdog.watch(HAS_OWN_GROUP ? -child.pid : child.pid);
   interrupts.passOnTo(child);
   let lost: unknown;
   let killing: { cancel(): void } | undefined;
@@ -74,7 +75,7 @@ async function runHolding(held: HeldLock, name: string, command: string[], inter
   if (held.lost.aborted) onLost();
   try {
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
-    if (lost !== undefined || interrupts.told.aborted) await groupEnds(child);
+    if (lost !== undefined || interrupts.told.aborted) await watchdog.endAll(KILL_AFTER_MS);
     if (lost !== undefined) throw lost;
     return code ?? EXIT_BY_SIGNAL + (signal === null ? 0 : constants.signals[signal]);
   } catch (cause) {
@@ -83,6 +84,7 @@ async function runHolding(held: HeldLock, name: string, command: string[], inter
   } finally {
     held.lost.removeEventListener('abort', onLost);
     killing?.cancel();
+    watchdog.cancel();
   }
 }
 
@@ -120,21 +122,8 @@ class Interrupts {
   }
 }
 
-/** Waits for the command's whole process group to exit, so that no child process outlives the lock. */
-async function groupEnds(child: ChildProcess): Promise<void> {
-  if (!HAS_OWN_GROUP) return;
-  const deadlineMs = DEPS.clock.monotonicMs() + KILL_AFTER_MS;
-  while (sendSignal(child, 0)) {
-    if (DEPS.clock.monotonicMs() >= deadlineMs) {
-      sendSignal(child, 'SIGKILL');
-      return;
-    }
-    await delay(DEPS.clock, POLL_MS);
-  }
-}
-
 /** False if no process is left to signal. */
-function sendSignal(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+function sendSignal(child: ChildProcess, signal: NodeJS.Signals): boolean {
   if (!HAS_OWN_GROUP || child.pid === undefined) return child.kill(signal);
   try {
     return process.kill(-child.pid, signal);

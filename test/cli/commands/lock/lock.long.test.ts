@@ -1,7 +1,10 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { spawn } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { delay, systemClock } from '../../../../core/time/index.ts';
 import { lockPrefix } from '../../../../gateway/cluster/coordination/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { ENTRY } from '../../../support/mesh.ts';
 import { CliSite } from '../../support/site.ts';
 
 let site: CliSite;
@@ -73,6 +76,27 @@ describe('lattice lock', () => {
     expect(await holder.ended).toBe(143);
     expect(holder.stdout).toBe('held\nended\n');
     expect(await keysOf('group')).toEqual([]);
+  });
+
+  it.for([
+    ['SIGKILL', 'pipe'],
+    ['SIGQUIT', 'pipe'],
+    ['SIGKILL', 'terminal'],
+    ['SIGTERM', 'terminal'],
+  ] as const)('leaves no process behind after %s, on a %s', async ([signal, input], { skip }) => {
+    skip(process.platform !== 'linux', 'needs /proc');
+    const work = 'sleep 100 & a=$!; setsid sleep 100 & echo pids $PPID $$ $a $!; wait';
+    const line = `ulimit -c 0; '${process.execPath}' '${ENTRY}' lock ${signal}-${input} --data '${site.data}' -- sh -c '${work}'; read end`;
+    const shell = input === 'pipe' ? spawn('sh', ['-c', line]) : spawn('script', ['-qc', line, '/dev/null']);
+    onTestFinished(() => void shell.stdin.end('\n'));
+    let output = '';
+    shell.stdout.on('data', (chunk) => {
+      output += chunk;
+    });
+    const pids = await eventually(() => /pids (\d+) (\d+) (\d+) (\d+)\s/.exec(output)!.slice(1));
+    process.kill(Number(pids[0]), signal);
+    // A zombie has an empty command line.
+    for (const pid of pids) await expect.poll(() => readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')).toBe('');
   });
 
   it('forwards an interrupt, and releases', async () => {
