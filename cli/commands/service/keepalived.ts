@@ -79,13 +79,14 @@ global_defs {
   dynamic_interfaces
 }
 
-# Checks overlap, and each waits two seconds. So a busy node may pause for almost four and keep the address.
+# One run decides, and the script retries by itself. A count of failed runs would depend on keepalived's version:
+# slow runs overlap up to 2.3.2, but not from 2.3.3 on.
 vrrp_script lattice_health {
   script "${script} health"
   user nobody
   interval 1
-  timeout 3
-  fall 3
+  timeout 7
+  fall 1
   rise 2
   init_fail
 }
@@ -136,14 +137,23 @@ ${WRITTEN_BY}
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 address=${address}
 
-# Asks the node, and leaves the rest of its response on descriptor 3.
+# Requests $1 from the node, waits up to $2 seconds, and leaves the rest of its response on descriptor 3.
 ask() {
   exec 3<>/dev/tcp/127.0.0.1/${checkPort} && printf 'GET /%s/%s HTTP/1.0\r\n\r\n' $address "$1" >&3 &&
-    read -r -t 2 -u 3 _ code _ && [ "$code" = 200 ]
+    read -r -t "$2" -u 3 _ code _ && [ "$code" = 200 ]
 } 2>/dev/null
 
 case $1 in
-health | peers) ask "$1" ;;
+health)
+  # The holder keeps the address through a pause of under four seconds, or two refusals in a row.
+  for retries in 2 1 0; do
+    ask health 4 && exit 0
+    [ $retries -gt 0 ] && [ $SECONDS -lt 4 ] && [ -n "$(ip -o address show to $address)" ] || exit 1
+    sleep 1
+  done
+  ;;
+# Ends within its interval, so that no run is skipped.
+peers) ask peers 1.8 ;;
 lost)
   # Resets this machine's connections, even if the node is frozen. The kernel sends only from a local address, hence the route.
   [ -z "$(ip -o address show to $address)" ] && [ -n "$(ss -Htn src $address)" ] || exit 0
@@ -154,7 +164,7 @@ lost)
 gained)
   # Resets the previous holder's connections, as CTDB's "tickle ACK" does. A client answers an out-of-window ACK with a valid
   # one (RFC 9293, 3.10.7.4), and this kernel, which has no such connection, answers that with a reset.
-  ask connections && timeout 30 perl -MSocket -e '
+  ask connections 2 && timeout 30 perl -MSocket -e '
     my $own = inet_aton(shift);
     my @all = map { /^(\d{1,5}) (\d+\.\d+\.\d+\.\d+) (\d{1,5})$/a ? [$1, inet_aton($2), $3] : () } <STDIN>;
     socket(my $raw, AF_INET, SOCK_RAW, 6) or die $!;

@@ -1,10 +1,14 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import os from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { uninstallService } from '../../../../cli/commands/service/files.ts';
 import { type InstallOptions, installService } from '../../../../cli/commands/service/install.ts';
+import { keepalivedFiles } from '../../../../cli/commands/service/keepalived.ts';
 import { tempFolder } from '../../../store/servers.ts';
 import { ENTRY } from '../../../support/mesh.ts';
 import { outputOf } from '../../../support/output-of.ts';
@@ -51,6 +55,25 @@ test("writes keepalived's files, which only their owner can change", async () =>
   expect(read('sh')).toContain('/127.0.0.1/8282 ');
   await install('192.0.2.50', { portBase: 21_000, force: true });
   expect(read('sh')).toContain('/127.0.0.1/21009 ');
+});
+
+// Loopback stands for an address that the node holds. A status of 0 stands for no response.
+test.runIf(isInstalled('ip')).for([
+  { address: '127.0.0.1', statuses: [503, 200], exit: 0 },
+  { address: '127.0.0.1', statuses: [0], exit: 1 },
+  { address: '192.0.2.50', statuses: [503], exit: 1 },
+])('one run of the health check decides: $address, $statuses (needs ip)', async ({ address, statuses, exit }) => {
+  let requests = 0;
+  await using server = createServer((_request, response) => {
+    const status = statuses[requests++];
+    if (status) response.writeHead(status).end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const checkPort = (server.address() as AddressInfo).port;
+  const [, config, script] = keepalivedFiles({ service: 'lattice', address, networkInterface: 'lo', checkPort });
+  const [code] = await once(spawn('bash', ['-c', script!.text, 'check', 'health'], { stdio: 'ignore' }), 'exit');
+  expect([code, requests]).toEqual([exit, statuses.length]);
+  expect(config?.text).toMatch(/ health"[^}]*fall 1\n/);
 });
 
 test.runIf(isInstalled('systemd-analyze') && isInstalled('keepalived'))('systemd accepts the unit', async () => {
