@@ -96,15 +96,31 @@ export class Fleet {
     }
   }
 
-  /** Reports each device's desired state and then every change, until the signal aborts. A reload reports all devices again. */
-  watchDesired(signal: AbortSignal, listener: (event: DesiredEvent) => void, log?: Logger): Promise<void> {
+  /**
+   * Reports each device's desired state and then every change, until the signal aborts. A reload reports all devices again.
+   * `copies` lists committed states that are kept elsewhere; those that the KV store has lost in a rollback are written back.
+   */
+  watchDesired(
+    signal: AbortSignal,
+    listener: (event: DesiredEvent) => void,
+    log?: Logger,
+    copies: () => Iterable<DesiredEvent> = () => [],
+  ): Promise<void> {
     const prefix = desiredPrefix(this.#options.site);
     return follow({ ...this.#options, log }, { prefix }, signal, {
       unloaded: 'wait',
       saved: 'wait',
-      current: ({ records, changed, isReload }) => {
+      current: async ({ records, changed, isReload }) => {
         for (const key of isReload ? new Set([...changed, ...records.keys()]) : changed)
           listener({ device: key.slice(prefix.length), desired: desiredIn(records.get(key)) });
+        for (const { device, desired } of isReload ? copies() : []) {
+          const key = prefix + device;
+          const found = records.get(key);
+          if ((desired?.version ?? 0) <= (desiredIn(found)?.version ?? 0)) continue;
+          const compare = [unchanged(key, found), ...unlocked([key])];
+          const success = [{ op: 'put', key, value: JSON.stringify(desired) } as const];
+          await this.#options.group.transaction({ compare, success, failure: [] }, { signal });
+        }
       },
     });
   }

@@ -71,7 +71,13 @@ export class ShadowReconciler {
   /** Copies committed desired state into the CRDT state, including changes by another site or a gateway that died after committing. */
   #follow(signal: AbortSignal): Promise<void> {
     const { site, records, fleet, log } = this.#options;
-    return fleet.watchDesired(signal, ({ device, desired }) => records.noteAgreed(`${site}/${device}`, desired), log);
+    return fleet.watchDesired(
+      signal,
+      ({ device, desired }) => records.noteAgreed(`${site}/${device}`, desired),
+      log,
+      () =>
+        [...records.keys(site)].map((key) => ({ device: key.slice(site.length + 1), desired: records.agreed(key) })),
+    );
   }
 
   async #look(): Promise<void> {
