@@ -160,5 +160,18 @@ describeOnLan('a site with a floating address and replicated acknowledgements', 
         1_000,
       );
     });
+
+    step(`fails \`status\` when ${size === 3 ? 'two nodes hold' : 'no node holds'} the address`, async () => {
+      const holder = await site.holder();
+      const status = (): Promise<string> => holder.shell('lattice status || echo "exit $?"');
+      expect(await status()).not.toContain('floating address');
+      const other = size === 3 && site.machines.find((each) => each !== holder);
+      if (other) other.namespace.ip(`address add ${FLOATING}/32 dev lo`);
+      else for (const { keepalived } of site.machines) await keepalived?.stop();
+      const finding = other ? 'each hold' : 'No reachable node holds';
+      await soon(async () =>
+        expect(await status()).toMatch(new RegExp(`${finding} the floating address.*exit 1`, 's')),
+      );
+    });
   });
 }, ['keepalived']);

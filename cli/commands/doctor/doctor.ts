@@ -5,6 +5,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { floatingFault } from '../../clients/floating-address.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { bestConsensusStatus, consensusWarnings } from '../../views/cluster-table.ts';
 import { ranges } from '../../views/shards-table.ts';
@@ -34,7 +35,7 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   const shards = shardFaults(map?.map);
   const agreement = consensusFaults(mesh.gateways);
   const time = clockFaults(mesh.gateways).map(({ text }) => `${text}; see \`lattice time\`.`);
-  const problems = problemsOf(mesh);
+  const problems = problemsOf({ ...mesh, floatingFault: await floatingFault(endpoints, systemClock) });
   // If no probe got through, the panels would only repeat its error.
   const panels = results.some(({ ok }) => ok)
     ? await checkPanelQueries(resolve(options.data), endpoints, systemClock)

@@ -8,6 +8,7 @@ import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts
 import { type BrokerCommand, type BrokerReply, brokerReplySchema, meshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
+import { brokerHealth } from '../status/status.ts';
 
 export interface DrainOptions {
   data: string;
@@ -41,6 +42,10 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
     const remote = await BrokerRemote.open(client, endpoints, id, systemClock);
     let state = await remote.ask(undo ? 'undrain' : 'drain');
     say(state);
+    if (!undo && !(await hasOtherBroker(endpoints, id)))
+      process.stderr.write(
+        `No other broker accepts devices, so they cannot connect until \`lattice drain ${id} --undo\`.\n`,
+      );
     while (wait && !undo && state.clientsLeft > 0) {
       await delay(systemClock, PROGRESS_INTERVAL_MS);
       const before = state;
@@ -51,6 +56,14 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
   } finally {
     await client.endAsync(true);
   }
+}
+
+async function hasOtherBroker(endpoints: Endpoints, drained: string): Promise<boolean> {
+  for (const broker of endpoints.brokers.filter(({ id }) => id !== drained)) {
+    const health = await brokerHealth(endpoints, broker, systemClock).catch(() => undefined);
+    if (health && !health.isDraining && health.journalFault === undefined) return true;
+  }
+  return false;
 }
 
 class BrokerRemote {

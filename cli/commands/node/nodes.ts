@@ -6,6 +6,7 @@ import { askNodes } from '../../../server/client.ts';
 import { nodeListSchema, tokenResponseSchema } from '../../../server/messages.ts';
 import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
+import { holderWarning } from '../../clients/floating-address.ts';
 import { printJson } from '../../clients/site.ts';
 
 interface Options {
@@ -53,16 +54,10 @@ export async function listNodes({ data, json }: Options): Promise<number> {
       `${table(['NODE', 'HOSTNAME', 'ADDRESS', 'STATE', 'RAFT', 'HISTORY', 'VERSION', 'ROLES'], rows)}\n`,
     );
   if (floatingAddress !== undefined && holders.length !== 1)
-    process.stderr.write(holderWarning(floatingAddress, holders));
+    process.stderr.write(`${holderWarning(floatingAddress, holders)}\n`);
   else if (holders[0] && !json)
     process.stdout.write(`\nThe floating address ${floatingAddress} is on ${holders[0]}.\n`);
   return EXIT.ok;
-}
-
-function holderWarning(address: string, holders: readonly string[]): string {
-  return holders.length === 0
-    ? `No reachable node holds the floating address ${address}, so devices that use it cannot connect. On each node, run \`sudo lattice service install\` and see \`journalctl -u lattice-keepalived\`.\n`
-    : `${holders.join(' and ')} each hold the floating address ${address}. Allow VRRP (IP protocol 112, multicast) between them.\n`;
 }
 
 export async function removeNodes({

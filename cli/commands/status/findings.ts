@@ -2,15 +2,17 @@ import { count } from '../../../core/command/output.ts';
 import { clockFaults, isDeviceProblem } from '../../../core/protocol/index.ts';
 import type { MeshStatus } from './status.ts';
 
-type Parts = Pick<MeshStatus, 'brokers' | 'gateways' | 'storeProblems'>;
+type Parts = Pick<MeshStatus, 'brokers' | 'gateways' | 'storeProblems' | 'floatingFault'>;
 
-export function problemsOf({ brokers, gateways, storeProblems = [] }: Parts): string[] {
+export function problemsOf({ brokers, gateways, storeProblems = [], floatingFault }: Parts): string[] {
   const ofParts = [...brokers, ...gateways].flatMap(({ id, problems = [] }) =>
     problems.map(({ code, reason }) =>
       isDeviceProblem({ code }) ? `${reason} (${code}, on ${id})` : `${id} is unhealthy (${code}): ${reason}`,
     ),
   );
-  return [...ofParts, ...storeProblems];
+  const isDrained = brokers.length > 0 && brokers.every(({ isDraining }) => isDraining);
+  const drained = `Every reachable broker is drained, so devices cannot connect: run \`lattice drain ${brokers[0]?.id} --undo\`.`;
+  return [...ofParts, ...storeProblems, ...(isDrained ? [drained] : []), ...(floatingFault ? [floatingFault] : [])];
 }
 
 /** An outage is buffered and may end by itself; a wrong password or setting does not. */

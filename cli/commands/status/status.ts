@@ -21,6 +21,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { COUNT_DELETED, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
+import { floatingFault } from '../../clients/floating-address.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
@@ -79,6 +80,8 @@ export interface MeshStatus {
   queriesRefused?: number;
   /** Topics that devices publish to but no input decodes. Absent if there are none. They do not affect `closed`. */
   inputs?: Unread;
+  /** Present if the site has a floating address without exactly one holder. */
+  floatingFault?: string | undefined;
   storeError?: string | undefined;
   /** Every reading is accounted for, and every part responded. */
   closed: boolean;
@@ -102,7 +105,9 @@ export async function status(options: { data: string; json: boolean }): Promise<
 
 export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const endpoints = loadEndpoints(dataDir);
-  const parts = await meshStatus(endpoints, systemClock);
+  const [parts, fault] = await Promise.all([meshStatus(endpoints, systemClock), floatingFault(endpoints, systemClock)]);
+  parts.floatingFault = fault;
+  parts.closed &&= fault === undefined;
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
   const { unread: all = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
   // Keys that discovery omits are ordinary, so only `input list` and `device show` name them.
@@ -186,7 +191,7 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
 const movesShards = (gateways: readonly GatewayStatus[]): boolean =>
   gateways.length > 0 && gateways.every(({ sharding }) => sharding !== undefined);
 
-async function brokerHealth(
+export async function brokerHealth(
   endpoints: Endpoints,
   broker: Endpoints['brokers'][number],
   clock: Clock,

@@ -1,0 +1,31 @@
+import { messageOf } from '../../core/errors/index.ts';
+import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+
+/** A failover leaves the address without a holder, or with two, for less than this. */
+const SETTLE_MS = 5_000;
+
+/** Why devices cannot rely on the floating address; undefined if one node holds it, or the site has none. */
+export async function floatingFault(endpoints: Endpoints, clock: Clock): Promise<string | undefined> {
+  if (endpoints.floatingAddress === undefined) return undefined;
+  const [{ askNodes }, { nodeListSchema }] = await Promise.all([
+    import('../../server/client.ts'),
+    import('../../server/messages.ts'),
+  ]);
+  try {
+    for (const deadlineMs = clock.monotonicMs() + SETTLE_MS; ; await delay(clock, 1_000)) {
+      const { nodes, floatingAddress } = await askNodes(endpoints, '/v1/nodes', { schema: nodeListSchema });
+      const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).map(({ name }) => name);
+      if (floatingAddress === undefined || holders.length === 1) return undefined;
+      if (clock.monotonicMs() >= deadlineMs) return holderWarning(floatingAddress, holders);
+    }
+  } catch (error) {
+    return `The holder of the floating address ${endpoints.floatingAddress} is unknown: ${messageOf(error)}`;
+  }
+}
+
+export function holderWarning(address: string, holders: readonly string[]): string {
+  return holders.length === 0
+    ? `No reachable node holds the floating address ${address}, so devices that use it cannot connect. On each node, run \`sudo lattice service install\` and see \`journalctl -u lattice-keepalived\`.`
+    : `${holders.join(' and ')} each hold the floating address ${address}. Allow VRRP (IP protocol 112, multicast) between them.`;
+}
