@@ -13,16 +13,20 @@ const LONG = 'test/**/*.long.test.ts';
 const MESH = 'test/integration/**/*.test.ts';
 /** Mocks modules that another file may already have loaded. */
 const MOCKING = 'test/simulation/membership/planted-bugs.long.test.ts';
+/** Quick tests that need Vite's module runner, for `vi.mock`. */
+const TRANSFORMED = ['test/gateway/cluster/audit-log/audit-log.test.ts'];
+const WITH_VITE = { experimental: { viteModuleRunner: true } };
 const BROKER = 'test/broker/*.test.ts';
 /** The quick suite's whole mesh runs alone, after everything else. */
 const SERIAL = { fileParallelism: false, sequence: { groupOrder: 1 } };
 
 /** `npm test` selects the projects named quick*, and `npm run test:long` those named long*. */
 const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
-  { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, MESH] },
+  { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, MESH, ...TRANSFORMED] },
+  { name: 'quick-transformed', include: TRANSFORMED, ...WITH_VITE },
   { name: 'quick-mesh', include: [MESH], exclude: [LONG], ...SERIAL },
   { name: 'long', include: [LONG], exclude: [MESH, MOCKING] },
-  { name: 'long-mocking', include: [MOCKING], isolate: true },
+  { name: 'long-mocking', include: [MOCKING], isolate: true, ...WITH_VITE },
   // The broker tests again, with the hot path disabled.
   {
     name: 'long-no-hot-path',
@@ -48,6 +52,8 @@ const SHARED = {
   expect: { poll: { timeout: 60_000 } },
   // A process per file would spend half of its time loading the same modules. Tests must leave no global state behind.
   isolate: false,
+  // Node.js runs the TypeScript itself, as in production. Vite's transform slows loading, and every call between modules.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
 };
 
 export default defineConfig({
