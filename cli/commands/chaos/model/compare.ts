@@ -4,26 +4,22 @@ import { DELIVERY } from '../../../../core/operations/delivery.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { askNodes } from '../../../../server/client.ts';
 import { nodeListSchema } from '../../../../server/messages.ts';
-import { eventually } from '../../../clients/eventually.ts';
 import { queryStore } from '../../../clients/store-query.ts';
 import { fullStatus, statusText } from '../../status/status.ts';
 import { connectOnce } from '../counting-devices.ts';
-import { RECOVERY_TIMEOUT_MS } from '../operations.ts';
 import { differences, meeting } from './model.ts';
-import type { Scene } from './scene.ts';
+import { type Scene, until } from './scene.ts';
 
 /** The CONNACK return codes for a wrong password and a refused account. */
 const REFUSED = [4, 5];
 /** Brokers throttle an address after many failed logins, so only the latest revocations are tried. */
 const REVOKED_MAX = 3;
 
-export const until = (check: () => unknown): Promise<unknown> => eventually(check, RECOVERY_TIMEOUT_MS, 700);
-
 /** Waits until every node agrees with the model on readings, alerts and the switch. Throws the difference that remains. */
 export async function compare(scene: Scene): Promise<void> {
   const { model, nodes, devices } = scene;
   const startMs = Date.now();
-  await until(() => {
+  await until(scene, () => {
     const fresh = [...model.points.values()].filter(({ sentMs, isDurable }) => isDurable && sentMs >= startMs);
     const stuck = model.sensors.filter(({ name }) => !fresh.some(({ device }) => device === name));
     expect(
@@ -36,7 +32,7 @@ export async function compare(scene: Scene): Promise<void> {
   const { endpoints } = nodes;
   const firing = [...model.alerts].flatMap(([name, rule]) => meeting(model, rule).map((each) => `${name} on ${each}`));
   for (const at of endpoints.gateways) {
-    await until(async () => {
+    await until(scene, async () => {
       const { edits } = await callGateways(endpoints, EDITS.list, { at });
       expect(
         `unfinished edits at ${at.id}`,
@@ -51,7 +47,7 @@ export async function compare(scene: Scene): Promise<void> {
   }
   for (const { url } of endpoints.stores ?? [endpoints.store]) {
     const only = { ...endpoints, store: { ...endpoints.store, url }, stores: [] };
-    await until(async () => {
+    await until(scene, async () => {
       const rows = (await queryStore(only, 'SELECT "n", "level", "device" FROM "reading"'))
         .flatMap(({ values }) => values)
         .map(([time, n, level, device]) => ({ timeMs: Number(time), n: Number(n), level, device: String(device) }));
@@ -61,14 +57,15 @@ export async function compare(scene: Scene): Promise<void> {
     });
   }
   const isOn = model.automation !== undefined && meeting(model, model.automation).length > 0;
-  await until(() => expect('the switch', devices.plugState, isOn ? 'ON' : 'OFF'));
+  await until(scene, () => expect('the switch', devices.plugState, isOn ? 'ON' : 'OFF'));
 }
 
-export async function compareLogins({ model, nodes }: Scene): Promise<void> {
+export async function compareLogins(scene: Scene): Promise<void> {
+  const { model, nodes } = scene;
   const valid = [...model.sensors, ...model.users];
   for (const node of nodes.running) {
     for (const login of [...valid, ...model.revoked.slice(-REVOKED_MAX)]) {
-      await until(async () => {
+      await until(scene, async () => {
         const result = await connectOnce(node, login).then(
           (client) => client.end() && 'accepted',
           (error) => (REFUSED.includes(error.code) ? 'refused' : error.message),
@@ -80,13 +77,14 @@ export async function compareLogins({ model, nodes }: Scene): Promise<void> {
 }
 
 /** Waits until every node has the history and `lattice status` succeeds, and checks its count of deleted readings. */
-export async function compareStatus({ model, nodes }: Scene, mayHaveGaps: boolean): Promise<void> {
-  await until(async () => {
+export async function compareStatus(scene: Scene, mayHaveGaps: boolean): Promise<void> {
+  const { model, nodes } = scene;
+  await until(scene, async () => {
     const list = await askNodes(nodes.endpoints, '/v1/nodes', { schema: nodeListSchema });
     const found = list.nodes.map(({ name, online, history }) => `${name} ${online ? history : 'offline'}`);
     expect('the nodes', found.sort(), nodes.all.map(({ name }) => `${name} complete`).sort());
   });
-  await until(async () => {
+  await until(scene, async () => {
     for (const at of mayHaveGaps ? nodes.endpoints.gateways : [])
       await callGateways(nodes.endpoints, DELIVERY.acknowledgeGaps, { at, body: { ids: 'all' } });
     const status = await fullStatus(nodes.dataDir);

@@ -2,10 +2,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assertCopiesCurrent } from '../checks.ts';
 import type { Action } from './actions.ts';
-import { compare, until } from './compare.ts';
+import { compare } from './compare.ts';
 import type { ModelFault } from './fault-kinds.ts';
 import type { Node } from './nodes.ts';
-import { pick, retry, type Scene } from './scene.ts';
+import { pick, retry, type Scene, until } from './scene.ts';
 
 const HOUR_MS = 3_600_000;
 /** With `--ack local`, a lost disk may take the readings that its node acknowledged from this long before the last comparison. */
@@ -99,7 +99,7 @@ async function joinNode(scene: Scene, ...flags: string[]): Promise<void> {
 async function loseNode(scene: Scene, node: Node, signal: NodeJS.Signals): Promise<boolean> {
   const { nodes, model, ack } = scene;
   const sinceMs = Date.now();
-  await (ack === 'replicated' ? until(() => assertCopiesCurrent(nodes, sinceMs)) : compare(scene));
+  await (ack === 'replicated' ? until(scene, () => assertCopiesCurrent(nodes, sinceMs)) : compare(scene));
   scene.trace(`stop ${node.name} with ${signal}, and lose its disk`);
   await nodes.stop([node], signal);
   nodes.all.splice(nodes.all.indexOf(node), 1);

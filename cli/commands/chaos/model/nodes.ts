@@ -66,6 +66,7 @@ export class Nodes implements LocalMesh {
   async start(node: Node, ...flags: string[]): Promise<void> {
     const log = openSync(join(this.folder, 'logs', `port-${node.port}.log`), 'a');
     const args = [this.entry, 'serve', '--json', '--data', node.dataDir, '--port-base', `${node.port}`, ...flags];
+    args.push('--roles', 'broker,gateway,store');
     const child = spawn(process.execPath, args, { env: this.env, stdio: ['ignore', 'pipe', log] });
     closeSync(log);
     node.process = child.once('exit', (code, signal) => {

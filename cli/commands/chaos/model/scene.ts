@@ -1,11 +1,12 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf, messageOf } from '../../../../core/errors/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
-import { eventually } from '../../../clients/eventually.ts';
-import { RECOVERY_TIMEOUT_MS } from '../operations.ts';
 import type { Ack } from '../plan.ts';
 import type { Devices } from './devices.ts';
 import type { Model } from './model.ts';
 import type { Nodes } from './nodes.ts';
+
+const WAIT_MS = { traced: 40_000, max: 180_000 };
 
 /** The state that the user's actions, the faults and the comparisons share. */
 export interface Scene {
@@ -22,15 +23,30 @@ export interface Scene {
 
 export const pick = <T>({ random }: Scene, items: readonly T[]): T => items[random.below(items.length)] as T;
 
+/** Repeats a check until it passes, less and less often, so as not to slow a busy site. Throws its last failure. */
+export async function until<T>({ trace }: Scene, check: () => T | Promise<T>): Promise<T> {
+  for (let startMs = performance.now(), isTraced = false; ; ) {
+    try {
+      return await check();
+    } catch (error) {
+      const waitedMs = performance.now() - startMs;
+      if (waitedMs > WAIT_MS.max) throw error;
+      if (waitedMs > WAIT_MS.traced && !isTraced) trace(`  still waiting: ${messageOf(error)}`);
+      isTraced = waitedMs > WAIT_MS.traced;
+      await sleep(Math.min(500 + waitedMs / 4, 5_000));
+    }
+  }
+}
+
 /** Repeats a request until it succeeds. If a repetition fails with `alreadyDone`, an attempt whose response was lost took effect. */
-export function retry<T>({ trace }: Scene, request: () => Promise<T>, alreadyDone?: RegExp): Promise<T | undefined> {
+export function retry<T>(scene: Scene, request: () => Promise<T>, alreadyDone?: RegExp): Promise<T | undefined> {
   let previous: string | undefined;
   const failed = (error: unknown): undefined => {
     const reason = `${codeOf(error)} ${messageOf(error)}`;
     if (previous !== undefined && !alreadyDone?.test(previous) && alreadyDone?.test(reason)) return;
-    if (reason !== previous) trace(`  retrying after ${reason}`);
+    if (reason !== previous) scene.trace(`  retrying after ${reason}`);
     previous = reason;
     throw error;
   };
-  return eventually(() => request().catch(failed), 2 * RECOVERY_TIMEOUT_MS, 1_000);
+  return until(scene, () => request().catch(failed));
 }
