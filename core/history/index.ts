@@ -1,4 +1,15 @@
 export {
+  applyEdits,
+  covers,
+  deletedFields,
+  digestOf,
+  keepMarks,
+  markOf,
+  msOf,
+  type PointEdit,
+  pointEditSchema,
+} from './edits.ts';
+export {
   ERASE_PATH,
   type EraseRequest,
   type EraseResponse,

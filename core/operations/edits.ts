@@ -81,6 +81,10 @@ export const EDITS = {
     body: mergeRequest,
     response: moveResponse,
   }),
+  log: operation('GET /data/edits/log', 'List the edits in full, for commands that write readings to a store.', {
+    access: 'operator',
+    response: z.array(z.object({ edit: z.unknown(), isDone: z.boolean(), driver: z.string().optional() })),
+  }),
   list: operation('GET /data/edits', 'List unfinished and recent deletions, renames and merges.', {
     console: true,
     response: z.object({

@@ -25,7 +25,7 @@ export const MEASUREMENTS = {
   alert: 'alert',
   /** Devices' labels and locations, for Grafana. */
   label: 'device_label',
-  /** How many readings were deleted on purpose. */
+  /** Marks the readings that were deleted on purpose, and those that an unfinished deletion must keep. */
   deletion: 'deletion',
   /** Probe readings, kept separate from the fleet's. */
   probe: 'probe',
@@ -55,6 +55,8 @@ export interface StampedReading {
   isPlain?: true | undefined;
   /** The message's shard, if it differs from the device's. */
   shard?: number | undefined;
+  /** Set if a deletion, rename or merge may concern the reading: the last edit's id when it arrived, and its device's name then. */
+  receipt?: { after: string; device: string } | undefined;
   metrics: Record<string, MetricValue>;
 }
 

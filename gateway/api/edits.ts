@@ -34,6 +34,12 @@ export function editRoutes(
   route(EDITS.merge, ({ params, body }, request) =>
     service.merge(checked(params, body.to), body, requester(request, { ...params, ...body })),
   );
+  route(EDITS.log, () =>
+    log.edits.map((edit) => {
+      const { state, driver } = log.statusOf(edit.id);
+      return { edit, isDone: state === 'done', driver };
+    }),
+  );
   route(EDITS.list, () => ({
     edits: log.edits
       .map((edit) => ({

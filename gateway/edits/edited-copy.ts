@@ -3,13 +3,17 @@ import type { StoreConfig, StoreDeps } from '../../core/store-client/index.ts';
 import { createStore, type TimeSeriesStore } from '../outputs/index.ts';
 import type { Edit } from './log.ts';
 import type { Work } from './move-history.ts';
+import { ofDevice, unkeptRanges } from './queries.ts';
 
 /** Like EditedStore, for a copy that has no InfluxQL and applies edits through its own `editor`. */
 export class EditedCopy {
   readonly config: StoreConfig;
   readonly client: TimeSeriesStore;
+  /** The site's store, which has the deletions' marks. The copy holds only readings. */
+  readonly #primary: TimeSeriesStore;
 
-  constructor(config: StoreConfig, deps: StoreDeps) {
+  constructor(config: StoreConfig, deps: StoreDeps, primary: StoreConfig) {
+    this.#primary = createStore(primary, deps);
     this.config = config;
     this.client = createStore({ ...config, timeoutMs: Math.max(config.timeoutMs, 60_000) }, deps);
   }
@@ -29,10 +33,11 @@ export class EditedCopy {
       return editor.move(spanOf(edit.from, ALL_TIME.fromMs, edit.untilMs ?? ALL_TIME.toMs), edit.to);
     for (const device of await editor.devices())
       if (edit.devices.some((pattern) => matchesPattern(pattern, device)))
-        await editor.erase(spanOf(device, edit.fromMs, edit.toMs), edit);
+        for (const { fromMs, toMs } of await unkeptRanges(this.#primary, ofDevice(work.site, device), edit))
+          await editor.erase(spanOf(device, fromMs, toMs), edit);
   }
 
-  close(): Promise<void> {
-    return this.client.close();
+  async close(): Promise<void> {
+    await Promise.all([this.client.close(), this.#primary.close()]);
   }
 }

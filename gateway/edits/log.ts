@@ -1,6 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, type Erasure, matchesPattern } from '../../core/history/index.ts';
 import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
+import type { EraTimes } from '../pipeline/edit-filter.ts';
 
 /*
  * The site's deletions, renames and merges, in one CRDT document: every gateway has them at startup, even without a quorum. A leaf
@@ -9,7 +10,7 @@ import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
 const COLLECTION = 'edit';
 const [EDIT, STATUS, REPORT] = ['=e.', '=s.', '=g.'];
 /** Finished deletions beyond this number are forgotten. Moves are kept, since they decide the devices' names. */
-const DELETIONS_KEPT = 20;
+const DELETIONS_KEPT = 500;
 const EDITS_MAX = 5_000;
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 
@@ -17,6 +18,8 @@ interface Common {
   id: string;
   atMs: number;
   summary: string;
+  /** Absent in an edit of 0.3.0. */
+  eras?: EraTimes;
 }
 
 export interface Deletion extends Common, Erasure {
@@ -47,6 +50,8 @@ export interface EditStatus {
   isFollowed?: boolean;
   /** The stores, by index, in which a move has begun. */
   startedIn?: number[];
+  /** The driver of the site's store when the edit finished. */
+  driver?: string | undefined;
   progress?: string;
   waitingFor: string[];
 }
@@ -57,6 +62,7 @@ export type Report = Record<string, number[]>;
 export class EditLog {
   /** Must not read the log at once. */
   onChange: () => void = () => {};
+  eraTimes: ((atMs: number) => EraTimes) | undefined;
   readonly #site: string;
   #shared: SharedState | undefined;
   #edits: Edit[] | undefined;
@@ -144,7 +150,7 @@ export class EditLog {
     // Ids order the edits, also after the clock was set back.
     const number = Math.max(edit.atMs, Number.parseInt(this.edits.at(-1)?.id ?? '0', 10) + 1);
     const id = `${String(number).padStart(14, '0')}-${gateway}`;
-    this.#set(EDIT + id, { ...edit, id });
+    this.#set(EDIT + id, { ...edit, id, eras: this.eraTimes?.(edit.atMs) });
     await this.#durable();
     return id;
   }

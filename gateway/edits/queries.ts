@@ -1,3 +1,4 @@
+import type { Erasure } from '../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../core/store-client/index.ts';
 import { type RepairSide, readPolicies } from '../outputs/index.ts';
@@ -33,4 +34,12 @@ export async function devicesIn(store: Reader, site: string): Promise<string[]> 
 export async function endMsOf(store: Reader, where: string, order: 'ASC' | 'DESC', policy?: string) {
   const [found] = await store.query(`SELECT * FROM ${sourceOf(policy)} WHERE ${where} ORDER BY time ${order} LIMIT 1`);
   return found?.values[0]?.[0] as number | undefined;
+}
+
+/** The parts of a deletion's range between a device's readings that arrived after it, for engines that delete only ranges. */
+export async function unkeptRanges(store: Pick<Reader, 'query'>, where: string, { fromMs, toMs, atMs }: Erasure) {
+  const marks = `"${MEASUREMENTS.deletion}" WHERE ${where} AND "edit" = '${atMs}' AND time < ${toMs}ms`;
+  const keptMs = (await store.query(`SELECT "kept" FROM ${marks}`))[0]?.values.map(([ms]) => Number(ms)) ?? [];
+  const ranges = [fromMs - 1, ...keptMs].map((ms, at) => ({ fromMs: ms + 1, toMs: keptMs[at] ?? toMs }));
+  return ranges.filter((range) => range.fromMs < range.toMs);
 }

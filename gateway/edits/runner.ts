@@ -117,7 +117,8 @@ export class EditRunner {
       (isEarly && waitingFor.every((text) => /^writes|earlier edit/.test(text))) ||
       (clock.monotonicMs() - attempts.firstMs < CATCH_UP_MS && waitingFor.some((text) => text.endsWith('catching up')));
     const passes = log.statusOf(id).passes + Number(hasApplied);
-    log.setStatus(id, { state: isDone ? 'done' : isBusy ? 'running' : 'waiting', passes, waitingFor, progress: '' });
+    const state = isDone ? 'done' : isBusy ? 'running' : 'waiting';
+    log.setStatus(id, { state, passes, waitingFor, progress: '', driver: this.#options.stores[0]?.config.driver });
     if (isDone) this.#attempts.delete(id);
     return isDone;
   }

@@ -1,12 +1,14 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { ALL_TIME, isWholeReading, matchesPattern } from '../../core/history/index.ts';
-import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { ALL_TIME, deletedFields, isWholeReading, markOf, matchesPattern } from '../../core/history/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
-import { EmbeddedStoreClient } from '../outputs/index.ts';
+import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 import { EditedCopy } from './edited-copy.ts';
 import type { Deletion, Edit } from './log.ts';
 import { moveHistory, type Work } from './move-history.ts';
-import { devicesIn, ofDevice, sourceOf } from './queries.ts';
+import { devicesIn, ofDevice, sourceOf, unkeptRanges } from './queries.ts';
+
+const PAGE_POINTS = 5_000;
 
 /** Why an engine cannot apply an edit; undefined if it can. */
 export function limitOf(config: StoreConfig, edit: Omit<Deletion, 'id'> | { kind: 'rename' | 'merge' }) {
@@ -71,22 +73,26 @@ export class EditedStore {
     await Promise.all([this.client.close(), this.#group.close()]);
   }
 
-  /** Records the count first, so that an interruption does not show as a loss. A repetition keeps the larger count. */
-  async #deleteInInflux({ fromMs, toMs, atMs }: Deletion, device: string, { site, signal }: Work): Promise<void> {
-    const first = async (statement: string) => (await this.client.query(statement, signal))[0]?.values[0] ?? [];
-    const readings = `FROM ${sourceOf()} WHERE ${ofDevice(site, device)} AND time >= ${fromMs}ms AND time < ${toMs}ms`;
-    const [, total, numbered] = await first(`SELECT count("tq"), count("seq") ${readings}`);
-    const measurement = MEASUREMENTS.deletion;
-    const [, known] = await first(
-      `SELECT "readings" FROM "${measurement}" WHERE ${ofDevice(site, device)} AND time = ${atMs}ms`,
-    );
-    if (Number(total ?? 0) > Number(known ?? 0)) {
-      const fields = { readings: BigInt(total ?? 0), numbered: BigInt(numbered ?? 0) };
-      const point = { measurement, tags: { device, site }, fields, timeNs: BigInt(atMs) * 1_000_000n };
-      const [refusal] = (await this.client.write([point], signal)).rejected;
-      if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
+  /** Marks the readings first, so that an interruption does not show as a loss. */
+  async #deleteInInflux(edit: Deletion, device: string, { site, signal }: Work): Promise<void> {
+    const { client } = this;
+    const place = { policy: '', measurement: MEASUREMENTS.reading, fields: [] };
+    for (const { fromMs, toMs } of await unkeptRanges(client, ofDevice(site, device), edit)) {
+      const readings = `FROM ${sourceOf()} WHERE ${ofDevice(site, device)} AND time >= ${fromMs}ms AND time < ${toMs}ms`;
+      let after = '';
+      for (;;) {
+        const [page] = await client.readExact(`SELECT *::field ${readings}${after} LIMIT ${PAGE_POINTS}`, signal);
+        if (page === undefined) break;
+        const points = pointsOf(place, { ...page, tags: { device, site } });
+        const marks = points.map((point) => markOf(point, edit, deletedFields(point.fields)));
+        const refusal = (await client.write(marks, signal)).rejected.find(({ reason }) => !/retention/.test(reason));
+        if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
+        after = ` AND time > ${points.at(-1)?.timeNs}`;
+      }
+      // Skips the short, empty ranges within a backfill, since each DELETE is slow.
+      const isLong = toMs - fromMs >= Math.min(ROLLUP_BUCKET_MS['1h'], edit.toMs - edit.fromMs);
+      if (after !== '' || isLong) await client.query(`DELETE ${readings}`, signal);
     }
-    await this.client.query(`DELETE ${readings}`, signal);
   }
 }
 
@@ -98,5 +104,7 @@ export function editedStores(
   const members = store.group?.members.map((_, at) => new EditedStore(store, deps, at)) ?? [
     new EditedStore(store, deps),
   ];
-  return [...members, ...copies.map((copy) => new (outputOf(copy).editsItself ? EditedCopy : EditedStore)(copy, deps))];
+  const open = (copy: StoreConfig) =>
+    outputOf(copy).editsItself ? new EditedCopy(copy, deps, store) : new EditedStore(copy, deps);
+  return [...members, ...copies.map(open)];
 }

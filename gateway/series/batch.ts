@@ -16,7 +16,7 @@ export const FLAGS = {
   receiveTimed: 32,
   /** The message is not in Lattice's own JSON format, or the reading is `adjusted`, so its values are republished for live views. */
   decoded: 64,
-  /** Its device was removed after it was received: it is stored, but leaves no live state. */
+  /** Its device was removed, or its values were deleted, after it was received. It leaves no live state. */
   removed: 128,
   /** A duplicate, or a reading from a synthetic test device, so statistics and anomaly detection skip it. */
   known: 256,
@@ -55,6 +55,8 @@ export class ReadingBatch {
   /** Each field's value: a number as is, 0 or 1 for a boolean, or a string's index into `strings`. */
   values: Float64Array;
   readonly strings: string[] = [];
+  /** The `receipt` of the few readings that have one, by index. */
+  receipts: Map<number, StampedReading['receipt']> | undefined;
 
   /** Columns are reallocated when they outgrow `capacity`, so do not keep a reference to one across an append. */
   constructor(capacity = 1) {
@@ -84,6 +86,11 @@ export class ReadingBatch {
   pop(): void {
     this.valueCount = this.valueAt[--this.count] as number;
     this.shapes.pop();
+    this.receipts?.delete(this.count);
+  }
+
+  setReceipt(index: number, receipt: StampedReading['receipt']): void {
+    if (receipt !== undefined) this.receipts = (this.receipts ?? new Map()).set(index, receipt);
   }
 
   /** Appends a reading object and returns its index. `shape` must describe the fields of `reading.metrics`. */
@@ -97,6 +104,7 @@ export class ReadingBatch {
     this.timeQuality[index] = TIME_QUALITIES.indexOf(reading.timeQuality);
     this.flags[index] = flags | (reading.isPlain ? FLAGS.plain : 0);
     this.boot[index] = reading.boot === undefined ? NONE : this.strings.push(reading.boot) - 1;
+    this.setReceipt(index, reading.receipt);
     let at = this.valueAt[index] as number;
     for (const { name } of shape.series) {
       const value = reading.metrics[name];
@@ -111,6 +119,7 @@ export class ReadingBatch {
       const index = this.add(shape);
       const boot = source.boot[at] as number;
       this.boot[index] = boot === NONE ? NONE : this.strings.push(source.strings[boot] as string) - 1;
+      this.setReceipt(index, source.receipts?.get(at));
       let read = source.valueAt[at] as number;
       let written = this.valueAt[index] as number;
       for (const kind of shape.kinds) {
@@ -150,6 +159,7 @@ export class ReadingBatch {
       metrics,
       isPlain: this.has(index, FLAGS.plain) ? true : undefined,
       shard: this.shard[index] === row.shard ? undefined : this.shard[index],
+      receipt: this.receipts?.get(index),
     };
   }
 

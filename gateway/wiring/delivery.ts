@@ -69,7 +69,7 @@ export class Delivery {
   async replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
     // The feed's responses say whether the stream has gained a subscriber.
     if (amend === undefined) await this.#readings.feed.refresh();
-    const { letters, stores, recovered } = this.#options;
+    const { letters, stores, recovered, devices } = this.#options;
     const onStored = (record: Readable): void => {
       if (!isCounted(record)) return;
       recovered.touched.note(record.reading.tsMs);
@@ -80,7 +80,7 @@ export class Delivery {
     };
     const ingest = (letter: MessageLetter): Promise<string | undefined> =>
       this.#unstored.replay(letter, this.#readings.intake, this.#readings.replicator.isStoreUp, amend && letter.atMs);
-    return replay({ letters, stores, onStored, ingest, amend }, choice).finally(() =>
+    return replay({ letters, stores, edits: devices.filter, onStored, ingest, amend }, choice).finally(() =>
       this.#readings.checkpoints.save(),
     );
   }

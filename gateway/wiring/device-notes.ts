@@ -14,11 +14,15 @@ import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
-import type { DeviceNames } from '../edits/index.ts';
+import type { DeviceNames, EditLog } from '../edits/index.ts';
+import type { EditFilter } from '../pipeline/edit-filter.ts';
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';
 
 export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'noteMeta' | 'remove'> {
   readonly names?: DeviceNames;
+  readonly edits?: EditLog;
+  /** Applies deletions, renames and merges to the readings that this gateway writes. */
+  readonly filter?: EditFilter;
   readonly gatherer: Pick<Gatherer, 'noteBatch' | 'add' | 'forget'> | undefined;
   readonly state?:
     | Pick<

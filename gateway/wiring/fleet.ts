@@ -17,6 +17,7 @@ import { FleetState, SiteLink } from '../devices/live-state/index.ts';
 import { CHANGE, type DeviceRegistry, shiftLastSeenOnSteps } from '../devices/registry/index.ts';
 import { ShadowService, type Shadows } from '../devices/shadows/index.ts';
 import { DeviceNames, EditLog } from '../edits/index.ts';
+import { EditFilter } from '../pipeline/edit-filter.ts';
 import type { BrokerSession } from './broker-session.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
@@ -37,6 +38,7 @@ export interface FleetPartsOptions {
 export class FleetParts implements DeviceNotes {
   readonly edits: EditLog;
   readonly names: DeviceNames;
+  readonly filter: EditFilter;
   readonly #options: FleetPartsOptions;
   readonly #siteLink: SiteLink;
   readonly #stopped = new AbortController();
@@ -50,6 +52,7 @@ export class FleetParts implements DeviceNotes {
     const { clock, log } = deps;
     this.edits = new EditLog(config.site);
     this.names = new DeviceNames(this.edits);
+    this.filter = new EditFilter(config.site, this.edits);
     this.#siteLink = new SiteLink({
       site: config.site,
       others: otherSitesOf(config),

@@ -49,6 +49,7 @@ export class Outputs {
       stores,
       clock: meshClock,
       random,
+      edits: options.devices.filter,
       latency: this.latency,
       start: recovered.replication,
       owners: this.owners,

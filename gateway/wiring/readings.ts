@@ -139,6 +139,7 @@ export class Readings {
         },
         table: this.table,
         names: devices.names,
+        filter: devices.filter,
         clock: meshClock,
         knowsTime,
         buffer,

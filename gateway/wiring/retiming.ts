@@ -1,12 +1,13 @@
 import { join } from 'node:path';
 import { repairSide } from '../outputs/index.ts';
+import { NO_EDITS } from '../pipeline/edit-filter.ts';
 import { ProvisionalLog, Retimer, type RetimeTarget } from '../pipeline/retime/index.ts';
 import type { Readings, ReadingsOptions } from './readings.ts';
 
 const PROVISIONAL_BYTES_MAX = 128 * 1_024 * 1_024;
 
 export function createRetimer(options: ReadingsOptions, readings: Readings): Retimer {
-  const { config, deps, meshClock, recovered, stores, letters } = options;
+  const { config, deps, meshClock, recovered, stores, letters, devices } = options;
   const { buffer, outputs, replicator, delivery, checkpoints } = readings;
   const { clock, log } = deps;
   // A client for deleting points from each store, in the order of `stores`; undefined for a store that cannot delete.
@@ -24,10 +25,11 @@ export function createRetimer(options: ReadingsOptions, readings: Readings): Ret
     }),
   );
   const bytesMax = Math.min(PROVISIONAL_BYTES_MAX, config.buffer.bytesMax / 4);
-  return new Retimer({
+  const retimer = new Retimer({
     gateway: config.id,
     provisional: new ProvisionalLog({ directory: join(config.dataDir, 'provisional'), clock, bytesMax }),
     targets,
+    edits: devices.filter ?? NO_EDITS,
     clock: meshClock,
     log,
     buffer,
@@ -38,4 +40,6 @@ export function createRetimer(options: ReadingsOptions, readings: Readings): Ret
     save: () => checkpoints.save({ isForced: true }),
     onTouched: (atMs) => recovered.touched.note(atMs),
   });
+  if (devices.edits) devices.edits.eraTimes = (atMs) => retimer.eraTimes(atMs);
+  return retimer;
 }

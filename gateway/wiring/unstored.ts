@@ -2,7 +2,7 @@ import { codeOf, ERROR_CODES, LatticeError, messageOf } from '../../core/errors/
 import { type DeviceOutcome, deviceKey, type StampedReading, sourceOfTopic } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { isCounted } from '../pipeline/buffer/index.ts';
+import { isCounted, type Readable } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
 import {
   type DeadLetterStore,
@@ -14,6 +14,7 @@ import type { Intake, Refusal } from '../pipeline/ingest/index.ts';
 import type { RejectedRecord } from '../pipeline/replication/index.ts';
 import type { PipelineWatch } from '../pipeline/trace/index.ts';
 import type { GatewayDeps } from './deps.ts';
+import type { DeviceNotes } from './device-notes.ts';
 
 type Source = Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'>;
 type Cause = Pick<DeviceOutcome, 'outcome' | 'code' | 'reason'>;
@@ -32,6 +33,7 @@ export interface UnstoredOptions {
   letters: DeadLetterStore;
   notices: DeadLetters;
   watch: PipelineWatch;
+  devices?: Pick<DeviceNotes, 'filter'>;
 }
 
 /**
@@ -76,6 +78,7 @@ export class Unstored {
       payloadBytes: payload.length,
       tieBreak,
       account: refusal.account,
+      afterEdit: refusal.afterEdit,
       isCounted: refusal.isCounted,
     };
     if (refusal.isCounted)
@@ -88,7 +91,10 @@ export class Unstored {
     this.#options.watch.rejected(store, all);
     const rejected = all.filter((one) => !isExpiredHealth(one));
     const atMs = this.#nowMs();
-    await this.#keep(rejected.map((one) => ({ ...one, atMs, store })));
+    const { filter } = this.#options.devices ?? {};
+    const dated = (record: Readable): Readable =>
+      filter && 'reading' in record ? { ...record, reading: filter.withReceipt(record.reading) } : record;
+    await this.#keep(rejected.map(({ record, reason }) => ({ record: dated(record), reason, atMs, store })));
     for (const { record, reason } of rejected) {
       if (isCounted(record)) this.#noteDevice(record.reading, { outcome: 'rejected', code: 'STORE_REJECTED', reason });
       this.#options.notices.rejected(record, reason);
@@ -113,6 +119,7 @@ export class Unstored {
         topic,
         tieBreak,
         account,
+        afterEdit: message.afterEdit,
         payload: Buffer.from(payloadBase64, 'base64'),
         receivedMs: atMs,
         isLive: false,

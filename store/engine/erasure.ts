@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import {
+  deletedFields,
   type EraseRequest,
   HEADER_FIELDS,
   isWholeReading,
@@ -8,6 +9,7 @@ import {
 } from '../../core/history/index.ts';
 import {
   MEASUREMENTS,
+  type Point,
   ROLLUP_BUCKET_MS,
   ROLLUP_LEVELS,
   ROLLUP_PARTS,
@@ -41,6 +43,7 @@ interface Source {
 interface Table {
   policy: string;
   key: string;
+  tags: Series['tags'];
   fields: Field[];
   before: ScanRow[];
   after: ScanRow[];
@@ -72,7 +75,7 @@ export function planErasure(database: Database, request: EraseRequest): { change
   const next = endMs < lastMs ? { nextMs: endMs } : {};
   const tables = sources.map((source) => tableOf(source, rangeOf(startMs, endMs)));
   const readings = tables.filter(({ policy }) => policy === database.defaultPolicy?.name);
-  for (const table of tables) if (!isRollup(table)) eraseReadings(table, request);
+  for (const table of tables) if (!isRollup(table)) eraseReadings(table, request, keptIn(database, table, request));
   const finer = [readings];
   for (const level of ROLLUP_LEVELS) {
     const rollups = tables.filter(({ policy }) => policy === level);
@@ -96,7 +99,7 @@ export function planErasure(database: Database, request: EraseRequest): { change
     keys: [...new Set(tables.map(({ key }) => key))],
     fromNs: String(fromNs),
     toNs: String(toNs),
-    rewrite: [...rewrite, { lines: countLine(database, readings, request) }],
+    rewrite: [...rewrite, { lines: readings.flatMap((table) => markLines(table, request)).join('\n') }],
   };
   return { change, ...next };
 }
@@ -117,10 +120,10 @@ function tableOf({ policy, measurement, series }: Source, range: ScanRange): Tab
   const runs = [...measurement.runs(series, range)];
   const fields = [...measurement.fields.values()].filter(({ id }) => runs.some((run) => run.column(id) !== undefined));
   const before = measurement.page(series, fields, range);
-  return { policy, key: series.key, fields, before, after: [...before] };
+  return { policy, key: series.key, tags: series.tags, fields, before, after: [...before] };
 }
 
-function eraseReadings(table: Table, request: EraseRequest): void {
+function eraseReadings(table: Table, request: EraseRequest, kept: Map<bigint, string[]>): void {
   const { fields, before, after } = table;
   const selected = fields
     .filter(({ name }) => selectsField(request, name))
@@ -132,7 +135,9 @@ function eraseReadings(table: Table, request: EraseRequest): void {
     const columns = selected.filter(([column = 0]) => row[column] !== null && selectsValue(request, row[column]));
     if (columns.length === 0 && !isWholeReading(request)) continue;
     const left: ScanRow = [...row];
-    for (const column of columns.flat()) left[column] = null;
+    const deleted = columns.flat().filter((column) => !kept.get(row[0])?.includes(fields[column - 1]?.name ?? ''));
+    if (kept.has(row[0]) && deleted.every((column) => row[column] === null)) continue;
+    for (const column of deleted) left[column] = null;
     after[at] = left.some(isValue) ? left : (left.fill(null, 1) as ScanRow);
   }
 }
@@ -188,19 +193,29 @@ function summariesOf(tables: readonly Table[], when: 'before' | 'after', metric:
   return found;
 }
 
-/** Adds the step's deleted readings to the deletion's count, by which `lattice status` distinguishes it from a loss. */
-function countLine(database: Database, readings: readonly Table[], { site, device = '', atMs }: EraseRequest): string {
-  const key = `${MEASUREMENTS.deletion},device=${escapeName(device)},site=${escapeName(site)}`;
-  const measurement = database.defaultPolicy?.measurement(MEASUREMENTS.deletion);
-  const series = measurement?.find(key);
-  const [total, numbered] = Object.entries({ readings: 'tq', numbered: 'seq' }).map(([name, counted]) => {
-    const field = measurement?.fields.get(name);
-    let count = Number((series && field && measurement?.page(series, [field], rangeOf(atMs, atMs + 1))[0]?.[1]) ?? 0);
-    for (const table of readings) {
-      const column = columnOf(table, counted);
-      count += table.before.filter((row, at) => row[column] !== table.after[at]?.[column]).length;
-    }
-    return count;
+/** The series of a deletion's marks on a table's readings; see `markOf`. */
+function markKey({ tags }: Table, { atMs }: EraseRequest): string {
+  const sorted = [...new Map(tags).set('edit', String(atMs))].sort(([one], [other]) => (one < other ? -1 : 1));
+  return [MEASUREMENTS.deletion, ...sorted.map((tag) => tag.map(escapeName).join('='))].join();
+}
+
+/** The fields that arrived after the deletion, by timestamp. */
+function keptIn(database: Database, table: Table, request: EraseRequest): Map<bigint, string[]> {
+  const marks = database.defaultPolicy?.measurement(MEASUREMENTS.deletion);
+  const [series, field] = [marks?.find(markKey(table, request)), marks?.fields.get('kept')];
+  const [first, last] = [table.before[0], table.before.at(-1)];
+  const rows = series && field && first && last && marks?.page(series, [field], rangeOf(msOf(first), msOf(last) + 1));
+  return new Map(rows?.flatMap(([ns, names]) => (names === null ? [] : [[ns, String(names).split(',')]])));
+}
+
+/** Marks the step's deleted readings, by which `lattice status` distinguishes them from a loss. */
+function markLines(table: Table, request: EraseRequest): string[] {
+  const key = markKey(table, request);
+  return table.before.flatMap((row, at) => {
+    if (row === table.after[at]) return [];
+    const had = table.fields.map(({ name }, column) => [name, row[column + 1]]).filter(([, value]) => value !== null);
+    const isWhole = table.after[at]?.every((value, column) => column === 0 || value === null);
+    const fields = Object.entries(deletedFields(Object.fromEntries(had) as Point['fields'], isWhole));
+    return fields.length === 0 ? [] : `${key} ${fields.map(([name, value]) => `${name}=${value}i`)} ${row[0]}`;
   });
-  return total === 0 ? '' : `${key} readings=${total}i,numbered=${numbered}i ${nsOf(atMs)}`;
 }

@@ -139,15 +139,14 @@ describe("a new user's first month on three nodes", () => {
     // The deletion waits for the dead node, and will run again.
     const file = join(survivor.dataDir, 'freezer.csv');
     writeFileSync(file, `time,device,temperature\n${new Date(todayMs - DAY_MS).toISOString()},freezer,85\n`);
-    const refused = await lattice('store', 'import', file, '--data', survivor.dataDir);
-    expect(refused.stderr).toContain('an unfinished deletion covers readings of freezer');
-    expect(await stored(survivor, 'freezer')).toEqual([-18, -18.5]);
+    expect(await lattice('store', 'import', file, '--data', survivor.dataDir)).toMatchObject({ code: 0 });
+    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([85, -18, -18.5]));
   });
 
   it('replaces a sensor and keeps its history', async () => {
     await documented(survivor, `device merge freezer ${NEW_SENSOR} --keep old`, '--yes');
     await publish(survivor, NEW_SENSOR, probe(-20));
-    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([-18, -18.5, -19, -20]));
+    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([85, -18, -18.5, -19, -20]));
     expect(await stored(survivor, NEW_SENSOR)).toEqual([]);
   });
 
@@ -165,7 +164,7 @@ describe("a new user's first month on three nodes", () => {
     const rows = parse<Record<string, string>>(readFileSync(file), { columns: true, bom: true });
     const valuesOf = (device: string, metric: string): number[] =>
       rows.filter((row) => row['device'] === device && row['metric'] === metric).map((row) => Number(row['value']));
-    expect(valuesOf('freezer', 'temperature')).toEqual([-18, -18.5, -19, -20]);
+    expect(valuesOf('freezer', 'temperature')).toEqual([85, -18, -18.5, -19, -20]);
     expect(valuesOf('cellar', 'temperature~raw')).toEqual([21.7, -127, 22.7, 85]);
     expect(valuesOf('heater', 'energy')).toHaveLength(73);
     expect(rows.find((row) => row['device'] === 'heater')?.['time']).toMatch(/^\d{4}-\d\d-\d\d 00:00:00$/);
@@ -185,17 +184,8 @@ describe("a new user's first month on three nodes", () => {
       const { code, stdout } = await lattice('status', '--data', leader.dataDir);
       expect(code, stdout).toBe(0);
       expect(await documented(leader, 'data edits')).not.toMatch(/waiting/i);
-      expect(await stored(leader, 'freezer')).toEqual([-18, -18.5, -19, -20]);
+      expect(await stored(leader, 'freezer')).toEqual([85, -18, -18.5, -19, -20]);
       expect(await stored(leader, NEW_SENSOR)).toEqual([]);
     });
-  });
-
-  it('imports into the range of a finished deletion', async () => {
-    await settled(async () => {
-      const file = join(survivor.dataDir, 'freezer.csv');
-      const { code, stderr } = await lattice('store', 'import', file, '--data', survivor.dataDir);
-      expect(code, stderr).toBe(0);
-    });
-    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([85, -18, -18.5, -19, -20]));
   });
 });

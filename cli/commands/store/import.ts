@@ -112,10 +112,10 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
 async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOptions): Promise<Written> {
   const { withStores } = await import('./remote.ts');
   const { retentionNote, startExternalRollups } = await import('./rollups.ts');
-  const { checkNotDeleted, unfinishedEdits } = await import('./pending-deletions.ts');
+  const { importEditor } = await import('./edited.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
     const endpoints = loadEndpoints(resolve(data));
-    const edits = await unfinishedEdits(endpoints);
+    const edit = await importEditor(endpoints);
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
     showProgress('Reading …');
@@ -126,9 +126,9 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
       }
       const { database = db ?? remote.database, policy } = piece.isReadings ? { database: remote.database } : piece;
       if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
-      if (database === remote.database) checkNotDeleted(piece.text, edits);
       const isLive = database === remote.database && !Object.hasOwn(ROLLUP_BUCKET_MS, policy ?? '');
-      const text = isLive && !outputOf(endpoints.store).isEmbedded ? withLiveTypes(piece.text) : piece.text;
+      const typed = isLive && !outputOf(endpoints.store).isEmbedded ? withLiveTypes(piece.text) : piece.text;
+      const text = database === remote.database ? edit(typed, policy === undefined) : typed;
       const refusal = await remote.write(text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
       written.lines += piece.lines;
       if (refusal !== undefined && written.refusals.length < REFUSALS_MAX) written.refusals.push(refusal);

@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { count, table } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { msOf } from '../../../core/history/index.ts';
 import { loadEndpoints, loadSettings, storeTitle } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
@@ -10,7 +11,8 @@ import { bucketStart, systemClock as clock } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Measurement, openEngine, type RetentionPolicy } from '../../../store/engine/index.ts';
 import { externalTarget } from '../../clients/external-store.ts';
-import { type Destination, type MigrationTarget, migrationTarget, msOf } from './migration-target.ts';
+import { copyEditor } from './edited.ts';
+import { type Destination, type MigrationTarget, migrationTarget } from './migration-target.ts';
 
 const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 const PAGE_ROWS = 5_000;
@@ -32,7 +34,8 @@ export async function storeMigrate({ data, json }: { data: string; json: boolean
     throw new LatticeError('USAGE', 'The site uses the embedded store. Restart it with --store URL first.');
   const config = externalTarget(dataDir, endpoints);
   const folders = storeFolders(dataDir);
-  const migration = new Migration(migrationTarget({ ...config, timeoutMs: Math.max(config.timeoutMs, 60_000) }));
+  const target = migrationTarget({ ...config, timeoutMs: Math.max(config.timeoutMs, 60_000) });
+  const migration = new Migration(target, await copyEditor(endpoints, true));
   await migration.run(folders).finally(() => replaceLine(process.stderr));
   const { policies, textsOmitted, notes } = migration;
   const all = Object.values(policies);
@@ -71,6 +74,9 @@ class Migration {
   readonly notes = new Set<string>();
   textsOmitted = 0;
   readonly #target: MigrationTarget;
+  readonly #edit: (point: Point, policy: string) => Point[];
+  /** The hours whose rollups were omitted because of a deletion. */
+  readonly #edited = new Set<number>();
   /** The starts of the hours that have raw readings, and of those that have hour rollups. */
   readonly #hours: Map<string, Set<number>> = new Map([
     ['raw', new Set()],
@@ -79,13 +85,15 @@ class Migration {
   #seen = 0;
   #shownMs = clock.monotonicMs();
 
-  constructor(target: MigrationTarget) {
+  constructor(target: MigrationTarget, edit: (point: Point, policy: string) => Point[]) {
+    this.#edit = edit;
     this.#target = target;
   }
 
   async run(folders: readonly string[]): Promise<void> {
     try {
       for (const folder of folders) await this.#copyStore(folder);
+      for (const hourMs of this.#edited) this.#hours.get('1h')?.delete(hourMs);
       // Rolls up the hours that lack a rollup. That includes the last hour, whose remaining readings are in the new store.
       for (const hourMs of [...this.#hours.get('raw')!].filter((each) => !this.#hours.get('1h')?.has(each))) {
         await this.#target.rollUp(hourMs, hourMs + HOUR_MS);
@@ -126,7 +134,13 @@ class Migration {
         if (measurement.name === MEASUREMENTS.reading) {
           for (const point of page) this.#hours.get(label)?.add(bucketStart(msOf(point), HOUR_MS));
         }
-        await this.#copyPage(page, destination, this.policies[label]);
+        const left = page.flatMap((point) => {
+          const edited = this.#edit(point, name);
+          if (edited[0]?.fields !== point.fields) this.#edited.add(bucketStart(msOf(point), HOUR_MS));
+          return edited;
+        });
+        for (const series of Map.groupBy(left, ({ tags }) => `${tags['device']} ${tags['edit']}`).values())
+          await this.#copyPage(series, destination, this.policies[label]);
         this.#showProgress(`copying ${label} ${measurement.name}`, page.length);
       }
     }

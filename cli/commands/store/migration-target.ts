@@ -1,3 +1,4 @@
+import { msOf } from '../../../core/history/index.ts';
 import { type Point, ROLLUP_LEVELS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import {
   createReader,
@@ -49,8 +50,6 @@ export interface MigrationTarget {
   rollUp(fromMs: number, toMs: number): Promise<void>;
   close(): Promise<void>;
 }
-
-export const msOf = ({ timeNs }: Pick<Point, 'timeNs'>): number => Number(timeNs / 1_000_000n);
 
 export function migrationTarget(config: StoreConfig): MigrationTarget {
   return hasPolicies(config) ? withPolicies(config) : withoutPolicies(config);

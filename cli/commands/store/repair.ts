@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadSettings } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints, loadSettings } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { driverAt, outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -18,6 +18,7 @@ import {
 } from '../../../gateway/outputs/index.ts';
 import { parseEngineUrl } from '../../../server/engines/urls.ts';
 import { isContext } from '../../clients/contexts.ts';
+import { copyEditor } from './edited.ts';
 import { withStores } from './remote.ts';
 import { startExternalRollups } from './rollups.ts';
 
@@ -49,6 +50,7 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
         signal: new AbortController().signal,
         span: [fromMs, nowMs + HOUR_MS],
         ...(copy && { isWanted: (_device, measurement) => measurement === MEASUREMENTS.reading }),
+        ...(!options.give && { edit: await copyEditor(loadEndpoints(resolve(options.data))) }),
         onProgress: (now) => {
           replaceLine(process.stderr, `${summaryOf(now, !copy)} …`);
         },

@@ -40,6 +40,8 @@ export interface RepairOptions {
   isDefaultOnly?: boolean;
   /** Selects the devices to repair. For a series without a device, `device` is empty, so select by measurement. Default: all. */
   isWanted?: (device: string, measurement: string) => boolean;
+  /** Changes or omits each point, for a source that has not had the site's deletions and renames. */
+  edit?: (point: Point, policy: string) => Point[];
   /** Called with the timestamp of each copied reading. */
   onCopied?: (atMs: number) => void;
   onProgress?: (counts: Readonly<RepairCounts>) => void;
@@ -180,7 +182,7 @@ class Repair {
     [fromMs, toMs]: Stretch,
     { devices, points, windows }: Lack & { windows: number },
   ): Promise<void> {
-    const { signal, fence, onCopied } = this.#options;
+    const { signal, fence, edit, onCopied } = this.#options;
     this.#counts.differed += devices.size * windows;
     const named = devices.size <= DEVICES_NAMED_MAX ? [...devices] : [];
     const stepMs = Math.ceil((toMs - fromMs) / Math.ceil(points / POINTS_MAX));
@@ -189,7 +191,8 @@ class Repair {
       await this.#paced(async () => {
         const series = await this.#from.readExact(statement, signal);
         const lacking = series.filter(({ tags }) => devices.has(groupOf(tags)));
-        const written = lacking.flatMap((one) => pointsOf(place, one));
+        const read = lacking.flatMap((one) => pointsOf(place, one));
+        const written = edit ? read.flatMap((point) => edit(point, place.policy)) : read;
         const { rejected } = await ('writeTo' in this.#to
           ? this.#to.writeTo(written, { signal, policy: place.other, fence })
           : this.#to.write(written, signal));

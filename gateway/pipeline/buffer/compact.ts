@@ -5,8 +5,8 @@ import { Column, FLAGS, NONE, type ReadingBatch, Shape } from '../../series/inde
 /*
  * A binary format for readings and gaps, half the size of JSON and faster. Numbers are varints; text is length-prefixed UTF-8.
  *
- *    reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   [shard]   number of metrics   (name   value)…
- *             flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain, 64 shard
+ *    reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   [shard]   [edit   device]   number of metrics   (name   value)…
+ *             flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain, 64 shard, 128 receipt
  *             name: its 1-based index in NAMES, or 0 and a text
  *             value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
  *    gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
@@ -38,6 +38,7 @@ const PLACES = new Map(NAMES.map((name, at) => [name, at + 1]));
 const VALUE = { text: 0, false: 1, true: 2, double: 3, decimal: 4 } as const;
 const PLAIN = 32;
 const HAS_SHARD = 64;
+const HAS_RECEIPT = 128;
 const DECIMALS_MAX = 4;
 const POWERS = Array.from({ length: DECIMALS_MAX + 1 }, (_, decimals) => 10 ** decimals);
 /** Above this, a varint is no shorter than a double. */
@@ -74,7 +75,8 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   const shard = batch.shard[index] as number;
   const hasShard = shard !== shape.device.shard;
   const has = (boot === NONE ? 0 : 1) + (seq === NONE ? 0 : 2) + (tieBreak === NONE ? 0 : 4);
-  const marks = (batch.has(index, FLAGS.plain) ? PLAIN : 0) + (hasShard ? HAS_SHARD : 0);
+  const receipt = batch.receipts?.get(index);
+  const marks = (batch.has(index, FLAGS.plain) ? PLAIN : 0) + (hasShard ? HAS_SHARD : 0) + (receipt ? HAS_RECEIPT : 0);
   into.byte(READING_MARK);
   into.byte(has + 8 * (batch.timeQuality[index] as number) + marks);
   into.ascii(template[0] as string);
@@ -83,6 +85,7 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   into.varint(batch.tsMs[index] as number);
   if (tieBreak !== NONE) into.varint(tieBreak);
   if (hasShard) into.byte(shard);
+  if (receipt) for (const text of [receipt.after, receipt.device]) into.text(text);
   const { kinds } = shape;
   const first = batch.valueAt[index] as number;
   into.varint(kinds.length);
@@ -101,7 +104,7 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
 export function decodeReading(bytes: Buffer): StampedReading {
   const reader = new ByteReader(bytes, fault, 1);
   const flags = reader.byte();
-  const timeQuality = TIME_QUALITIES[(flags & ~(PLAIN | HAS_SHARD)) >> 3];
+  const timeQuality = TIME_QUALITIES[(flags & ~(PLAIN | HAS_SHARD | HAS_RECEIPT)) >> 3];
   if (timeQuality === undefined) throw fault('Unknown time quality.');
   const site = reader.text(TEXT_BYTES_MAX);
   const device = reader.text(TEXT_BYTES_MAX);
@@ -110,6 +113,10 @@ export function decodeReading(bytes: Buffer): StampedReading {
   const tsMs = reader.varint();
   const tieBreak = (flags & 4) === 0 ? undefined : reader.varint();
   const shard = (flags & HAS_SHARD) === 0 ? undefined : reader.byte();
+  const receipt =
+    (flags & HAS_RECEIPT) === 0
+      ? undefined
+      : { after: reader.text(TEXT_BYTES_MAX), device: reader.text(TEXT_BYTES_MAX) };
   const metrics: StampedReading['metrics'] = {};
   for (let left = reader.varint(); left > 0; left--) {
     const place = reader.varint();
@@ -129,6 +136,7 @@ export function decodeReading(bytes: Buffer): StampedReading {
     metrics,
     isPlain: (flags & PLAIN) === 0 ? undefined : true,
     shard,
+    receipt,
   };
 }
 

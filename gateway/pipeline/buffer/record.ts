@@ -44,6 +44,7 @@ const stored = z.union([
       z.int().nullish(),
     ]),
     m: z.record(z.string(), z.union([z.number(), z.boolean(), z.string()])),
+    e: z.object({ after: z.string(), device: z.string() }).optional(),
   }),
   z.object({ g: z.tuple([z.string(), z.string(), z.int()]), gap: gapSchema }),
   z.object({ h: z.string(), health: healthSchema }),
@@ -109,6 +110,7 @@ export function decodeRecord(bytes: Uint8Array): BufferRecord {
       timeQuality,
       tieBreak: tieBreak ?? undefined,
       metrics: value.m,
+      receipt: value.e,
     };
     return { type: 'reading', reading };
   }
@@ -123,8 +125,12 @@ export function decodeRecord(bytes: Uint8Array): BufferRecord {
 function toStored(record: Readable): z.input<typeof stored> {
   switch (record.type) {
     case 'reading': {
-      const { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics } = record.reading;
-      return { r: [site, device, boot ?? null, seq ?? null, tsMs, timeQuality, tieBreak ?? null], m: metrics };
+      const { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics, receipt } = record.reading;
+      return {
+        r: [site, device, boot ?? null, seq ?? null, tsMs, timeQuality, tieBreak ?? null],
+        m: metrics,
+        e: receipt,
+      };
     }
     case 'gap':
       return { g: [record.site, record.device, record.atMs], gap: record.gap };

@@ -25,6 +25,8 @@ const messageSchema = z.object({
   payloadBytes: z.int(),
   tieBreak: z.int(),
   account: z.string().optional(),
+  /** The id of the last deletion, rename or merge before the message arrived. */
+  afterEdit: z.string().optional(),
   /** Whether it counts as a rejected reading. */
   isCounted: z.boolean(),
 });

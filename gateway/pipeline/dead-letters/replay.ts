@@ -1,10 +1,12 @@
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { type Readable, recordPoint } from '../buffer/index.ts';
+import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
 import type { DeadLetterStore, MessageLetter, StoredDeadLetter } from './dead-letter-store.ts';
 
 export interface ReplayOptions {
   letters: Pick<DeadLetterStore, 'list' | 'remove'>;
   stores: readonly TimeSeriesStore[];
+  edits?: EditFilter | undefined;
   /** Called for each record that a store now accepts. */
   onStored: (record: Readable) => void;
   /** Decodes a rejected message again. Resolves with the reason if it is still rejected. */
@@ -27,7 +29,7 @@ const PAGE = 1_000;
 
 /** Retries dead letters at the stores that rejected them, and deletes those that succeed. Rejects with STORE_UNREACHABLE. */
 export async function replay(options: ReplayOptions, choice: Choice): Promise<ReplayResult> {
-  const { letters, stores, onStored, amend } = options;
+  const { letters, stores, onStored, amend, edits = NO_EDITS } = options;
   const result: ReplayResult = { stored: 0, refused: [], withoutStore: 0 };
   for await (const stored of pagesOf(letters, choice)) {
     const page = amend === undefined ? stored : stored.map(amend);
@@ -48,7 +50,10 @@ export async function replay(options: ReplayOptions, choice: Choice): Promise<Re
         if (await store.stillRejects?.(letter.reason)) result.refused.push({ id: letter.id, reason: letter.reason });
         else own.push(letter);
       }
-      const { rejected } = await store.write(own.map(({ record }) => recordPoint(record)));
+      const points = own.map(({ record }) =>
+        'reading' in record ? edits.pointOf(record.reading) : recordPoint(record),
+      );
+      const { rejected } = await edits.write(store, points);
       const reasons = new Map(rejected.map(({ index, reason }) => [index, reason]));
       const taken = own.filter((_letter, at) => !reasons.has(at));
       for (const [at, reason] of reasons) result.refused.push({ id: own[at]?.id ?? 0, reason });

@@ -24,18 +24,18 @@ import {
   shardOf,
   storedMetrics,
 } from '../../../core/protocol/index.ts';
+import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
 import { FLAGS, NONE, ReadingBatch, type SeriesTable, type Shape, type Stage } from '../../series/index.ts';
 import type { DedupIndex, Outcomes } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
-import { eraOf, isOnEarlierClock, type Taken } from '../retime/index.ts';
+import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
+import { eraKey, eraOf, isOnEarlierClock, type Taken } from '../retime/index.ts';
 import type { Appendable } from './appender.ts';
 import { Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
-import type { OldReading } from './overwrites.ts';
 import { Plans, Scanner } from './plans/index.ts';
 import { sourceFlags } from './source-flags.ts';
-import { stampOf } from './stamps.ts';
 
 type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
@@ -48,6 +48,8 @@ export interface Arrival extends RuledMessage {
   origin?: string;
   /** The clock era (the period between two clock steps) of `receivedMs`; undefined if the broker's clock is trusted. */
   era?: ClockEra | undefined;
+  /** The id of the last edit (deletion, rename or merge) before the message arrived. Default: the latest one. */
+  afterEdit?: string | undefined;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
   /**
@@ -67,6 +69,7 @@ export interface Arrival extends RuledMessage {
 export interface Refusal extends InputMessage {
   tieBreak: number;
   era?: ClockEra | undefined;
+  afterEdit?: string;
   /** Undefined if the message names no valid device. */
   source?: Source | undefined;
   error: LatticeError;
@@ -77,7 +80,7 @@ export interface Refusal extends InputMessage {
 export interface Decoded extends Appendable, Taken {
   refusals: Refusal[];
   /** Readings that count as new, but may overwrite a stored point. */
-  old: OldReading[];
+  old: { index: number; counts: Outcomes }[];
 }
 
 export interface DecodedMessage {
@@ -100,13 +103,8 @@ export interface DecoderOptions {
   table: SeriesTable;
   dedupIndex: DedupIndex;
   /** The present names of renamed devices; `nameOf` is undefined for any other. `revision` changes with them. */
-  names?:
-    | {
-        readonly revision: number;
-        nameOf(own: string, receivedMs?: number): string | undefined;
-        isRenamed(name: string): boolean;
-      }
-    | undefined;
+  names?: { revision: number; nameOf(own: string): string | undefined; isRenamed(name: string): boolean } | undefined;
+  filter?: EditFilter | undefined;
   /** Default: only Lattice's own topics, in UTC. */
   decoding?: DecodeOptions;
   /** Applied to each reading, in this order. */
@@ -148,6 +146,7 @@ export class Decoder {
   readonly #removedMs = new Map<string, number>();
   #decoded = emptyDecoded(0);
   readonly #decoding: DecodeOptions;
+  readonly #edits: EditFilter;
   #nowMs = 0;
   /** The batch's readings below this index have been passed to the device registry. */
   #noted = 0;
@@ -156,9 +155,10 @@ export class Decoder {
 
   constructor(options: DecoderOptions) {
     this.#options = options;
+    this.#edits = options.filter ?? NO_EDITS;
     this.#decoding = { site: '', timeZone: 'UTC', ...options.decoding };
-    this.#decoding.keepsMarker = (update, field, { receivedMs, era }: InputMessage & Pick<Arrival, 'era'>) => {
-      const key = deviceKey(update.site, this.#nameOf(update, receivedMs) ?? update.device);
+    this.#decoding.keepsMarker = (update, field, { receivedMs, era, afterEdit }: InputMessage & Partial<Arrival>) => {
+      const key = deviceKey(update.site, this.#nameOf(update, afterEdit) ?? update.device);
       const atMs = receivedMs + (era?.offsetsMs.at(-1) ?? 0);
       return options.stages?.some((stage) => stage.keepsMarker?.(key, field, atMs)) === true;
     };
@@ -193,6 +193,10 @@ export class Decoder {
     const { names } = this.#options;
     if (names?.revision !== this.#planNames) this.#plans.clear();
     this.#planNames = names?.revision;
+    const hasEdits = this.#edits.latestId !== '';
+    const orders: ReturnType<EditFilter['orderIn']>[] = [];
+    for (const era of (hasEdits && eras) || [])
+      orders[era.tag] = this.#edits.orderIn(eraKey(era), era === eras?.at(-1) ? nowMs + DISAGREEMENT_MS : undefined);
     for (let at = 0; at < messages.length; at++) {
       const shard = messages.shard[at] as number;
       const { counts, replayEnd, inheritedEnd, resumedMs } = shards[shard] as ShardProgress;
@@ -208,12 +212,14 @@ export class Decoder {
         this.#planRules = addedRules;
       }
       const index = batch.count;
-      if (observer === undefined && this.#plans.read(scanner, messages, at, batch, nowMs)) {
+      const afterEdit = hasEdits ? orders[messages.eraTag[at] as number]?.(receivedMs) : undefined;
+      if (observer === undefined && afterEdit === undefined && this.#plans.read(scanner, messages, at, batch, nowMs)) {
         this.counters.received++;
         if (batch.tieBreak[index] !== NONE) batch.tieBreak[index] = tieBreak % TIE_BREAKS;
         batch.flags[index] =
           (batch.flags[index] as number) | FLAGS.fed | (isLive ? FLAGS.live : 0) | (isInherited ? FLAGS.inherited : 0);
         this.#applyStages(index, era);
+        if (hasEdits) this.#noteReceipt(index);
         this.#takeReading(index, era, mayBeReplay, shards[shard] as ShardProgress);
         continue;
       }
@@ -227,6 +233,7 @@ export class Decoder {
         shard,
         origin,
         era,
+        afterEdit,
         tieBreak,
         isLive,
         isInherited,
@@ -240,15 +247,32 @@ export class Decoder {
       }
       const update = this.#decodeOne(arrival);
       // A message from before a merge may have another name than the device's later ones, so it gives no plan.
-      if (update && batch.count > index && this.#nameOf(update, receivedMs) === this.#nameOf(update))
+      if (update && batch.count > index && afterEdit === undefined)
         this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
     }
     this.#noteLive();
     return decoded;
   }
 
-  #nameOf({ site, device }: Source, receivedMs?: number): string | undefined {
-    return site === this.#decoding.site ? this.#options.names?.nameOf(device, receivedMs) : undefined;
+  /** A message from before a rename or merge goes where its device's history of that time went. */
+  #nameOf({ site, device: own }: Source, after?: string): string | undefined {
+    if (site !== this.#decoding.site) return undefined;
+    const present = this.#options.names?.nameOf(own);
+    if (after === undefined) return present;
+    const name = this.#edits.namesOf({ after, device: this.#edits.namesAfter(after).get(own) ?? own }).at(-1);
+    return name === own && present === undefined ? undefined : name;
+  }
+
+  /** Gives a reading a receipt if it arrived before an edit, or after one that would otherwise be applied to it. */
+  #noteReceipt(index: number, after?: string, own = ''): void {
+    const { batch } = this.#decoded;
+    const edits = this.#edits;
+    const row = (batch.shapes[index] as Shape).device;
+    if (!(after === undefined ? edits.concerns(row, batch.tsMs[index] as number) : edits.appliesTo(row))) return;
+    const device = after === undefined ? row.device : (edits.namesAfter(after).get(own) ?? own);
+    batch.setReceipt(index, { after: after ?? edits.latestId, device });
+    if (after !== undefined && edits.losesValues(batch.reading(index)))
+      batch.flags[index] = (batch.flags[index] as number) | FLAGS.removed;
   }
 
   #begin(capacity: number, nowMs: number): Decoded {
@@ -296,13 +320,14 @@ export class Decoder {
 
   /** Rejects a message after any decoding failure, since a retry would fail again and block its broker's feed. */
   #refuse(source: Source | undefined, arrival: Arrival, cause: unknown): void {
-    const { topic, payload, receivedMs, tieBreak, era, account, counts } = arrival;
+    const { topic, payload, receivedMs, tieBreak, era, account, counts, afterEdit = this.#edits.latestId } = arrival;
     const error =
       cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
     const isCounted = counts !== undefined;
     this.counters.refused++;
     if (isCounted) counts.rejected++;
-    this.#decoded.refusals.push({ topic, payload, receivedMs, tieBreak, era, account, source, error, isCounted });
+    const message = { topic, payload, receivedMs, tieBreak, era, account, afterEdit };
+    this.#decoded.refusals.push({ ...message, source, error, isCounted });
     const identity = parseMeshTopic(topic)?.kind === 'state' ? identityOf(payload) : undefined;
     if (source === undefined || identity === undefined || this.#nameOf(source) !== undefined) return;
     const { site, device } = source;
@@ -315,7 +340,7 @@ export class Decoder {
 
   #decodeOther(topic: MeshTopic, arrival: Arrival): void {
     const { payload, receivedMs } = arrival;
-    const name = this.#nameOf(topic, receivedMs);
+    const name = this.#nameOf(topic, arrival.afterEdit);
     const [site, device] = [topic.site, name ?? topic.device];
     const { registry } = this.#options;
     switch (topic.kind) {
@@ -358,7 +383,7 @@ export class Decoder {
       const isOlder = tsMs < (newestMs?.get(update.device) ?? 0);
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);
       try {
-        const name = this.#nameOf(update, arrival.receivedMs);
+        const name = this.#nameOf(update, arrival.afterEdit);
         const named = name === undefined ? update : { ...update, device: name, ownName: update.device };
         if (update.isRepeat) this.#noteRepeat(named, arrival);
         else this.#takeUpdate(named, arrival, isBackfill || isOlder);
@@ -403,6 +428,7 @@ export class Decoder {
     const index = batch.append(shape, reading, arrival.receivedMs, flags);
     try {
       this.#applyStages(index, arrival.era);
+      this.#noteReceipt(index, arrival.afterEdit, update.ownName ?? device);
       this.#noteLive();
     } catch (error) {
       batch.pop();
@@ -436,7 +462,7 @@ export class Decoder {
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
     if (counts !== undefined && verdict === 'new' && !mayBeReplay && !row.isProbe && isOld(batch, index, resumedMs))
-      this.#decoded.old.push({ row, counts, stamp: stampOf(batch.tsMs[index] as number, batch.seq[index] as number) });
+      this.#decoded.old.push({ index, counts });
     eras[index] = era;
     if (verdict !== 'duplicate') return;
     this.#options.dedupIndex.countDuplicate();

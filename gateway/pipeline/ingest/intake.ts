@@ -1,12 +1,13 @@
 import { parseShardTopic } from '../../../core/protocol/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
+import { FLAGS, NONE, type Shape } from '../../series/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import type { Taken } from '../retime/index.ts';
 import { Appender, type AppenderOptions } from './appender.ts';
 import { type Arrival, type Decoded, Decoder, type DecoderOptions, type Refusal } from './decoder.ts';
 import type { Fetched } from './fetched.ts';
-import { type OldReading, OverwriteLookup } from './overwrites.ts';
+import { DELETED, OverwriteLookup, STORED } from './overwrites.ts';
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
@@ -59,7 +60,7 @@ export class Intake extends Appender {
     const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs());
     const saved = declarations?.save(buffer.end);
     decoded.records.push(...extra);
-    if (decoded.old.length > 0) await this.#countOverwrites(decoded.old);
+    if (decoded.old.length > 0 || decoded.batch.receipts) await this.#findResent(decoded);
     if (!isEmpty(decoded)) await this.append(decoded, signal);
     await Promise.all([saved, ...decoded.refusals.map(onRefused)]);
     if (decoded.eras.some(Boolean) || decoded.refusals.some(({ era }) => era))
@@ -104,11 +105,23 @@ export class Intake extends Appender {
     return decoded.refusals;
   }
 
-  async #countOverwrites(old: readonly OldReading[]): Promise<void> {
-    const store = this.#options.lookupStore?.();
-    for (const { row, counts } of store ? await this.#overwrites.find(old, store) : []) {
+  /** Counts resent readings as overwrites. One that was deleted is dated back to before its deletion, unless it is a backfill. */
+  async #findResent({ batch, old }: Decoded): Promise<void> {
+    const { lookupStore, filter, onRepeated } = this.#options;
+    const store = lookupStore?.();
+    if (store === undefined) return;
+    const rowOf = (index: number) => (batch.shapes[index] as Shape).device;
+    const mayBeResent = (at: number) => batch.tieBreak[at] === NONE && !batch.has(at, FLAGS.history | FLAGS.removed);
+    const [covered, indexes] = [[...(batch.receipts?.keys() ?? [])].filter(mayBeResent), old.map(({ index }) => index)];
+    const deleted = await this.#overwrites.find(DELETED, batch, covered, store);
+    for (const [index, [, , editMs]] of deleted) {
+      const after = filter?.idBefore(({ atMs }) => atMs === Number(editMs));
+      if (after !== undefined) batch.setReceipt(index, { after, device: rowOf(index).device });
+    }
+    const stored = await this.#overwrites.find(STORED, batch, indexes, store);
+    for (const { index, counts } of old.filter(({ index }) => stored.has(index) || deleted.has(index))) {
       counts.overwritten++;
-      this.#options.onRepeated?.(row, 'overwrite');
+      onRepeated?.(rowOf(index), 'overwrite');
     }
   }
 

@@ -1,16 +1,30 @@
-import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { digestOf } from '../../../core/history/index.ts';
+import { MEASUREMENTS, ReadingPoint } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
-import type { DeviceRow } from '../../series/index.ts';
-import type { Outcomes } from '../accounting/index.ts';
+import type { ReadingBatch, Shape } from '../../series/index.ts';
 import { stampOf } from './stamps.ts';
 
-/** A reading that is identified by its timestamp, and older than the gateway's memory of its device. */
-export interface OldReading {
-  row: DeviceRow;
-  stamp: number;
-  counts: Outcomes;
+/** A query, and the keys by which its rows are matched with readings. */
+interface Lookup {
+  select: string;
+  ofRow: (row: unknown[]) => unknown;
+  ofReading: (batch: ReadingBatch, index: number) => unknown;
 }
+
+/** Finds the stored point with a reading's timestamp. */
+export const STORED: Lookup = {
+  select: `SELECT "seq", "tq" FROM "${MEASUREMENTS.reading}"`,
+  ofRow: ([timeMs, seq]) => stampOf(Number(timeMs), Number(seq)),
+  ofReading: ({ tsMs, seq }, index) => stampOf(tsMs[index] as number, seq[index] as number),
+};
+
+/** Finds the deletion mark of a reading with the same timestamp and values. */
+export const DELETED: Lookup = {
+  select: `SELECT "digest", "edit" FROM "${MEASUREMENTS.deletion}"`,
+  ofRow: ([timeMs, digest]) => `${timeMs} ${digest}`,
+  ofReading: (batch, index) => `${batch.tsMs[index]} ${digestOf(new ReadingPoint(batch.reading(index)).fields)}`,
+};
 
 /** Lookups may take this share of the time, in bursts of up to `burstMs`, so that they cannot hold up ingestion. */
 const BUDGET = { share: 0.1, burstMs: 3_000 };
@@ -30,32 +44,32 @@ export class OverwriteLookup {
     this.#creditedMs = clock.monotonicMs();
   }
 
-  /** Never rejects. */
-  async find(readings: readonly OldReading[], store: Pick<TimeSeriesStore, 'query'>): Promise<OldReading[]> {
+  /** Resolves with the row of each reading that was found, by its index in the batch. Never rejects. */
+  async find(lookup: Lookup, batch: ReadingBatch, indexes: number[], store: Pick<TimeSeriesStore, 'query'>) {
+    const found = new Map<number, unknown[]>();
     const startMs = this.#clock.monotonicMs();
     this.#creditMs = Math.min(BUDGET.burstMs, this.#creditMs + (startMs - this.#creditedMs) * BUDGET.share);
     this.#creditedMs = startMs;
-    if (this.#creditMs <= 0) return [];
+    if (this.#creditMs <= 0) return found;
     const deadline = new AbortController();
     const timer = this.#clock.setTimer(BUDGET.burstMs, () => deadline.abort());
-    const found: OldReading[][] = [];
     try {
-      for (const [{ site, device }, own] of Map.groupBy(readings, ({ row }) => row)) {
-        const times = Float64Array.from(own, ({ stamp }) => Math.floor(stamp)).sort();
+      for (const [{ site, device }, own] of Map.groupBy(indexes, (at) => (batch.shapes[at] as Shape).device)) {
+        const times = Float64Array.from(own, (index) => batch.tsMs[index] as number).sort();
         // Ids have no characters that need escaping.
         const where = `"site" = '${site}' AND "device" = '${device}' AND time >= ${times[0]}ms AND time < ${(times.at(-1) as number) + 1}ms`;
-        const [series] = await store.query(
-          `SELECT "seq", "tq" FROM "${MEASUREMENTS.reading}" WHERE ${where} LIMIT ${ROWS_MAX}`,
-          deadline.signal,
-        );
-        const stored = new Set(series?.values.map(([timeMs, seq]) => stampOf(Number(timeMs), Number(seq))));
-        found.push(own.filter(({ stamp }) => stored.has(stamp)));
+        const [series] = await store.query(`${lookup.select} WHERE ${where} LIMIT ${ROWS_MAX}`, deadline.signal);
+        const rows = new Map(series?.values.map((row) => [lookup.ofRow(row), row]));
+        for (const index of own) {
+          const row = rows.get(lookup.ofReading(batch, index));
+          if (row !== undefined) found.set(index, row);
+        }
       }
     } catch {
       // The store is down, slow, or takes no InfluxQL.
     }
     timer.cancel();
     this.#creditMs -= this.#clock.monotonicMs() - startMs;
-    return found.flat();
+    return found;
   }
 }

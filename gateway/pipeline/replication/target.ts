@@ -3,6 +3,7 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import type { TimeSeriesStore, Volatility } from '../../outputs/index.ts';
 import { SeriesTable, type Shape } from '../../series/index.ts';
 import { decodeSlice, type Readable, type RecordBuffer, recordsOf, type Slice, type Span } from '../buffer/index.ts';
+import type { EditFilter } from '../edit-filter.ts';
 import { Circuit, type Fault } from './circuit.ts';
 import { Coverage, type CoverageSnapshot } from './coverage.ts';
 import type { Owners } from './owners.ts';
@@ -14,6 +15,7 @@ export interface QueueOptions {
   buffer: RecordBuffer;
   clock: Clock;
   random: Random;
+  edits?: EditFilter | undefined;
   batchBytesMax: number;
   lingerMs: number;
   backoffMsMin: number;
@@ -350,7 +352,10 @@ export class Target {
       return { rejected: NOTHING_REJECTED };
     }
     const before = await this.store.volatility?.current(signal);
-    return { ...(await writeSlice(this.store, slice, wanted, signal)), generation: before?.generation };
+    return {
+      ...(await writeSlice(this.store, slice, wanted, signal, this.#options.edits)),
+      generation: before?.generation,
+    };
   }
 
   /** Writes a slice, retrying until it succeeds. On a resend, `refusedBefore` holds the first attempt's rejections. */

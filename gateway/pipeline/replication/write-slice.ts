@@ -1,5 +1,8 @@
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../outputs/index.ts';
+import type { Shape } from '../../series/index.ts';
 import { type LocatedRecord, type Readable, recordPoint, recordsOf, type Slice } from '../buffer/index.ts';
+import { NO_EDITS } from '../edit-filter.ts';
 
 /** The records to write from a slice of the buffer: readings by their index in its batch, and other decodable records. */
 export interface Selection {
@@ -18,9 +21,15 @@ const NOTHING: WriteResult = { rejected: [] };
 export async function writeSlice(
   store: TimeSeriesStore,
   slice: Slice,
-  { indexes, others }: Selection,
+  { indexes: all, others }: Selection,
   signal: AbortSignal,
+  edits = NO_EDITS,
 ): Promise<SliceResult> {
+  const { receipts, shapes, tsMs } = slice.batch;
+  const isEdited = (at: number) =>
+    receipts?.has(at) || edits.concerns((shapes[at] as Shape).device, tsMs[at] as number);
+  const edited = edits.latestId === '' ? [] : all.filter(isEdited);
+  const indexes = edited.length === 0 ? all : all.filter((index) => !isEdited(index));
   const records = store.writeReadings === undefined ? recordsOf(slice, indexes, others) : others;
   const points = records.map(({ record }) => recordPoint(record as Readable));
   const [ofBatch = NOTHING, ofPoints = NOTHING] = await Promise.all([
@@ -31,5 +40,19 @@ export async function writeSlice(
   for (const { index, reason } of ofBatch.rejected)
     rejected.set(slice.positions[indexes[index] as number] as number, reason);
   for (const { index, reason } of ofPoints.rejected) rejected.set(records[index]?.position as number, reason);
-  return { rejected, textsOmitted: (ofBatch.textsOmitted ?? 0) + (ofPoints.textsOmitted ?? 0) };
+  const unfinished = edited.length === 0 ? [] : edits.log.unfinished;
+  const left = edited.map((index) => {
+    const reading = edits.withReceipt(slice.batch.reading(index));
+    const point = edits.pointOf(reading);
+    // The leader completes an unfinished move, since the new name may belong to other members of the store group.
+    const isMoving = unfinished.some((edit) => edit.kind !== 'delete' && edit.from === reading.device);
+    const { measurement, tags, fields, timeNs } = point;
+    if (!isMoving || measurement !== MEASUREMENTS.reading) return point;
+    return { measurement, tags: { ...tags, device: reading.device }, fields, timeNs };
+  });
+  const ofEdited = left.length > 0 ? await edits.write(store, left, signal) : NOTHING;
+  for (const { index, reason } of ofEdited.rejected)
+    rejected.set(slice.positions[edited[index] as number] as number, reason);
+  const textsOmitted = (ofBatch.textsOmitted ?? 0) + (ofPoints.textsOmitted ?? 0) + (ofEdited.textsOmitted ?? 0);
+  return { rejected, textsOmitted };
 }

@@ -2,5 +2,5 @@ export { eraOf, isOnEarlierClock } from './entries.ts';
 export type { Taken } from './intake-entries.ts';
 export type { Amendment } from './letters.ts';
 export type { RetimeTarget } from './move.ts';
-export { ProvisionalLog, unknownProvisionalFormat } from './provisional-log.ts';
+export { eraKey, ProvisionalLog, unknownProvisionalFormat } from './provisional-log.ts';
 export { Retimer, type RetimerOptions } from './retimer.ts';

@@ -1,8 +1,15 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
-import { type ClockEra, deviceKey, ReadingPoint, type StampedReading } from '../../../core/protocol/index.ts';
+import {
+  type ClockEra,
+  deviceKey,
+  MEASUREMENTS,
+  ReadingPoint,
+  type StampedReading,
+} from '../../../core/protocol/index.ts';
 import { type Clock, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
-import type { HistoryEditor, TimeSeriesStore } from '../../outputs/index.ts';
-import { type Deleter, removePoints } from './remove-points.ts';
+import type { TimeSeriesStore } from '../../outputs/index.ts';
+import type { EditFilter } from '../edit-filter.ts';
+import { type Deleter, removePoints, type SeriesTimes } from './remove-points.ts';
 
 export interface RetimeTarget {
   store: Pick<TimeSeriesStore, 'name' | 'write' | 'editor'>;
@@ -19,6 +26,9 @@ export interface Correction {
 
 export interface MoveOptions extends Correction {
   target: RetimeTarget;
+  edits: EditFilter;
+  /** The `eraKey` of the readings' clock era. */
+  era: string;
   /** False to only delete the old points, when the store already has the corrected ones. */
   writes: boolean;
   clock: Clock;
@@ -55,14 +65,26 @@ export function shifted(reading: StampedReading, offsetMs: number): StampedReadi
 
 /** Writes readings at their true time, and only then deletes their old points. Idempotent. Rejects with the store's errors. */
 export async function move(batches: AsyncIterable<StampedReading[]>, options: MoveOptions): Promise<MoveResult> {
-  const { target, offsetMs, staleOffsetsMs, writes, clock, signal, onTouched } = options;
+  const { target, edits, era, offsetMs, staleOffsetsMs, writes, clock, signal, onTouched } = options;
   const { store, deleter, isOwner } = target;
-  const remove: HistoryEditor['remove'] | undefined = deleter
-    ? (series) => removePoints(deleter, series, clock.wallMs(), signal)
+  const remove = deleter
+    ? (series: SeriesTimes) => removePoints(deleter, series, clock.wallMs(), signal)
     : (await store.editor?.(signal))?.remove;
   const result: MoveResult = { written: 0, removed: 0, remaining: 0, devices: new Set() };
-  const stale = new Map<string, { site: string; device: string; timesNs: bigint[] }>();
+  const stale = new Map<string, SeriesTimes>();
   let points = 0;
+  const noteStale = (measurement: string, device: string, reading: StampedReading, offsetsMs: number[]): void => {
+    const { site } = reading;
+    const series = getOrCreate(stale, `${measurement}/${site}/${device}`, () => ({
+      measurement,
+      site,
+      device,
+      timesNs: [],
+    }));
+    for (const each of offsetsMs) series.timesNs.push(new ReadingPoint(shifted(reading, each)).timeNs);
+    points += offsetsMs.length;
+  };
+  const namesOf = ({ receipt, device }: StampedReading): string[] => (receipt ? edits.namesOf(receipt) : [device]);
   const removeStale = async (): Promise<void> => {
     for (const series of stale.values()) {
       const removed = (await remove?.(series)) ?? 0;
@@ -74,10 +96,14 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
   };
   for await (const readings of batches) {
     signal.throwIfAborted();
-    const own = writes ? readings.filter(isOwner) : [];
-    const moved = own.map((reading) => new ReadingPoint(shifted(reading, offsetMs)));
-    const { rejected } = moved.length === 0 ? { rejected: [] } : await store.write(moved, signal);
-    for (const { reading } of moved) onTouched(reading.tsMs);
+    const own = writes ? readings.filter((one) => isOwner({ ...one, ...edits.pointOf(one, era).tags })) : [];
+    // A pass that did not know of a deletion yet may have written its values at the true time, which a write would not remove.
+    const reduced = readings.filter((reading) => writes && reading.receipt && edits.losesValues(reading, era));
+    for (const one of reduced) for (const name of namesOf(one)) noteStale(MEASUREMENTS.reading, name, one, [offsetMs]);
+    if (reduced.length > 0) await removeStale();
+    const moved = own.map((reading) => edits.pointOf(reading, era, offsetMs));
+    const { rejected } = await edits.write(store, moved, signal);
+    for (const { tsMs } of own) onTouched(tsMs + offsetMs);
     result.written += moved.length - rejected.length;
     const kept = new Set(remove === undefined ? own : rejected.map(({ index }) => own[index] as StampedReading));
     result.remaining += kept.size;
@@ -86,10 +112,10 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
     for (const reading of readings) {
       const { site, device } = reading;
       if (kept.has(reading)) result.devices.add(deviceKey(site, device));
-      else if (remove !== undefined) {
-        const { timesNs } = getOrCreate(stale, deviceKey(site, device), () => ({ site, device, timesNs: [] }));
-        for (const each of staleOffsetsMs) timesNs.push(new ReadingPoint(shifted(reading, each)).timeNs);
-        points += staleOffsetsMs.length;
+      for (const name of kept.has(reading) ? [] : new Set([device, ...namesOf(reading)])) {
+        noteStale(MEASUREMENTS.reading, name, reading, staleOffsetsMs);
+        // A deleted reading's mark moves too, so that it is counted once.
+        if (reading.receipt && deleter) noteStale(MEASUREMENTS.deletion, name, reading, staleOffsetsMs);
       }
     }
     if (points >= POINTS_PER_ROUND) await removeStale();

@@ -1,7 +1,7 @@
-import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { RepairSide } from '../../outputs/index.ts';
 
 export type Deleter = Pick<RepairSide, 'readExact' | 'query' | 'close'>;
+export type SeriesTimes = { measurement: string; site: string; device: string; timesNs: bigint[] };
 
 const PAGE_POINTS = 2_000;
 const STATEMENTS_PER_REQUEST = 50;
@@ -16,11 +16,11 @@ const literal = (text: string): string => `'${text.replace(/['\\]/g, '\\$&')}'`;
  */
 export async function removePoints(
   store: Deleter,
-  { site, device, timesNs }: { site: string; device: string; timesNs: readonly bigint[] },
+  { measurement, site, device, timesNs }: SeriesTimes,
   nowMs: number,
   signal: AbortSignal,
 ): Promise<number> {
-  const series = `FROM "${MEASUREMENTS.reading}" WHERE "site" = ${literal(site)} AND "device" = ${literal(device)}`;
+  const series = `FROM "${measurement}" WHERE "site" = ${literal(site)} AND "device" = ${literal(device)}`;
   const within = (fromNs: bigint, toNs: bigint): string => `${series} AND time >= ${fromNs} AND time <= ${toNs}`;
   const wanted = new Set(timesNs);
   const lastNs = timesNs.reduce((one, other) => (one > other ? one : other));

@@ -6,7 +6,8 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Delivery } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import type { DeadLetterStore } from '../dead-letters/index.ts';
-import { FOLLOWER_LAG_MS_MAX } from './entries.ts';
+import type { EditFilter, EraTimes } from '../edit-filter.ts';
+import { type Entry, FOLLOWER_LAG_MS_MAX } from './entries.ts';
 import { Followers } from './followers.ts';
 import { type EntryChunk, entriesOf, type Taken } from './intake-entries.ts';
 import { type Amendment, amendment, lettersOf } from './letters.ts';
@@ -17,6 +18,7 @@ export interface RetimerOptions {
   gateway: string;
   provisional: ProvisionalLog;
   targets: readonly RetimeTarget[];
+  edits: EditFilter;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   log: Logger;
@@ -41,8 +43,10 @@ interface Progress {
   moved: Mark[];
   /** How far all target stores and the dead letters have been corrected. */
   done?: Mark | undefined;
-  /** Targets that refused readings at their true time, and so keep the old points. */
-  refusing: Set<number>;
+  /** Targets that refused readings at their true time, and so keep the old points, with how far that was reported. */
+  refusing: Map<number, Mark>;
+  /** The state of the edit log for which `moved` and `done` hold. */
+  edits?: string;
   changedAtMs: number;
   fault?: string | undefined;
 }
@@ -59,6 +63,8 @@ const INTERVAL_MS = 1_000;
 const RETRY_MS = 5_000;
 /** The delay before deleting old points again, since a concurrent store repair may write them back within this time. */
 const SWEEP_AFTER_MS = 10_000;
+/** An edit records its time in this many of each broker's latest clock eras. */
+const ERAS_PER_EDIT = 8;
 const CAUSE = 'READINGS_MISTIMED';
 
 const isAt = (mark: Mark | undefined, { steps, below }: Mark): boolean => mark?.steps === steps && mark.below >= below;
@@ -69,6 +75,8 @@ export class Retimer {
   readonly #options: RetimerOptions;
   /** The clock eras that brokers have reported, by broker and then by `eraKey`. */
   readonly #known = new Map<string, Map<string, ClockEra>>();
+  /** The runs of brokers that have since restarted. */
+  readonly #endedRuns = new Set<string>();
   readonly #progress = new WeakMap<HeldEra, Progress>();
   readonly #stopped = new AbortController();
   /** Provisional log entries (readings whose timestamps may need correcting) that `flush` has yet to write. */
@@ -104,6 +112,7 @@ export class Retimer {
     const { eras = [] } = result;
     const known = getOrCreate(this.#known, origin, () => new Map<string, ClockEra>());
     for (const era of eras) known.set(eraKey(era), later(known.get(eraKey(era)), era));
+    for (const { run } of eras) if (run !== eras.at(-1)?.run) this.#endedRuns.add(run);
     // A `state` response lists every broker run that is still remembered, so the eras of any other run are over.
     const isOver = ({ run }: ClockEra): boolean => result.type === 'state' && !eras.some((era) => era.run === run);
     for (const [key, era] of known) if (isOver(era)) known.delete(key);
@@ -111,6 +120,16 @@ export class Retimer {
       if (held.origin !== origin) continue;
       held.era = later(held.era, known.get(key) ?? { ...held.era, isOpen: !isOver(held.era) });
     }
+  }
+
+  /** Converts the present mesh time to the clocks of the brokers' recent eras. */
+  eraTimes(nowMs: number): EraTimes {
+    const recent = [...this.#known.values()].flatMap((known) => [...known.values()].slice(-ERAS_PER_EDIT));
+    const eras = [...[...this.#options.provisional.eras.values()].map(({ era }) => era), ...recent];
+    // All of an ended run is in the past, even if the machine then booted with an earlier time.
+    const timeIn = ({ run, offsetsMs }: ClockEra): number =>
+      this.#endedRuns.has(run) ? Number.MAX_SAFE_INTEGER : nowMs - (offsetsMs.at(-1) ?? 0);
+    return Object.fromEntries(eras.map((era) => [eraKey(era), [timeIn(era), correctionOf(era)?.offsetMs ?? 0]]));
   }
 
   /** Saves the readings that a later clock step would have to correct; durable after `flush`. Call it once the batch is buffered. */
@@ -200,8 +219,12 @@ export class Retimer {
   }
 
   async #advance(held: HeldEra): Promise<void> {
-    const { provisional, clock, targets } = this.#options;
+    const { provisional, clock, targets, edits } = this.#options;
     const progress = this.#progressOf(held);
+    // The leader may copy or delete a point while it is being moved, so the move is repeated until no edit overlaps it.
+    const unfinished = edits.log.unfinished.length;
+    const state = `${edits.log.edits.length} ${edits.latestId} ${unfinished}`;
+    if (progress.edits !== state) Object.assign(progress, { edits: state, moved: [], done: undefined });
     const correction = this.#correctionDue(held);
     const mark = markOf(held);
     const quietMs = clock.monotonicMs() - progress.changedAtMs;
@@ -211,7 +234,8 @@ export class Retimer {
       if (correctionOf(held.era) === undefined) await this.#report(held, held.readings + held.omitted);
       await provisional.release(held);
     } else if (!isAt(progress.done, mark) || held.omitted > 0) await this.#move(held, mark, correction);
-    else if (targets.length === 1 || quietMs >= SWEEP_AFTER_MS) await this.#sweep(held, mark, correction);
+    else if (unfinished === 0 && (targets.length === 1 || quietMs >= SWEEP_AFTER_MS))
+      await this.#sweep(held, mark, correction);
   }
 
   async #move(held: HeldEra, mark: Mark, correction: Correction): Promise<void> {
@@ -235,8 +259,9 @@ export class Retimer {
         const { written, removed, remaining, devices } = result;
         const fields = { store: target.store.name, offsetMs: correction.offsetMs, written, removed };
         if (written > 0) log.info(fields, 'moved readings to their true time');
-        if (remaining > 0) progress.refusing.add(at);
-        await this.#report(held, remaining, target.store.name, [...devices]);
+        if (!isAt(progress.refusing.get(at), mark))
+          await this.#report(held, remaining, target.store.name, [...devices]);
+        if (remaining > 0) progress.refusing.set(at, mark);
         progress.moved[at] = mark;
       } catch (error) {
         errors.push(error);
@@ -282,13 +307,28 @@ export class Retimer {
       writes: boolean;
     },
   ): Promise<MoveResult> {
-    const { provisional, clock, onTouched } = this.#options;
+    const { provisional, clock, edits, onTouched } = this.#options;
     const { since, mark, correction, followers, target, writes } = pass;
+    const era = eraKey(held.era);
+    const order = edits.orderIn(era);
+    /** Adds a receipt, by which the edits made since the reading arrived are applied to it. */
+    const received = (entry: Entry): StampedReading | undefined => {
+      const reading = followers.wrongReading(entry);
+      if (reading === undefined || reading.receipt || edits.latestId === '' || !edits.appliesTo(reading))
+        return reading;
+      const after = order(reading.tsMs - ('leadMs' in entry ? entry.leadMs : 0)) ?? edits.latestId;
+      const names = edits.namesAfter(after);
+      // A gateway that had not learned of a rename yet has used the device's own name.
+      const isOutdated = names.has(reading.device) && ![...names.values()].includes(reading.device);
+      const device = (isOutdated && names.get(reading.device)) || reading.device;
+      return { ...reading, device, receipt: { after, device } };
+    };
     async function* readings(): AsyncGenerator<StampedReading[]> {
       for await (const entries of provisional.entries(held, since.steps === mark.steps ? since.below : 0, mark.below))
-        yield entries.flatMap((entry) => followers.wrongReading(entry) ?? []);
+        yield entries.flatMap((entry) => received(entry) ?? []);
     }
-    return move(readings(), { ...correction, target, writes, clock, onTouched, signal: this.#stopped.signal });
+    const { signal } = this.#stopped;
+    return move(readings(), { ...correction, target, edits, era, writes, clock, onTouched, signal });
   }
 
   async #followers(held: HeldEra, { below }: Mark): Promise<Followers> {
@@ -326,7 +366,7 @@ export class Retimer {
     const progress = this.#progress.get(held) ?? {
       bufferEnd: buffer.end,
       moved: [],
-      refusing: new Set<number>(),
+      refusing: new Map<number, Mark>(),
       changedAtMs: clock.monotonicMs(),
     };
     this.#progress.set(held, progress);

@@ -32,6 +32,7 @@ POST /data/delete operator console data.delete
 POST /devices/:site/:device/rename operator console device.rename
 POST /devices/:site/:device/merge operator console device.merge
 GET /data/edits reader console
+GET /data/edits/log operator
 POST /decode reader console
 GET /inputs reader console
 POST /inputs/add operator console input.add

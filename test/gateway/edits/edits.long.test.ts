@@ -7,12 +7,13 @@ import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { entityStateTopic } from '../../../core/protocol/index.ts';
 import { storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { type Edit, EditLog, EditRunner, editedStores } from '../../../gateway/edits/index.ts';
+import { type Edit, EditRunner, editedStores } from '../../../gateway/edits/index.ts';
 import { GroupClient } from '../../../gateway/outputs/group-client.ts';
 import { repair, repairPairs } from '../../../gateway/outputs/index.ts';
 import { startGroup } from '../../store/group/stores.ts';
 import { PASSWORD, USERNAME } from '../../store/servers.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
+import { memoryLog } from './memory-log.ts';
 
 const POLL = { timeout: 30_000, interval: 100 };
 
@@ -34,19 +35,7 @@ describe('three stores with two replicas', () => {
       await Promise.all([all.close(), ...stores.map((one) => one.close())]);
       await group.stop();
     });
-    const leaves = new Map<string, unknown>();
-    let changed = (_place: object): void => {};
-    const log = new EditLog('test');
-    log.open({
-      state: {
-        onChange: (listener: typeof changed) => (changed = listener),
-        doc: () => ({ leaves: () => [...leaves].map(([leaf, value]) => ({ leaf, value })) }),
-        leaf: ({ leaf }: { leaf: string }) => ({ value: leaves.get(leaf) }),
-      },
-      write: (place: { leaf: string }, value: unknown) => leaves.set(place.leaf, value) && changed(place),
-      flushed: async () => {},
-      replicated: async () => {},
-    } as never);
+    const log = memoryLog('test');
     let isUp = false;
     const runner = new EditRunner({
       site: 'test',

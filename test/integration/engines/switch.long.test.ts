@@ -117,5 +117,17 @@ describeWithPeers(
       expect([raw.copied, hours.copied]).toEqual([0, 0]);
       expect(raw.present).toBeGreaterThanOrEqual(121);
     });
+
+    it('does not migrate what was deleted or renamed on influxd', async () => {
+      await node.interrupt();
+      node.env = { LATTICE_STORE_USERNAME: USERNAME, LATTICE_STORE_PASSWORD: PASSWORD };
+      await node.up('--store', influxd.url);
+      await command(node, 'data delete --device tank-0 --yes');
+      await command(node, 'device rename shed barn --yes');
+      await command(node, 'store migrate');
+      expect(await select(`SELECT * FROM reading, "1h".reading WHERE device =~ /^(tank-0|shed)$/`)).toBeUndefined();
+      expect(await select("SELECT wind FROM reading WHERE device = 'barn'")).toHaveLength(1);
+      expect((await select('SELECT sum(readings) FROM deletion'))[0][1]).toBe(readings.rounds);
+    });
   },
 );

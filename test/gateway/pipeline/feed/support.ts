@@ -17,10 +17,12 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { type Clock, systemClock } from '../../../../core/time/index.ts';
 import { type LogFs, nodeLogFs, openLog } from '../../../../core/wal/index.ts';
 import { gatewayConfigSchema } from '../../../../gateway/config.ts';
+import { DeviceNames, type EditLog } from '../../../../gateway/edits/index.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import { logOptionsOf } from '../../../../gateway/pipeline/buffer/index.ts';
 import { recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from '../../../../gateway/pipeline/dead-letters/index.ts';
+import { EditFilter } from '../../../../gateway/pipeline/edit-filter.ts';
 import { FeedClient } from '../../../../gateway/pipeline/feed/index.ts';
 import { Readings } from '../../../../gateway/wiring/index.ts';
 import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
@@ -107,6 +109,7 @@ export function testSite() {
 
 export interface GatewayOptions {
   config?: object;
+  edits?: EditLog;
   /** Sends feed requests to a real broker instead. */
   request?: (request: FeedRequest) => Promise<FeedResult>;
   clock?: Clock;
@@ -120,7 +123,7 @@ export interface GatewayOptions {
 }
 
 export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[], options: GatewayOptions) {
-  const { clock = systemClock, fs = nodeLogFs } = options;
+  const { clock = systemClock, fs = nodeLogFs, edits } = options;
   const dataDir = options.dataDir ?? (await scratchFolder());
   const config = gatewayConfigSchema.parse({
     id: 'g1',
@@ -152,13 +155,20 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     buffer,
     feedClient,
     stores,
+    ...(edits && { reader: stores[0]! }),
     meshClock: options.meshClock ?? clock,
     owns: () => true,
     beforeCommit: ignore,
     publish: options.publish ?? (async () => {}),
     recovered: await recover(join(dataDir, 'progress.json'), buffer, deps.log),
     letters: await DeadLetterStore.open({ directory: join(dataDir, 'dead-letters'), clock }),
-    devices: { noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },
+    devices: {
+      noteAvailability: ignore,
+      remove: ignore,
+      noteMeta: ignore,
+      gatherer: undefined,
+      ...(edits && { edits, names: new DeviceNames(edits), filter: new EditFilter('home', edits) }),
+    },
   });
   await options.prepare?.(readings);
   await readings.retimer.open();

@@ -1,6 +1,10 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { connectToBroker } from '../../../../cli/clients/mqtt.ts';
+import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { fullStatus } from '../../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
+import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { EDITS } from '../../../../core/operations/edits.ts';
 import { expectReported, expectTimeStays, watchLiveState } from '../../../support/clock-checks.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../../../support/fake-clock.ts';
@@ -44,6 +48,24 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     );
   }
 
+  async function levels(where = ''): Promise<string[]> {
+    const [series] = await queryStore(node.endpoints, `SELECT device, level FROM reading ${where}`);
+    return (series?.values ?? []).map(([, device, level]) => `${device} ${level}`).sort();
+  }
+
+  /** Deletes a value, deletes a device's readings, and renames another device. */
+  async function editHistory(): Promise<void> {
+    const client = await connectToBroker(node.endpoints, node.broker(0));
+    for (const device of ['spiky', 'gone', 'old'])
+      for (const level of [1, 85, 2])
+        await client.publishAsync(`mesh/v1/home/${device}/state`, JSON.stringify({ level }), { qos: 1 });
+    await client.endAsync();
+    await eventually(async () => expect(await levels()).toHaveLength(9));
+    await callGateways(node.endpoints, EDITS.delete, { body: { device: ['spiky'], metric: ['level'], above: 80 } });
+    await callGateways(node.endpoints, EDITS.delete, { body: { device: ['gone'] } });
+    expect(await lattice('device', 'rename', 'old', 'new', '--yes', '--data', node.dataDir)).toMatchObject({ code: 0 });
+  }
+
   const allAtTrueTime = () =>
     eventually(
       async () => {
@@ -73,11 +95,15 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
 
     const stops = await Promise.all([devices.publish(node, node.broker(0)), devices.runShim(node, 'shim')]);
     await storedAt(offsetMs, 'plain', 'numbered', 'shim');
+    await editHistory();
     clock.set(0);
     await storedAt(0, 'plain', 'numbered', 'shim');
     await Promise.all(stops.map((stop) => stop()));
     await allAtTrueTime();
-    expect((await lattice('status', '--data', node.dataDir)).code).toBe(0);
+    const left = ['new 1', 'new 2', 'new 85', 'spiky 1', 'spiky 2'];
+    expect([await levels(), await levels('WHERE time > now() - 1h')]).toEqual([left, left]);
+    const { code, stdout } = await lattice('status', '--data', node.dataDir);
+    expect([code, stdout]).toEqual([0, expect.stringContaining(' 4 readings were deleted on purpose')]);
   });
 
   it('in 1970, with retention: loses none, although it is killed right after the correction', SLOW, async () => {

@@ -70,6 +70,9 @@ export function wrongSite(wrongByMs: number, outputs: readonly Output[]) {
     origin,
     restartBroker,
     now: () => wallMs,
+    advance(byMs = 1_000): void {
+      wallMs += byMs;
+    },
     /** Advances one second before each message. A function payload gets the receive time. */
     publish(...payloads: (object | ((receivedMs: number) => object))[]): void {
       for (const payload of payloads) {

@@ -1,0 +1,115 @@
+import { printWarning } from '../../../core/data-files/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import {
+  applyEdits,
+  keepMarks,
+  matchesPattern,
+  msOf,
+  type PointEdit,
+  pointEditSchema,
+  selectsField,
+  selectsValue,
+} from '../../../core/history/index.ts';
+import { parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { EDITS, type EditView } from '../../../core/operations/edits.ts';
+import {
+  MEASUREMENTS,
+  type Point,
+  ROLLUP_BUCKET_MS,
+  ROLLUP_LEVELS,
+  rollupField,
+} from '../../../core/protocol/index.ts';
+import { encodePoint } from '../../../gateway/outputs/index.ts';
+import { listedEdits } from '../../clients/device-names.ts';
+
+/** A reading in line protocol: its device, and its timestamp in ns. */
+const READING = /^reading,(?:\S*?,)?device=([^\s,]+)[, ].* (-?\d+)$/gm;
+
+/** Undefined if no gateway responds, as one of 0.3.0 does not. */
+async function editLog(endpoints: Endpoints) {
+  const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.log, { at }));
+  const log = await Promise.any(requests).catch(() => undefined);
+  return log?.map((entry) => ({ ...entry, edit: pointEditSchema.parse(entry.edit) }));
+}
+
+/**
+ * Returns a function that applies the site's edits to a point from another store. The point's timestamp stands in for its arrival
+ * time. `isFormer`: that store is the site's former embedded one, which has had the edits that finished in its time.
+ */
+export async function copyEditor(endpoints: Endpoints, isFormer = false) {
+  const log = await editLog(endpoints);
+  if (log === undefined) printWarning('no gateway listed the deletions and renames, so they are not applied');
+  const due = (log ?? []).filter(({ isDone, driver = 'embedded' }) => !(isFormer && isDone && driver === 'embedded'));
+  return (point: Point, policy: string): Point[] => {
+    if (point.measurement !== MEASUREMENTS.reading || point.tags['site'] !== endpoints.site) return [point];
+    const later = due.flatMap(({ edit }) => (edit.kind === 'delete' || msOf(point) <= edit.atMs ? edit : []));
+    const level = ROLLUP_LEVELS.find((each) => each === policy);
+    const left = applyEdits(point, level ? later.map((one) => ofRollup(one, point, ROLLUP_BUCKET_MS[level])) : later);
+    // Only the former store's readings were counted as stored, and so must be counted as deleted.
+    return left.measurement === point.measurement || (isFormer && !level) ? [left] : [];
+  };
+}
+
+/** Restates a deletion for a rollup, which loses each summary that may include a deleted value. */
+function ofRollup(edit: PointEdit, { fields }: Point, bucketMs: number): PointEdit {
+  if (edit.kind !== 'delete') return edit;
+  const metrics = Object.keys(fields).filter((name) => {
+    const metric = name.slice(0, name.lastIndexOf('_'));
+    const extremes = [fields[rollupField(metric, 'min')], fields[rollupField(metric, 'max')]];
+    return selectsField(edit, metric) && extremes.some((value) => selectsValue(edit, value));
+  });
+  const { kind, devices, atMs, fromMs, toMs } = edit;
+  return { kind, devices, atMs, metrics, fromMs: fromMs - bucketMs + 1, toMs };
+}
+
+/** Returns a function that gives imported lines their devices' present names, and protects them from unfinished deletions. */
+export async function importEditor(endpoints: Endpoints) {
+  const { edits = [], renamed = [] } = (await listedEdits(endpoints)) ?? {};
+  const pending = edits.filter(({ state, deletes }) => state !== 'done' && deletes);
+  const unfinished = pending[0] && (await editLog(endpoints))?.flatMap(({ edit, isDone }) => (isDone ? [] : edit));
+  const names = new Map(renamed);
+  for (const [, present] of renamed) names.delete(present);
+  const rename = (tag: string, _at: number, key: string): string =>
+    `${key},`.includes(`,site=${endpoints.site},`) ? (names.get(tag) ?? tag) : tag;
+  return (text: string, isRaw: boolean): string => {
+    const lines =
+      names.size === 0 ? text : text.replace(/^reading,\S+/gm, (key) => key.replace(/(?<=,device=)[^,]+/, rename));
+    if (isRaw && unfinished) return [...markLines(lines, unfinished), lines].join('\n');
+    checkNotDeleted(lines, pending);
+    return lines;
+  };
+}
+
+function markLines(lines: string, unfinished: readonly PointEdit[]): string[] {
+  const marks: Point[] = [];
+  parseLines(Buffer.from(lines), {
+    malformed() {},
+    line({ key, names, stamp: timeNs }): undefined {
+      const series = parseSeriesKey(key);
+      if (typeof series === 'string' || timeNs === undefined) return;
+      const [tags, fields] = [Object.fromEntries(series.tags), Object.fromEntries(names.map((name) => [name, 0]))];
+      marks.push(...keepMarks({ ...series, tags, fields, timeNs }, unfinished));
+    },
+  });
+  return marks.map(encodePoint).filter((line) => typeof line === 'string');
+}
+
+/** Marks protect neither rollups nor anything on a site of 0.3.0 from an unfinished deletion. Throws REFUSED_FOR_SAFETY. */
+export function checkNotDeleted(lines: string, edits: readonly EditView[]): void {
+  for (const { summary, deletes, waitingFor } of edits) {
+    if (deletes === undefined) continue;
+    for (const [, device = '', timeNs = ''] of lines.matchAll(READING)) {
+      const atMs = Number(BigInt(timeNs) / 1_000_000n);
+      if (atMs < deletes.fromMs || atMs >= deletes.toMs) continue;
+      if (!deletes.devices.some((pattern) => matchesPattern(pattern, device))) continue;
+      const waits = waitingFor.length === 0 ? '' : ` It waits for: ${waitingFor.join('; ')}`;
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        `The import stopped, since an unfinished deletion covers readings of ${device} in this file: ${summary}.${waits}`,
+        { remedy: 'Import the file again once `lattice data edits` shows the deletion as done.' },
+      );
+    }
+  }
+}

@@ -1,0 +1,119 @@
+import { isDeepStrictEqual } from 'node:util';
+import { getOrCreate } from '../../core/collections/index.ts';
+import { applyEdits, covers, keepMarks, type PointEdit } from '../../core/history/index.ts';
+import { isProbe, type Point, ReadingPoint, type StampedReading } from '../../core/protocol/index.ts';
+import type { TimeSeriesStore, WriteResult } from '../outputs/index.ts';
+
+/**
+ * Places an edit on the brokers' clocks, any of which may be wrong. For each clock era, by `eraKey`: the time of the edit by that
+ * era's clock, and the correction that the era's stored timestamps had by then.
+ */
+export type EraTimes = Record<string, [atMs: number, offsetMs: number]>;
+type Edit = PointEdit & { id: string; eras?: EraTimes; names?: [own: string, name: string][] };
+type Source = Pick<StampedReading, 'site' | 'device'>;
+type Receipt = NonNullable<StampedReading['receipt']>;
+
+/** Decides which edits came after a reading, and applies them as the gateway writes it. See docs/design/edits.md. */
+export class EditFilter {
+  readonly log: { readonly edits: readonly Edit[]; readonly unfinished: readonly Edit[] };
+  readonly #site: string;
+  #index = indexOf([]);
+
+  constructor(site = '', log: EditFilter['log'] = { edits: [], unfinished: [] }) {
+    this.#site = site;
+    this.log = log;
+  }
+
+  get latestId(): string {
+    return this.log.edits.at(-1)?.id ?? '';
+  }
+
+  /** The id of the edit before the first one that passes the test: '' if there is none before it, undefined if none passes. */
+  idBefore(test: (edit: Edit, at: number) => boolean): string | undefined {
+    const first = this.log.edits.findIndex(test);
+    return first < 0 ? undefined : (this.log.edits[first - 1]?.id ?? '');
+  }
+
+  /**
+   * Returns a function from a receive time in a clock era to the id of the last edit before it, or to undefined if it is after all
+   * edits. It ignores edits dated after `limitMs`, since their gateway's clock was ahead of this broker's.
+   */
+  orderIn(era: string, limitMs = Number.POSITIVE_INFINITY): (receivedMs: number) => string | undefined {
+    const { edits } = this.log;
+    const lastDeletion = edits.findLastIndex(({ kind }) => kind === 'delete');
+    // An edit of 0.3.0 has only its gateway's time, which is good enough to name a reading but not to delete it.
+    const times = edits
+      .map(({ eras, atMs }, at) => (eras === undefined && at > lastDeletion ? atMs : eras?.[era]?.[0]))
+      .map((atMs) => (atMs === undefined || atMs > limitMs ? Number.NEGATIVE_INFINITY : atMs));
+    const lastMs = Math.max(...times);
+    return (ms) => (ms > lastMs ? undefined : this.idBefore((_, at) => ms <= (times[at] as number)));
+  }
+
+  /** Whether any edit's devices and time range include a reading. One comparison for a live reading. */
+  concerns(source: Source, tsMs: number): boolean {
+    const { edits, endMs } = this.#indexed;
+    return tsMs < endMs && this.appliesTo(source) && edits.some((edit) => concerns(edit, source.device, tsMs));
+  }
+
+  /** The names that renamed devices had just after an edit, by their own names. */
+  namesAfter(after: string): ReadonlyMap<string, string> {
+    const { edits, names } = this.#indexed;
+    return getOrCreate(names, after, () => new Map(edits.flatMap((edit) => (edit.id <= after && edit.names) || [])));
+  }
+
+  /** Each name that a reading has had, the present one last. */
+  namesOf({ after, device }: Receipt): string[] {
+    const names = [device];
+    for (const edit of this.log.edits)
+      if (edit.id > after && edit.kind !== 'delete' && edit.from === names.at(-1)) names.push(edit.to);
+    return names;
+  }
+
+  /** Dates a buffered reading. If it has no receipt, it arrived before any edit that concerns it. 0.3.0 gave no receipts. */
+  withReceipt(reading: StampedReading): StampedReading {
+    const { device, tsMs } = reading;
+    const after = this.idBefore((edit) => edit.eras !== undefined && concerns(edit, device, tsMs)) ?? this.latestId;
+    return { ...reading, receipt: reading.receipt ?? { after, device } };
+  }
+
+  appliesTo({ site, device }: Source): boolean {
+    return site === this.#site && !isProbe(device);
+  }
+
+  /** The point to write for a reading, after the edits since its receipt. Give `era` and `offsetMs` to correct its timestamp. */
+  pointOf(reading: StampedReading, era = '', offsetMs = 0): Point {
+    const { receipt, tsMs } = reading;
+    const later = receipt && this.appliesTo(reading) ? this.log.edits.filter(({ id }) => id > receipt.after) : [];
+    const { device } = (later.length > 0 && receipt) || reading;
+    const point = new ReadingPoint({ ...reading, device, tsMs: tsMs + offsetMs });
+    return later.length === 0 ? point : applyEdits(point, later, ({ eras }) => tsMs + (eras?.[era]?.[1] ?? 0));
+  }
+
+  losesValues(reading: StampedReading, era = ''): boolean {
+    return !isDeepStrictEqual(this.pointOf(reading, era).fields, new ReadingPoint(reading).fields);
+  }
+
+  /** Writes points from `pointOf`, so that unfinished deletions leave them alone. */
+  async write(store: Pick<TimeSeriesStore, 'write'>, points: Point[], signal?: AbortSignal): Promise<WriteResult> {
+    const { unfinished } = this.log;
+    const marks = points.flatMap((point) => keepMarks(point, unfinished));
+    if (marks.length > 0) await store.write(marks, signal);
+    return points.length === 0 ? { rejected: [] } : store.write(points, signal);
+  }
+
+  get #indexed(): ReturnType<typeof indexOf> {
+    if (this.#index.edits !== this.log.edits) this.#index = indexOf(this.log.edits);
+    return this.#index;
+  }
+}
+
+function concerns(edit: Edit, device: string, tsMs: number): boolean {
+  return edit.kind === 'delete' ? covers(edit, device, tsMs) : edit.from === device && tsMs <= edit.atMs;
+}
+
+function indexOf(edits: readonly Edit[]) {
+  const endMs = Math.max(...edits.map((edit) => (edit.kind === 'delete' ? edit.toMs : edit.atMs + 1)));
+  return { edits, endMs, names: new Map<string, Map<string, string>>() };
+}
+
+export const NO_EDITS = new EditFilter();
