@@ -156,3 +156,8 @@ export const DEVICES = {
     },
   ),
 };
+
+/** Whether a merge has replaced the device, and it has sent no reading since. Lists leave it out. `own` is the name in its login. */
+export function isRetired(device: string, own: string, lastSeenMs: number | undefined): boolean {
+  return lastSeenMs === undefined && device !== own && /-replaced(-\d+)?$/.test(device);
+}

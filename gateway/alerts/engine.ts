@@ -11,6 +11,7 @@ import type { Operation } from '../cluster/coordination/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { STEP_SPREAD_MS } from '../devices/registry/index.ts';
+import type { DeviceNames } from '../edits/index.ts';
 import { BrokerOutage } from './broker-outage.ts';
 import { Committer } from './committer.ts';
 import {
@@ -63,6 +64,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   devices: Pick<FleetState['devices'], 'entries' | 'lastSeen'>;
   entryOf: Directory['entryOf'];
   labels: LabelMirror;
+  names: DeviceNames;
   freshnessOf: WatcherOptions['freshnessOf'];
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
@@ -160,6 +162,7 @@ export class Engine {
       mirror,
       committer,
       directory,
+      names: options.names,
       stores: stores.length,
       nowMs: () => clock.wallMs(),
       isMine: (rule, device) => this.#isMine(rule, device),
@@ -317,7 +320,7 @@ export class Engine {
   #isMine({ condition }: Rule, device: string): boolean {
     if (!this.isAlone) return true;
     if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
-    const shard = shardOf(this.#options.site, subjectOf(device).device);
+    const shard = shardOf(this.#options.site, this.#options.names.ownName(subjectOf(device).device));
     return !this.peers().some(({ currentShards }) => currentShards.includes(shard));
   }
 

@@ -3,6 +3,7 @@ import { codeOf } from '../../core/errors/index.ts';
 import { ALERT_HISTORY_MAX } from '../../core/protocol/index.ts';
 import type { ClockStep } from '../../core/time/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
+import type { DeviceNames } from '../edits/index.ts';
 import type { Committer } from './committer.ts';
 import {
   endAll,
@@ -14,10 +15,12 @@ import {
   type SiteView,
   siteLevels,
   step,
+  subjectOf,
   type Transition,
   writtenWhen,
 } from './core/index.ts';
 import type { Mirror, RuleState } from './mirror.ts';
+import { movedAlerts } from './moves.ts';
 import {
   type EventRecord,
   eventKey,
@@ -36,6 +39,8 @@ const QUEUE_MAX = 5_000;
  * a commit stays within the KV store's limit of 128 operations.
  */
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
+/** For this long after a rename, rules and locations may still have the old name, which must not end the device's alerts. */
+const MOVE_MS = 30_000;
 
 export type NewEvent = Omit<EventRecord, 'sequence' | 'queuedMs'>;
 
@@ -49,6 +54,7 @@ export interface EvaluatorOptions {
   mirror: Mirror;
   committer: Committer;
   directory: Names;
+  names: DeviceNames;
   /** The number of stores to which alert history is written. */
   stores: number;
   nowMs: () => number;
@@ -97,7 +103,7 @@ export class Evaluator {
   }
 
   #step(name: string, head: Head, site: SiteView | undefined, isSettled: boolean): Operation[] {
-    const { mirror, isMine } = this.#options;
+    const { mirror, names, isMine } = this.#options;
     const rule = mirror.rules.get(name);
     const state = mirror.states.get(name);
     if (state !== undefined && state.ruleId !== rule?.id) return this.#retire(name, state, head);
@@ -106,10 +112,13 @@ export class Evaluator {
     const consumed = entries.map(([key]): Operation => ({ op: 'delete', range: { key } }));
     if (rule === undefined) return consumed;
     const nowMs = this.#options.nowMs();
-    const before = mirror.alertsOf(rule);
+    const stored = mirror.alertsOf(rule);
+    const [before, ended] = isAboutDevices(rule.condition) ? movedAlerts(stored, names) : [stored, []];
     const reported = entries.flatMap(([, entry]) => (entry.ruleId === rule.id ? entry.observations : []));
     const derived = site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled);
-    const observations = [...reported, ...derived.filter(({ device }) => isMine(rule, device))];
+    const isMoving = (key: string): boolean => names.moveOnto(subjectOf(key).device, nowMs - MOVE_MS) !== undefined;
+    const mine = derived.filter(({ device, level }) => isMine(rule, device) && !(level === 'gone' && isMoving(device)));
+    const observations = [...ended, ...reported, ...mine];
     const observed = new Set(observations.map(({ device }) => device));
     const parts = Map.groupBy(before, ([device]) => observed.has(device) || isMine(rule, device));
     // Node conditions do not wait for readings, since a dead node is the usual reason why readings are late.
@@ -120,7 +129,7 @@ export class Evaluator {
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
     this.untracked += untracked;
     const events = transitions.flatMap((transition) => this.#event(rule, transition, head));
-    return [...consumed, ...stateWrites(rule, before, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
+    return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }
 
   /** Ends the alerts of a removed or changed rule. Only the history and MQTT are notified, not the rule's destinations. */

@@ -2,12 +2,14 @@ import type { MetricAlerts } from '../../core/operations/alerts.ts';
 import { quantityOf, selects } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
+import type { EventRecord } from './records.ts';
 import { activeAlerts } from './views.ts';
 
 /** The fixed limits that rules set for a device's metric, in the metric's own unit, and the firings that are still in the history. */
 export function metricAlerts(
   { mirror, directory }: { mirror: Mirror; directory: Pick<Directory, 'entryOf' | 'locationOf'> },
   { device, metric }: { device: string; metric: string },
+  events: EventRecord[],
   nowMs: number,
 ): MetricAlerts {
   const quantity = quantityOf(metric, directory.entryOf(device));
@@ -29,7 +31,7 @@ export function metricAlerts(
       thresholds.push({ rule, operator, value: Number((((limit - zero) * 1_000) / (thousand - zero)).toPrecision(9)) });
     }
   }
-  const ended = [...mirror.events.values()]
+  const ended = events
     .map(({ notification }) => notification)
     .filter(({ state, devices }) => state === 'resolved' && devices.includes(device));
   const active = activeAlerts(mirror, nowMs).filter((alert) => alert.state === 'firing' && alert.device === device);

@@ -15,6 +15,7 @@ import type { DeviceEntry } from '../devices/registry/index.ts';
 import { clarifiedWhen, type RuleRecord, ruleOf, writtenWhen } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
+import { movedEvents } from './moves.ts';
 import { HEARTBEAT_KEY, put, targetsOf } from './records.ts';
 import { RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
@@ -56,12 +57,13 @@ export class AlertService {
 
   async history(query: HistoryQuery): Promise<AlertEvent[]> {
     await this.#loaded();
-    return historyOf(this.engine.mirror, query);
+    return historyOf(movedEvents(this.engine.mirror, this.#options.names), query);
   }
 
   async ofMetric(query: { device: string; metric: string }): Promise<MetricAlerts> {
     await this.#loaded();
-    return metricAlerts(this.engine, query, this.#options.clock.wallMs());
+    const events = movedEvents(this.engine.mirror, this.#options.names);
+    return metricAlerts(this.engine, query, events, this.#options.clock.wallMs());
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {

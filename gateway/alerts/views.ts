@@ -1,6 +1,7 @@
 import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../core/protocol/index.ts';
 import { isInForce, isSilenced, matches, type Rule, subjectOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
+import type { EventRecord } from './records.ts';
 
 /* Converts the alert state to API responses. Fields are copied by name, so that a rule's secret cannot leak. */
 
@@ -68,8 +69,8 @@ export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
   return { queued: [...queue.values()].reduce((sum, { targets }) => sum + targets.length, 0), ...counters };
 }
 
-export function historyOf({ events }: Mirror, query: HistoryQuery): AlertEvent[] {
-  return [...events.values()]
+export function historyOf(events: EventRecord[], query: HistoryQuery): AlertEvent[] {
+  return events
     .filter(({ isReminder, notification: { rule, device, devices } }) => {
       const isAbout = [device, ...devices].some((name) => matches(query.device ?? '*', name));
       return !isReminder && isAbout && (query.rule ?? rule) === rule;

@@ -4,6 +4,7 @@ import { isProbe, type MetricValue } from '../../core/protocol/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import { ageLimitOf } from '../devices/live-state/index.ts';
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
+import type { IsDeleted } from '../edits/index.ts';
 import { type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
   ALERTS_PER_RULE_MAX,
@@ -19,6 +20,7 @@ import {
   own,
   type Rule,
   RuleIndex,
+  readsField,
   type Sample,
   samplesIn,
   selects,
@@ -186,6 +188,44 @@ export class Watcher {
     const rules = [...mirror.rules.values()].filter(({ selector }) => selector.locations.length > 0);
     const entry = rules.length === 0 ? undefined : directory.entryOf(device);
     if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, true);
+  }
+
+  /** Forgets the values that were seen under a name, after its device was renamed or removed. */
+  drop(device: string): void {
+    for (const each of [this.#devices, this.#held, this.lagging]) each.delete(device);
+  }
+
+  /** Forgets a device's deleted values, and ends the alerts that rest on them. `entry` has the values that are left. */
+  correct(entry: DeviceEntry, isDeleted: IsDeleted): void {
+    const { device, metrics, lastSeenMs = 0 } = entry;
+    const watched = this.#devices.get(device) ?? new Watched(device, this.#watchedOptions);
+    for (const field of watched.fields) {
+      const left = own(metrics, field.name) ?? undefined;
+      if (field.value === undefined || field.value === left || !isDeleted(field.name, field.value)) continue;
+      field.value = left;
+      delete this.#held.get(device)?.metrics[field.name];
+    }
+    const end = (key: string, left: DeviceEntry): void => {
+      const latest: Latest = (input) => samplesIn(input.device ? this.#entryOf(input.device) : left, input);
+      for (const rule of this.#openRules(key)) {
+        const [{ condition }, alert] = [rule, this.#options.mirror.alertsOf(rule).get(key)];
+        if (alert === undefined) continue;
+        const wasCause = (name: string): boolean => isDeleted(name, alert.value ?? alert.detail ?? null, alert.sinceMs);
+        let isOver = condition.kind === 'anomaly' && wasCause(alert.detail ?? '');
+        // Skips an entry that is older than the breach, as one that was replicated from another gateway may be.
+        if (condition.kind === 'threshold' && alert.lastMs <= Math.max(lastSeenMs, watched.observedMs) + 1) {
+          const isRead = (name: string): boolean => condition.inputs.some((input) => readsField(input, name, entry));
+          const { level } = alertVerdictOf(condition, hysteresisOf(rule), latest);
+          // Hysteresis does not hold an alert whose first breach was deleted.
+          isOver = Object.keys(left.metrics).filter(isRead).some(wasCause) ? level !== 'breach' : level === 'clear';
+        }
+        const [atMs, detail] = [Math.max(this.#nowMs, alert.lastMs + 1), 'had a reading that was deleted'];
+        if (isOver) this.#report(rule, watched, { device: key, level: 'gone', atMs, detail });
+      }
+    };
+    end(device, entry);
+    for (const [metric, value] of Object.entries(metrics))
+      end(keyOf({ device, metric }), { ...entry, metrics: { [metric]: value } });
   }
 
   /** Call when a user has changed a metric's unit. */

@@ -19,6 +19,7 @@ export function editRoutes(
     user: request.identity?.username ?? '',
     audit: (action) =>
       auditedRequest(api, request, JSON.parse(JSON.stringify({ site, ...details, dryRun: undefined })), action),
+    hubs: [...directory.records].flatMap(([name, { acl }]) => (acl?.publish?.length ? name : [])),
     roleOf: (name) =>
       directory.users.has(name) ? 'user' : directory.records.get(name)?.isRemoved === false ? 'device' : undefined,
   });

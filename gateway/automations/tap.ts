@@ -2,6 +2,7 @@ import { isProbe, shardOf } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import { readsField } from '../alerts/core/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../devices/registry/index.ts';
+import type { IsDeleted } from '../edits/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import type { Rule, Sample } from './core/rule.ts';
@@ -90,6 +91,17 @@ export class Tap {
       });
     }
     if (timed.length > 0) engine.note(timed);
+  }
+
+  /** Makes a device's deleted inputs unknown until its next reading. `metrics` has the values that are left. */
+  correct({ device, metrics }: Pick<DeviceEntry, 'device' | 'metrics'>, isDeleted: IsDeleted): void {
+    const { engine, clock } = this.#options;
+    for (const [metric, left] of Object.entries(metrics)) {
+      const sample = engine.table.inputs.get(device, metric);
+      if (sample === undefined || sample.value === left || this.#watch(device)?.outputs.includes(metric)) continue;
+      if (isDeleted(metric, sample.value, clock.wallMs() - (engine.nowMs() - sample.atMs)))
+        engine.note([{ ...sample, value: null, atMs: engine.nowMs() }]);
+    }
   }
 
   /** The shards whose messages should be fetched without the usual pause. */

@@ -1,4 +1,4 @@
-export { replacements } from './latest.ts';
+export { deletedBy, type IsDeleted, replacements } from './latest.ts';
 export { type Deletion, type Edit, EditLog, type Move } from './log.ts';
 export { DeviceNames } from './names.ts';
 export { EditRunner } from './runner.ts';

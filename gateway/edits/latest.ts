@@ -4,6 +4,21 @@ import { quoteIdentifier } from '../../core/store-client/index.ts';
 import type { Deletion } from './log.ts';
 import { ofDevice, type Reader, sourceOf } from './queries.ts';
 
+/** A reading's receive time may differ this much from its timestamp, by which a deletion selects. */
+const SKEW_MS = 30_000;
+
+/** Whether a deletion selects a value. Without a receive time, its time range is ignored. */
+export type IsDeleted = (metric: string, value: MetricValue | null, receivedMs?: number) => boolean;
+
+export function deletedBy(deletion: Deletion): IsDeleted {
+  const { fromMs, toMs, atMs } = deletion;
+  return (metric, value, ms) =>
+    (ms === undefined || (ms >= fromMs - SKEW_MS && ms <= Math.min(toMs + SKEW_MS, atMs))) &&
+    value !== null &&
+    selectsField(deletion, metric) &&
+    selectsValue(deletion, typeof value === 'boolean' ? Number(value) : value);
+}
+
 /** The replacements for a device's latest values that were deleted: the last value that the store still has, or else null. */
 export async function replacements(
   store: Reader,
@@ -17,8 +32,7 @@ export async function replacements(
 ): Promise<Values> {
   const found: [string, MetricValue | null][] = [];
   for (const [metric, value] of lastSeenMs < deletion.fromMs ? [] : Object.entries(metrics)) {
-    if (value === null || !selectsField(deletion, metric)) continue;
-    if (!selectsValue(deletion, typeof value === 'boolean' ? Number(value) : value)) continue;
+    if (!deletedBy(deletion)(metric, value)) continue;
     const field = quoteIdentifier(typeof value === 'string' ? textField(metric) : metric);
     const [series] = await store.query(`SELECT last(${field}) FROM ${sourceOf()} WHERE ${ofDevice(site, device)}`);
     const [atMs, stored = null] = series?.values[0] ?? [];

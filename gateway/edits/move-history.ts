@@ -12,6 +12,7 @@ export interface MoveOptions {
   store: RepairSide;
   /** Where the points go: `store` itself, or its group if the new name belongs to other members. */
   target: RepairSide;
+  measurement?: string;
   signal: AbortSignal;
   onProgress: (text: string) => void;
 }
@@ -19,7 +20,7 @@ export interface MoveOptions {
 export type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'> & { limitMsOf: (device: string) => number };
 
 /**
- * Copies a device's readings and rollups to another name, page by page, and then deletes them. It can be repeated after an
+ * Copies a device's readings, rollups, alerts and gaps to another name, page by page, and then deletes them. It can be repeated after an
  * interruption. Rejects with the store's errors.
  */
 export async function moveHistory(move: Move, options: MoveOptions): Promise<void> {
@@ -31,14 +32,19 @@ export async function moveHistory(move: Move, options: MoveOptions): Promise<voi
   if (!isDeepStrictEqual(await countReadings(), before))
     throw new LatticeError('STORE_BUSY', `Readings of ${move.from} are still arriving.`);
   await store.query(`DELETE FROM ${sourceOf()} WHERE ${where}`, signal);
+  // The alerts of groups and of the whole site are stored under the name `site`.
+  for (const measurement of move.from === 'site' ? [MEASUREMENTS.gap] : [MEASUREMENTS.gap, MEASUREMENTS.alert]) {
+    await copy(move, where, undefined, { ...options, measurement });
+    await store.query(`DELETE FROM "${measurement}" WHERE ${where}`, signal);
+  }
 }
 
 async function copy({ to }: Move, where: string, policy: string | undefined, options: MoveOptions): Promise<void> {
-  const { site, store, target, signal, onProgress } = options;
+  const { site, store, target, signal, onProgress, measurement = MEASUREMENTS.reading } = options;
   const read = async (side: RepairSide, rest: string): Promise<Point[][]> => {
-    const found = await side.readExact(`SELECT * FROM ${sourceOf(policy)} WHERE ${rest}`, signal);
-    const fields = (await fieldsIn(side, policy)).map(([name, type]) => ({ name, type: type as 'float' }));
-    return found.map((series) => pointsOf({ policy: '', measurement: MEASUREMENTS.reading, fields }, series));
+    const found = await side.readExact(`SELECT * FROM ${sourceOf(policy, measurement)} WHERE ${rest}`, signal);
+    const fields = (await fieldsIn(side, policy, measurement)).map(([name, type]) => ({ name, type: type as 'float' }));
+    return found.map((series) => pointsOf({ policy: '', measurement, fields }, series));
   };
   const page = `GROUP BY * LIMIT ${PAGE_POINTS}`;
   for (let after = '', copied = 0; ; ) {
@@ -67,7 +73,7 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
     const refusal = rejected.find(({ reason }) => !reason.includes('beyond retention'));
     if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', `${target.name}: ${refusal.reason}`);
     copied += points.length;
-    onProgress(`${copied} ${policy === undefined ? 'readings' : `${policy} rollups`} copied`);
+    onProgress(`${copied} ${policy === undefined ? `${measurement}s` : `${policy} rollups`} copied`);
     if (endNs === undefined) return;
     after = ` AND time > ${endNs}`;
   }

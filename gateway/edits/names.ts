@@ -1,5 +1,7 @@
 import type { Edit, Move } from './log.ts';
 
+const hubOf = (name: string): string => name.slice(0, name.indexOf('.') + 1);
+
 /** Maps the name under which a device publishes, its own name, to the name under which it is stored and shown. */
 export class DeviceNames {
   readonly #log: { readonly edits: readonly Edit[] };
@@ -25,19 +27,36 @@ export class DeviceNames {
     return [...this.#names].filter(([own, name]) => own !== name);
   }
 
-  /**
-   * The name for a message that was received at `receivedMs`; undefined if the device's messages never had another name. A
-   * message from before a move follows the history of that time, so that one which is read late is not left behind.
-   */
-  nameOf(own: string, receivedMs = Number.POSITIVE_INFINITY): string | undefined {
+  /** The present name; undefined if the device never had another. */
+  nameOf(own: string): string | undefined {
     this.#refresh();
-    if (!this.#sources.has(own)) return undefined;
-    let name = own;
-    for (const { atMs, from, to, names } of this.#moves) {
-      if (receivedMs >= atMs) name = names.find(([each]) => each === own)?.[1] ?? name;
-      else if (name === from) name = to;
-    }
-    return name === own && !this.#names.has(own) ? undefined : name;
+    return this.#names.get(own);
+  }
+
+  /** The last move of the history that was recorded under `name` at `atMs`; undefined if it is still under that name. */
+  moveSince(name: string, atMs: number): Move | undefined {
+    this.#refresh();
+    let last: Move | undefined;
+    for (const move of this.#sources.has(name) ? this.#moves : [])
+      if (atMs < move.atMs && move.from === (last?.to ?? name)) last = move;
+    return last;
+  }
+
+  /** The last move that has brought a device to this name after `sinceMs`. */
+  moveOnto(name: string, sinceMs: number): Move | undefined {
+    this.#refresh();
+    return this.#moves.findLast(({ to, atMs }) => to === name && atMs > sinceMs);
+  }
+
+  /**
+   * The own name for a device that a decoder has named. It gets a suffix if a device of another hub, or of none, was renamed to
+   * that name. Otherwise the two would share their history, and the topic for their commands.
+   */
+  distinct(name: string): string {
+    this.#refresh();
+    if (this.#names.size === 0 || this.#names.has(name)) return name;
+    const [holder, other] = [this.#present.get(name) ?? name, `${name.slice(0, 55)}-namesake`];
+    return hubOf(holder) !== hubOf(name) || this.#names.has(other) ? other : name;
   }
 
   /** The name in the topics and the login of the device that is shown as `name`. */
@@ -59,6 +78,6 @@ export class DeviceNames {
     this.#moves = edits.filter((edit) => edit.kind !== 'delete');
     this.#names = new Map(this.#moves.flatMap(({ names }) => names));
     this.#present = new Map([...this.#names].map(([own, name]) => [name, own]));
-    this.#sources = new Set([...this.#names.keys(), ...this.#moves.map(({ from }) => from)]);
+    this.#sources = new Set(this.#moves.map(({ from }) => from));
   }
 }

@@ -10,8 +10,8 @@ export const ofDevice = (site: string, device: string): string =>
   `"site" = ${literal(site)} AND "device" = ${literal(device)}`;
 
 /** The raw readings, or those of a retention policy. */
-export const sourceOf = (policy?: string): string =>
-  `${policy === undefined ? '' : `${quoteIdentifier(policy)}.`}"${MEASUREMENTS.reading}"`;
+export const sourceOf = (policy?: string, measurement: string = MEASUREMENTS.reading): string =>
+  `${policy === undefined ? '' : `${quoteIdentifier(policy)}.`}"${measurement}"`;
 
 /** The rollup levels that a store has. */
 export async function levelsIn(store: Reader, signal: AbortSignal): Promise<RollupLevel[]> {
@@ -19,8 +19,12 @@ export async function levelsIn(store: Reader, signal: AbortSignal): Promise<Roll
   return ROLLUP_LEVELS.filter((level) => policies.some(({ name }) => name === level));
 }
 
-export async function fieldsIn(store: Reader, policy?: string): Promise<[name: string, type: string][]> {
-  const [found] = await store.query(`SHOW FIELD KEYS FROM ${sourceOf(policy)}`);
+export async function fieldsIn(
+  store: Reader,
+  policy?: string,
+  measurement?: string,
+): Promise<[name: string, type: string][]> {
+  const [found] = await store.query(`SHOW FIELD KEYS FROM ${sourceOf(policy, measurement)}`);
   return (found?.values ?? []) as [string, string][];
 }
 

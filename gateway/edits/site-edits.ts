@@ -30,6 +30,8 @@ export interface Requester {
   audit: (action: () => Promise<string>) => Promise<string>;
   /** The role of the account with this name. */
   roleOf: (name: string) => string | undefined;
+  /** The accounts that may publish for devices named `ACCOUNT.NAME`. */
+  hubs: string[];
 }
 
 /** Checks and previews deletions, renames and merges, and adds them to the log. Methods throw USAGE, STORE_EXTERNAL, REFUSED_FOR_SAFETY. */
@@ -111,6 +113,9 @@ export class SiteEdits {
       throw new LatticeError('ACCOUNT_EXISTS', `There is already a device named ${to}. ${advice}`);
     }
     if (who.roleOf(to) === 'user') throw new LatticeError('ACCOUNT_EXISTS', `There is a user named ${to}.`);
+    const hub = who.hubs.find((name) => to.startsWith(`${name}.`) && !`${own}.`.startsWith(`${name}.`));
+    if (hub !== undefined)
+      throw new LatticeError('USAGE', `Names that begin with "${hub}." belong to the devices of ${hub}.`);
     if (own !== to) notes.push(`The device needs no change: it keeps its login and its topics as ${own}.`);
     const move = { kind: 'rename' as const, from, to, summary: `rename ${from} to ${to}` };
     return this.#start({ ...move, names: [[own, to]] }, dryRun, notes, who);
@@ -142,7 +147,11 @@ export class SiteEdits {
     if (dropped.length > 0)
       notes.push(`The calibration of ${old} does not apply to ${successor}: ${dropped.join('; ')}.`);
     let retired = old;
-    for (let nth = 1; keep === 'old' && devices.includes(retired); nth++)
+    for (
+      let nth = 1;
+      keep === 'old' && (retired === old || devices.includes(retired) || names.isRenamed(retired));
+      nth++
+    )
       retired = `${old.slice(0, 50)}-replaced${nth > 1 ? `-${nth}` : ''}`;
     const own = names.ownName(old);
     notes.push(

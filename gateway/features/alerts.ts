@@ -45,6 +45,17 @@ export const alerts: Feature = {
       async onDevice(change) {
         if (change.kind !== 'remove')
           await service?.moveDevice(change.from, change.to, change.by, change.kind === 'merge');
+        else if (change.site === config.site) engine?.watcher.drop(change.device);
+      },
+      onMoved({ from, to, untilMs }) {
+        engine?.watcher.drop(from);
+        anomalies.detector?.move(config.site, from, untilMs === undefined ? to : undefined);
+      },
+      onDeleted(entry, isDeleted) {
+        engine?.watcher.correct(entry, isDeleted);
+        const open = anomalies.detector?.anomalyOf(config.site, entry.device);
+        if (typeof open === 'object' && isDeleted(open.metric, open.value, entry.lastSeenMs))
+          anomalies.detector?.move(config.site, entry.device);
       },
       status: () => ({ alerts: engine?.status() }),
       fillMetrics(registry) {
@@ -90,6 +101,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     devices: state.devices,
     entryOf: site.devices.entry,
     labels: site.devices.labels,
+    names: site.fleet.names,
     freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
     trust: timeTrust,

@@ -112,6 +112,7 @@ async function start(site: Site): Promise<Automations> {
     async onDevice(change) {
       if (change.kind !== 'remove') await service.moveDevice(change.from, change.to, change.kind === 'merge');
     },
+    onDeleted: (entry, isDeleted) => tap.correct(entry, isDeleted),
     findings: () => service.problems(),
     suspend: (reason) => engine.suspend(reason),
     resume: () => engine.resume(),

@@ -6,7 +6,15 @@ import { deviceKey, type MetricChange, meshTopic, shardOf } from '../../core/pro
 import { OnDemandTimer } from '../../core/time/index.ts';
 import { editRoutes } from '../api/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
-import { type Deletion, EditRunner, editedStores, type Move, replacements, SiteEdits } from '../edits/index.ts';
+import {
+  type Deletion,
+  deletedBy,
+  EditRunner,
+  editedStores,
+  type Move,
+  replacements,
+  SiteEdits,
+} from '../edits/index.ts';
 import { createStore, type TimeSeriesStore } from '../outputs/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
@@ -124,7 +132,11 @@ class Edits implements Running {
     const report: Record<string, number[]> = {};
     for (const edit of log.unfinished) {
       const seen = this.#seen.get(edit.id) ?? { atMs: nowMs, passes: 0 };
-      if (!this.#seen.has(edit.id) && edit.kind !== 'delete') this.#moveLive(edit);
+      if (!this.#seen.has(edit.id) && edit.kind !== 'delete') {
+        this.#moveLive(edit);
+        fleet.gatherer?.changes.move(config.site, edit.from, edit.to);
+        for (const each of this.#site.features.with('onMoved')) each.onMoved(edit);
+      }
       this.#seen.set(edit.id, seen);
       if (nowMs - seen.atMs >= FETCHED_MS[config.buffer.wear]) seen.position ??= readings.buffer.end;
       if (seen.position !== undefined) report[edit.id] = readings.replicator.lacking(seen.position);
@@ -143,6 +155,13 @@ class Edits implements Running {
     for (const [id, seen] of this.#seen) {
       const [edit, { passes, state }] = [log.edits.find((one) => one.id === id), log.statusOf(id)];
       if (edit?.kind === 'delete' && passes !== seen.passes) await this.#correctLatest(edit);
+      // The successor's past calibrations replace those of the old sensor only once the old sensor's backlog has been read.
+      if (leading && edit?.kind === 'merge' && edit.untilMs === undefined && passes !== seen.passes)
+        this.#state.settings.copyCalibrations(
+          deviceKey(config.site, edit.from),
+          deviceKey(config.site, edit.to),
+          edit.atMs,
+        );
       seen.passes = passes;
       if (edit === undefined || state === 'done') this.#seen.delete(id);
     }
@@ -161,7 +180,7 @@ class Edits implements Running {
       changes.set(metric, { ...setting, offset: null, scale: null });
     for (const [metric, setting] of this.#settingsOf(successor))
       changes.set(metric, { ...changes.get(metric), ...setting });
-    if (successor === move.from)
+    if (move.kind === 'rename')
       this.#state.settings.copyCalibrations(deviceKey(site, move.from), deviceKey(site, move.to));
     await this.#state.settings.change(
       [...changes].map(([metric, change]) => [deviceKey(site, move.to), metric, change]),
@@ -207,6 +226,8 @@ class Edits implements Running {
       const message = JSON.stringify({ readings: 0, values: Object.fromEntries(values) });
       if (values.length > 0) broker.send(meshTopic(site, devices.ownName(device), 'decoded'), Buffer.from(message));
       this.#announce(device);
+      const left = devices.entry(device) ?? entry;
+      for (const each of this.#site.features.with('onDeleted')) each.onDeleted(left, deletedBy(deletion));
     }
   }
 

@@ -55,6 +55,14 @@ function start({ config, clock, state, devices, readings, inspector, broker, own
       await settings.removeDevice(site, change.from);
       return settings.moveDevice(site, change.from, change.to);
     },
+    onDeleted({ device, metrics: left }, isDeleted) {
+      for (const [metric, latest] of Object.entries(left))
+        state.samples.discard(
+          `${site}/${device}`,
+          metric,
+          ([value, , ms]) => value !== latest && isDeleted(metric, value, ms),
+        );
+    },
     stop: () => tasks.stop(),
   };
 }

@@ -69,13 +69,16 @@ export class Calibration implements Stage {
     return min !== undefined || rescalesMarker(scale);
   }
 
-  apply(batch: ReadingBatch, index: number, atMs: number): void {
+  apply(batch: ReadingBatch, index: number, atMs: number, formerKey?: string): void {
     const shape = batch.shapes[index] as Shape;
     let program = PROGRAM.get(shape);
-    const period = this.#settings()?.at(shape.device.key, atMs, program?.period);
+    const period = this.#settings()?.at(formerKey ?? shape.device.key, atMs, formerKey ? undefined : program?.period);
     if (period === undefined) return;
     batch.flags[index] = (batch.flags[index] as number) | FLAGS.decoded | FLAGS.adjusted;
-    if (program?.period !== period) program = PROGRAM.set(shape, programOf(shape, period));
+    if (program?.period !== period) {
+      program = programOf(shape, period);
+      if (formerKey === undefined) PROGRAM.set(shape, program);
+    }
     const { steps } = program;
     const first = batch.valueAt[index] as number;
     let outside = '';

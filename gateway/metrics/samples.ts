@@ -59,6 +59,16 @@ export class Samples {
     this.#leaves.set(key, leaf, [value ?? null, seenMs, seenMs, 0]);
   }
 
+  /** Makes an input unavailable until its next reading, if `isDeleted` holds for its sample. */
+  discard(key: string, metric: string, isDeleted: (sample: Sample) => boolean): void {
+    const input = inputOf(key, metric);
+    const sample = this.find(input);
+    if (sample === undefined || !isDeleted(sample)) return;
+    const unavailable = sample.with(0, null) as Sample;
+    this.#own.get(key)?.samples.set(input.leaf, unavailable);
+    this.#leaves.set(key, input.leaf, unavailable);
+  }
+
   save(key: string): void {
     const device = this.#own.size === 0 ? undefined : this.#own.get(key);
     if (device === undefined) return;

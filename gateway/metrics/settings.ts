@@ -103,13 +103,17 @@ export class MetricSettings {
   }
 
   /** Copies the past scales and offsets to a device that takes over the readings, whose consumption depends on them. */
-  copyCalibrations(from: string, to: string): void {
+  copyCalibrations(from: string, to: string, untilMs = Number.POSITIVE_INFINITY): void {
     const { shared } = this.#options;
     for (const { leaf, value } of [...(shared.state.doc(METRIC_COLLECTION, from)?.leaves() ?? [])]) {
       if (!/^=(?:scale|offset)\./.test(leaf)) continue;
-      const [place, versions] = [{ collection: METRIC_COLLECTION, key: to, leaf }, versionsOf(value)];
-      const earlier = versionsOf(shared.state.leaf(place)?.value).filter(([ms]) => ms < (versions[0]?.[0] ?? 0));
-      shared.write(place, [...earlier, ...versions].slice(-VERSIONS_MAX));
+      const place = { collection: METRIC_COLLECTION, key: to, leaf };
+      const [versions, own] = [
+        versionsOf(value).filter(([ms]) => ms < untilMs),
+        versionsOf(shared.state.leaf(place)?.value),
+      ];
+      const earlier = own.filter(([ms]) => ms < (versions[0]?.[0] ?? untilMs));
+      shared.write(place, [...earlier, ...versions, ...own.filter(([ms]) => ms >= untilMs)].slice(-VERSIONS_MAX));
     }
   }
 

@@ -4,8 +4,11 @@ import { Shape } from './rows.ts';
 
 /** A step of ingestion that rewrites readings after decoding, before anything else sees them. */
 export interface Stage {
-  /** `index` is the batch's last reading. `atMs` is its receive time, corrected for later steps of the broker's clock. */
-  apply(batch: ReadingBatch, index: number, atMs: number): void;
+  /**
+   * `index` is the batch's last reading. `atMs` is its receive time, corrected for later steps of the broker's clock. `formerKey` is
+   * the device's key at that time, if it may have been renamed or merged since.
+   */
+  apply(batch: ReadingBatch, index: number, atMs: number, formerKey?: string): void;
   /** Whether the stage judges a marker, such as -127 °C, in this metric of the device `key`, so that decoding must keep it. */
   keepsMarker?(key: string, metric: string, atMs: number): boolean;
 }

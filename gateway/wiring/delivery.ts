@@ -28,7 +28,17 @@ export class Delivery {
 
   status(): DeliveryStatus {
     const { delivery, dedupIndex } = this.#options.recovered;
-    return { ...delivery.status(this.#options.owns), distinct: dedupIndex.storedByShard() };
+    const { config, owns } = this.#options;
+    const status = delivery.status(owns);
+    const { names } = this.#options.devices;
+    const present = (atMs: number, site?: string, device = ''): string =>
+      (site === config.site && names?.moveSince(device, atMs)?.to) || device;
+    const devices = status.devices.map((each) => ({ ...each, device: present(each.lastMs, each.site, each.device) }));
+    const gaps = status.gaps.map((gap) => ({
+      ...gap,
+      devices: gap.devices.map((key) => key.replace(/(?<=\/).*/, present(gap.fromMs, ...key.split('/')))),
+    }));
+    return { ...status, devices, gaps, distinct: dedupIndex.storedByShard() };
   }
 
   async gaps(): Promise<DeliveryGap[]> {

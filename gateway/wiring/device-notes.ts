@@ -31,6 +31,7 @@ export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'note
         | 'noteValues'
         | 'noteFields'
         | 'noteInput'
+        | 'clearInput'
         | 'noteOutOfRange'
         | 'devices'
         | 'settings'
@@ -84,6 +85,8 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
     ) => {
       if (input ?? ownName) registry.noteInput(site, device, input, shard);
       if (input !== undefined) devices.state?.noteInput(site, device, input, address);
+      // Under 0.3.0, a hub's device may have left its command topic under the name that this one was given.
+      else if (ownName && device.includes('.') && !ownName.includes('.')) devices.state?.clearInput(site, device);
       if (meta ?? label) describe(site, device, { name: label ?? device }, meta);
       if (availability !== undefined) sink.noteAvailability(site, device, availability);
       const described = (meta ?? availability) && registry.find(site, device);

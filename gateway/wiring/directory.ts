@@ -1,4 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { isRetired } from '../../core/operations/devices.ts';
 import { deviceKey } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
@@ -27,7 +28,9 @@ export function deviceDirectory(
       const entry = complete(own);
       if (entry !== undefined) entries.set(deviceKey(entry.site, entry.device), entry);
     }
-    return [...entries.values()].sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
+    return [...entries.values()]
+      .filter(({ device, lastSeenMs }) => !isRetired(device, fleet.names.ownName(device), lastSeenMs))
+      .sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
   };
   return {
     entry: (device) => entryIn(ownSite, device),

@@ -2,7 +2,8 @@ import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
-import type { Move } from '../edits/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
+import type { IsDeleted, Move } from '../edits/index.ts';
 import type { ReadingBatch, Stage } from '../series/index.ts';
 import type { Site } from './site.ts';
 
@@ -37,6 +38,10 @@ export interface Running {
    * reported on the gateway that ingests the device.
    */
   onDevice?(change: DeviceChange): Promise<unknown> | undefined;
+  /** Called on every gateway when it learns of a rename or merge, for state in its memory. */
+  onMoved?(move: Move): void;
+  /** Called on every gateway, at least once, for each device that a deletion selects. `entry` has the values that are left. */
+  onDeleted?(entry: DeviceEntry, isDeleted: IsDeleted): void;
   findings?(): Finding[];
   /** The feature's own sections of `GET /status`. */
   status?(): Partial<GatewayStatus>;

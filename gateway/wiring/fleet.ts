@@ -107,6 +107,7 @@ export class FleetParts implements DeviceNotes {
       log: deps.log,
       shared,
       owns,
+      ownName: (row) => (row.site === config.site ? this.names.ownName(row.device) : row.device),
       position: takenPosition,
       isAlone: config.members.length === 1,
       isUnobserved: config.members.length === 1 && otherSitesOf(config).length === 0,
@@ -165,11 +166,11 @@ export class FleetParts implements DeviceNotes {
     const query = parseQuery(text);
     this.#gatherer?.refresh();
     const { shared, devices } = this.#state as FleetState;
-    return answerQuery(
-      query,
-      { statistics: new Statistics(shared), devices },
-      this.#options.cluster.meshClock.wallMs(),
+    const { config, cluster } = this.#options;
+    const statistics = new Statistics(shared, (site, device, atMs) =>
+      site === config.site ? this.names.moveSince(device, atMs)?.to : undefined,
     );
+    return answerQuery(query, { statistics, devices }, cluster.meshClock.wallMs());
   }
 
   fillMetrics(registry: Registry): void {

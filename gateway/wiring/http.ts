@@ -13,11 +13,16 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
   const { config, cluster, fleet, readings, devices, features, admin } = site;
   const { id, http, tls } = config;
   const { shared } = site.state;
+  const byOwnName = <T extends { site: string; device: string }>(of: T): T =>
+    of.site === config.site ? { ...of, device: devices.ownName(of.device) } : of;
   const app = createApi({
     ...admin,
     keys: config,
     shared,
-    trace: site.inspector,
+    trace: {
+      rejections: (of) => site.inspector.rejections(byOwnName(of)),
+      trace: (of) => site.inspector.trace(byOwnName(of)),
+    },
     status: () => wholeStatus(site),
     health: () => ({
       id,

@@ -107,6 +107,7 @@ export class Readings {
     this.watch = new PipelineWatch({
       gateway: config.id,
       clock: meshClock,
+      nameOf: ({ site, device }) => (site === config.site ? devices.names?.nameOf(device) : undefined),
       matcher: new DeviceMatcher(config.site, (topic) => routerFor(this.intake.addedRules)(topic)),
       storesOf: (record) => this.replicator.storesOf(record),
       stores: () => this.replicator.status(),

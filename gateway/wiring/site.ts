@@ -179,8 +179,10 @@ export class Site {
       owners: () =>
         this.shards?.service.roles.entries.map(({ owner }) => owner) ??
         Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, config.members)[0] ?? ''),
-      lastSeenMs: (site, device) => devices.entryIn(site, device)?.lastSeenMs,
-      pollOf: (site, device) => devices.entryIn(site, device)?.meta?.poll,
+      lastSeenMs: (site, device) =>
+        devices.entryIn(site, site === config.site ? devices.nameOf(device) : device)?.lastSeenMs,
+      pollOf: (site, device) =>
+        devices.entryIn(site, site === config.site ? devices.nameOf(device) : device)?.meta?.poll,
       unread: this.inputs.unread,
     });
   }

@@ -1,5 +1,6 @@
 import { duration, oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { isRetired } from '../../../core/operations/devices.ts';
 import {
   type DeviceLabel,
   isProbe,
@@ -39,7 +40,12 @@ const STORE_TIMEOUT_MS = 3_000;
 
 export function deviceList(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
-    const devices = await withLabels(admin.endpoints, withImported(admin));
+    const asked = renamedDevices(admin.endpoints);
+    const [all, renamed] = [await withLabels(admin.endpoints, withImported(admin)), await asked];
+    const retired = all.filter(({ device, lastSeenMs }) => isRetired(device, ownNameIn(renamed, device), lastSeenMs));
+    const devices = all.filter((each) => !retired.includes(each));
+    for (const { device } of retired.filter(({ account }) => account === 'registered'))
+      process.stderr.write(`A replaced sensor can still log in. To revoke that: lattice device remove ${device}\n`);
     const hasLabels = devices.some(({ label, location }) => label ?? location);
     const hasPolled = devices.some(({ poll }) => poll);
     const rows = devices.map((each) => [

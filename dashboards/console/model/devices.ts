@@ -1,4 +1,5 @@
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
+import { isRetired } from '../../../core/operations/devices.ts';
 import {
   type Decoded,
   type DeviceMeta,
@@ -246,9 +247,10 @@ export class DeviceTable {
   list({ query, ids, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView, now: Instant): DeviceList {
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
+    const retired = this.#retired();
     const matches = this.#inOrder(sort, order, now).filter(
       (device) =>
-        (chosen?.has(device.id) ?? true) &&
+        (chosen?.has(device.id) ?? !retired.has(device.id)) &&
         words.every((word) => device.text.includes(word)) &&
         (show === 'all' || (hasPublished(device) && !isHub(device) && stateOf(device, now) === show)),
     );
@@ -261,9 +263,10 @@ export class DeviceTable {
   }
 
   counts(now: Instant): { total: number; online: number; silent: number; offline: number; forgotten: number } {
+    const retired = this.#retired();
     const counts = { total: this.#devices.size, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
     for (const device of this.#devices.values()) {
-      if (isHub(device)) counts.total--;
+      if (isHub(device) || retired.has(device.id)) counts.total--;
       else if (hasPublished(device)) counts[stateOf(device, now)]++;
     }
     return counts;
@@ -307,6 +310,11 @@ export class DeviceTable {
     device.lastMessageMs = now.monotonicMs;
     device.revision = ++this.#revision;
     return device;
+  }
+
+  #retired(): Set<string> {
+    const found = [...this.renamed].filter(([own, id]) => isRetired(id, own, this.#devices.get(id)?.seen?.wallMs));
+    return new Set(found.map(([, id]) => id));
   }
 
   #notePrefixes(id: string): void {

@@ -84,6 +84,15 @@ export class Detector {
     }
   }
 
+  /** Keeps what was learned about a device under its new name. Without one, the device is learned again. */
+  move(site: string, from: string, to?: string): void {
+    const watched = this.#devices.get(deviceKey(site, from));
+    if (watched === undefined) return;
+    for (const each of [watched, this.#devices.get(deviceKey(site, to ?? from)) ?? watched]) each.isForgotten = true;
+    this.#devices.delete(deviceKey(site, from));
+    if (to !== undefined) this.#devices.set(deviceKey(site, to), { ...watched, isForgotten: false });
+  }
+
   #note(batch: ReadingBatch, index: number): void {
     const { device, series: rows, kinds, metricCount } = batch.shapes[index] as Shape;
     const cached = WATCHED.get(device);

@@ -48,6 +48,26 @@ export class DeviceChanges {
     this.#forgetIf((heard) => shards.has(heard % SHARD_COUNT));
   }
 
+  /** Continues a device's values under its new name, from the later of the two names' latest values. */
+  move(site: string, from: string, to: string): void {
+    for (const [key, places] of this.#places) {
+      const [place, other] = [places.get(from), places.get(to)];
+      if (place === undefined || !key.startsWith(`${site}/`)) continue;
+      places.set(to, place).delete(from);
+      if (other === undefined) continue;
+      if (Math.floor(this.#heard[other]! / SHARD_COUNT) >= Math.floor(this.#heard[place]! / SHARD_COUNT))
+        for (const each of [this.#values, this.#heard]) each[place] = each[other]!;
+      this.#release(other);
+    }
+    this.#base += FOLLOWED_MAX;
+  }
+
+  #release(place: number): void {
+    this.#free.push(place);
+    this.#values[place] = Number.NaN;
+    for (const { values } of this.#snapshots) values[place] = Number.NaN;
+  }
+
   /** Call once a minute. Takes a snapshot, and returns the largest changes by series. */
   snapshot(nowMs: number): Map<string, Changes> {
     const minute = minuteOf(nowMs);
@@ -112,9 +132,7 @@ export class DeviceChanges {
       for (const [device, place] of places) {
         if (!isForgotten(this.#heard[place] as number)) continue;
         places.delete(device);
-        this.#free.push(place);
-        this.#values[place] = Number.NaN;
-        for (const { values } of this.#snapshots) values[place] = Number.NaN;
+        this.#release(place);
       }
       if (places.size === 0) this.#places.delete(key);
     }

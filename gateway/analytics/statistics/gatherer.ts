@@ -46,6 +46,8 @@ export interface GathererOptions {
   clock: Clock;
   shared: Pick<SharedState, 'doc' | 'state' | 'isWhole'>;
   log: Logger;
+  /** A device is counted under the name in its topics, so that a rename does not count it twice. */
+  ownName?: (row: DeviceRow) => string;
   owns: (shard: number) => boolean;
   /** The buffer position after the newest record passed to `noteBatch`. */
   position: () => number;
@@ -65,7 +67,7 @@ export class Gatherer {
   readonly #numbers = new PendingSeries(Numbers);
   readonly #devices = new PendingSeries(Devices);
   readonly #totals = new Map<string, Map<TotalName, number>>();
-  readonly #changes = new DeviceChanges();
+  readonly changes = new DeviceChanges();
   readonly #doubtful: DoubtfulReadings;
   readonly #counted: Counted;
   readonly #hasSaved: boolean;
@@ -108,7 +110,7 @@ export class Gatherer {
 
   /** Counts what the statistics omit: readings older than a day, rejected CRDT writes, and values beyond the change-tracking limit. */
   get leftOut(): Record<'tooOld' | 'refused' | 'unfollowed', number> {
-    return { ...this.#leftOut, unfollowed: this.#changes.unfollowed };
+    return { ...this.#leftOut, unfollowed: this.changes.unfollowed };
   }
 
   start(): void {
@@ -181,7 +183,7 @@ export class Gatherer {
 
   /** Call when shards move to other owners. */
   forget(shards: ReadonlySet<number>): void {
-    this.#changes.forget(shards);
+    this.changes.forget(shards);
   }
 
   /** Writes this gateway's statistics to the CRDT state. Skipped while that state is merging a large delta, which forbids writes. */
@@ -219,7 +221,7 @@ export class Gatherer {
   compact(): void {
     const { shared, clock } = this.#options;
     const nowMs = clock.wallMs();
-    const changes = this.#changes.snapshot(nowMs);
+    const changes = this.changes.snapshot(nowMs);
     if (!shared.isWhole) return;
     for (const [key, devices] of changes) {
       this.#writeSeries(key, () => changeCells(shared, key).set(NEWEST, encodeChanges(devices)));
@@ -237,7 +239,10 @@ export class Gatherer {
     this.#window = window;
     const { device, series, kinds, metricCount } = shape;
     const devices = DEVICES.get(device) ?? DEVICES.set(device, this.#devices.of(seriesKey(device.site, ALL_READINGS)));
-    devices.at(window).add(HASH.get(device) ?? HASH.set(device, deviceName(device.site, device.device).hash | 0));
+    const hash =
+      HASH.get(device) ??
+      HASH.set(device, deviceName(device.site, this.#options.ownName?.(device) ?? device.device).hash | 0);
+    devices.at(window).add(hash);
     // Only recent values enter the change ranking, since newer ones may have arrived before a late value.
     const isRecent = tsMs > nowMs - LATE_MS;
     for (let field = 0; field < metricCount; field++) {
@@ -246,7 +251,7 @@ export class Gatherer {
       const value = values[at + field] as number;
       const numbers = NUMBERS.get(row) ?? NUMBERS.set(row, this.#numbers.of(seriesKey(device.site, row.name)));
       numbers.at(window).add(value);
-      if (isRecent) this.#changes.note(row, shard, value, nowMs);
+      if (isRecent) this.changes.note(row, shard, value, nowMs);
     }
   }
 

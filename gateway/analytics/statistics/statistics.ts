@@ -28,6 +28,9 @@ export interface Part<T> {
   summary: T;
 }
 
+/** The present name of a device, if it was renamed after `atMs`. */
+type MovedTo = (site: string, device: string, atMs: number) => string | undefined;
+
 export type SiteChange = DeviceChange & { site: string; gateway: string };
 
 export interface Source {
@@ -43,8 +46,10 @@ export interface Source {
  */
 export class Statistics {
   readonly #shared: Pick<SharedState, 'doc' | 'state'>;
+  readonly #movedTo: MovedTo | undefined;
 
-  constructor(shared: Pick<SharedState, 'doc' | 'state'>) {
+  constructor(shared: Pick<SharedState, 'doc' | 'state'>, movedTo?: MovedTo) {
+    this.#movedTo = movedTo;
     this.#shared = shared;
   }
 
@@ -69,7 +74,8 @@ export class Statistics {
       // A device that changed owner is in two rankings for a minute; the newer one wins.
       for (const cell of cells.sort((one, other) => one.stampMs - other.stampMs)) {
         for (const change of decodeChanges(cell.value)?.[nth] ?? []) {
-          found.set(`${site}/${change.device}`, { ...change, site, gateway: gatewayOf(cell.replica).name });
+          const device = this.#movedTo?.(site, change.device, cell.stampMs) ?? change.device;
+          found.set(`${site}/${device}`, { ...change, device, site, gateway: gatewayOf(cell.replica).name });
         }
       }
     }

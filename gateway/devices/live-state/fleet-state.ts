@@ -239,6 +239,10 @@ export class FleetState {
     if (this.#get(key, INPUT_LEAF) === undefined) this.#set(key, INPUT_LEAF, input);
   }
 
+  clearInput(site: string, device: string): void {
+    for (const leaf of [INPUT_LEAF, ADDRESS_LEAF]) this.#set(deviceKey(site, device), leaf, undefined);
+  }
+
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {
     this.#set(deviceKey(site, device), AVAILABILITY_LEAF, availability);
   }

@@ -25,6 +25,7 @@ export const bootFatesSchema = z.object({
   stored: ranges.max(4 * RANGES_MAX),
   rejected: ranges.max(4 * RANGES_MAX),
   dropped: ranges.max(4 * RANGES_MAX),
+  plain: ranges.max(4 * RANGES_MAX).optional(),
 });
 export type BootFates = z.infer<typeof bootFatesSchema>;
 
@@ -38,6 +39,7 @@ export const bootSnapshotSchema = z.object({
   droppedBelow: z.int().default(0),
   skipped: z.int().default(0),
   stored: ranges.optional(),
+  plain: ranges.optional(),
   rejected: ranges.default([]),
   buffered: ranges.default([]),
   storedBelow: z.int().default(0),
@@ -74,8 +76,35 @@ export class BootDedupIndex {
   #floor = 0;
   #below: Below = { ...NOTHING_BELOW };
   #bufferedBelow = 0;
-  /** How many numbers below the floor were skipped by a jump larger than GAP_MAX, and so never sent. */
+  /** How many numbers below the floor were skipped by a jump larger than GAP_MAX, or were in `#plain`. */
   #skipped = 0;
+  /** Numbers that arrived after the device was renamed. The feed cursors count their readings, so here they are only not missing. */
+  #plain: IntervalSet | undefined;
+
+  /**
+   * Notes a renamed device's numbers as received, or as dropped. The first call after a restart or failover also takes the numbers
+   * before them as received, since a gateway of 0.3.0 may have had those without noting them.
+   */
+  noteRenamed(seq: number, droppedUpTo?: number): void {
+    if (this.run.seen.size === 0 || seq - this.#max() > GAP_MAX) this.#addPlain(this.#max() + 1, seq - 1);
+    this.run.noteSeen(seq);
+    if (droppedUpTo === undefined) this.#addPlain(seq, seq);
+    else this.declareDropped(seq, droppedUpTo);
+  }
+
+  #addPlain(from: number, to: number): void {
+    if (to <= this.#floor || to < from) return;
+    this.#plain ??= new IntervalSet();
+    this.#plain.addRange(Math.max(from, this.#floor + 1), to);
+    this.#keepBounds();
+  }
+
+  #received(): IntervalSet {
+    if (this.#plain === undefined) return this.#taken;
+    const received = new IntervalSet(copy(this.#taken));
+    for (const [from, to] of this.#plain.ranges) received.addRange(from, to);
+    return received;
+  }
 
   has(seq: number): boolean {
     return this.#taken.has(seq);
@@ -154,11 +183,12 @@ export class BootDedupIndex {
   }
 
   count(): BootCount {
-    const sent = this.#max() - this.#skipped;
+    const received = this.#received();
+    const sent = this.#max() - this.#skipped - (received.size - this.#taken.size);
     const taken = this.#below.taken + this.#taken.size;
     // A reading that was declared dropped but still arrived counts as received, not as dropped.
     let dropped = this.#below.dropped;
-    for (const [from, to] of this.#dropped.ranges) dropped += this.#taken.missingIn(from, to);
+    for (const [from, to] of this.#dropped.ranges) dropped += received.missingIn(from, to);
     return {
       sent,
       taken,
@@ -192,6 +222,7 @@ export class BootDedupIndex {
       stored: copy(this.#stored),
       rejected: copy(this.#rejected),
       dropped: copy(this.#dropped),
+      plain: this.#plain && copy(this.#plain),
     };
   }
 
@@ -208,6 +239,7 @@ export class BootDedupIndex {
         this.#taken.addRange(first, to);
       }
     }
+    for (const [from, to] of fates.plain ?? []) this.#addPlain(from, to);
     for (const [from, to] of fates.dropped.filter(above)) this.declareDropped(from, to);
     this.#keepBounds();
   }
@@ -218,6 +250,7 @@ export class BootDedupIndex {
       boot,
       taken: copy(this.#taken),
       dropped: copy(this.#dropped),
+      plain: this.#plain && copy(this.#plain),
       floor: this.#floor,
       takenBelow: taken,
       droppedBelow: dropped,
@@ -241,6 +274,7 @@ export class BootDedupIndex {
     dedupIndex.#stored = new IntervalSet(snapshot.stored ?? snapshot.taken);
     dedupIndex.#rejected = new IntervalSet(snapshot.rejected);
     dedupIndex.#buffered = new IntervalSet(snapshot.buffered);
+    dedupIndex.#plain = snapshot.plain && new IntervalSet(snapshot.plain);
     dedupIndex.#floor = snapshot.floor;
     dedupIndex.#below = {
       taken: snapshot.takenBelow,
@@ -261,7 +295,7 @@ export class BootDedupIndex {
   }
 
   #max(): number {
-    return Math.max(this.#floor, this.#taken.max, this.#dropped.max);
+    return Math.max(this.#floor, this.#taken.max, this.#dropped.max, this.#plain?.max ?? 0);
   }
 
   #jumpTo(seq: number): void {
@@ -269,8 +303,8 @@ export class BootDedupIndex {
   }
 
   #keepBounds(): void {
-    for (const set of [this.#taken, this.#dropped, this.#stored, this.#rejected]) {
-      if (set.ranges.length > RANGES_MAX) this.#raiseFloor((set.ranges[0] as readonly [number, number])[1]);
+    for (const set of [this.#taken, this.#dropped, this.#stored, this.#rejected, this.#plain]) {
+      if (set && set.ranges.length > RANGES_MAX) this.#raiseFloor((set.ranges[0] as readonly [number, number])[1]);
     }
   }
 
@@ -282,7 +316,10 @@ export class BootDedupIndex {
     this.#rejected.cut(floor);
     this.#below.rejected += rejectedOnly;
     this.#below.stored += this.#stored.cut(floor);
+    const plainOnly = this.#received().size - this.#taken.size;
     this.#below.taken += this.#taken.cut(floor);
+    this.#plain?.cut(floor);
+    this.#skipped += plainOnly - (this.#received().size - this.#taken.size);
     this.#bufferedBelow += this.#buffered.cut(floor);
     this.#skipped += Math.max(0, floor - max);
     const isRaised = floor > this.#floor;
@@ -299,7 +336,7 @@ export class BootDedupIndex {
     if (lowest === undefined) return;
     const [from, to] = lowest;
     const end = Math.min(to, floor);
-    this.#below.dropped += this.#taken.missingIn(from, end);
+    this.#below.dropped += this.#received().missingIn(from, end);
     if (end < to) this.#dropped.addRange(end + 1, to);
   }
 }

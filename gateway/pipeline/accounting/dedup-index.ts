@@ -81,6 +81,12 @@ export class DedupIndex {
     this.touch(device);
   }
 
+  /** `key` has the name in the device's topics, under which its numbers from before the rename are. */
+  noteRenamed(key: ReadingKey, droppedUpTo?: number): void {
+    this.bootOf(key)?.noteRenamed(key.seq, droppedUpTo);
+    this.touch(key);
+  }
+
   /** Declares every missing or lost reading dropped, once an operator has accepted the loss. */
   writeOff(): void {
     for (const device of this.#devices.values()) {

@@ -103,7 +103,15 @@ export interface DecoderOptions {
   table: SeriesTable;
   dedupIndex: DedupIndex;
   /** The present names of renamed devices; `nameOf` is undefined for any other. `revision` changes with them. */
-  names?: { revision: number; nameOf(own: string): string | undefined; isRenamed(name: string): boolean } | undefined;
+  names?:
+    | {
+        revision: number;
+        nameOf(own: string): string | undefined;
+        isRenamed(name: string): boolean;
+        ownName(name: string): string;
+        distinct(name: string): string;
+      }
+    | undefined;
   filter?: EditFilter | undefined;
   /** Default: only Lattice's own topics, in UTC. */
   decoding?: DecodeOptions;
@@ -158,7 +166,9 @@ export class Decoder {
     this.#edits = options.filter ?? NO_EDITS;
     this.#decoding = { site: '', timeZone: 'UTC', ...options.decoding };
     this.#decoding.keepsMarker = (update, field, { receivedMs, era, afterEdit }: InputMessage & Partial<Arrival>) => {
-      const key = deviceKey(update.site, this.#nameOf(update, afterEdit) ?? update.device);
+      const key =
+        this.#formerKey(update.site, update.device, afterEdit) ??
+        deviceKey(update.site, this.#nameOf(update) ?? update.device);
       const atMs = receivedMs + (era?.offsetsMs.at(-1) ?? 0);
       return options.stages?.some((stage) => stage.keepsMarker?.(key, field, atMs)) === true;
     };
@@ -329,10 +339,12 @@ export class Decoder {
     const message = { topic, payload, receivedMs, tieBreak, era, account, afterEdit };
     this.#decoded.refusals.push({ ...message, source, error, isCounted });
     const identity = parseMeshTopic(topic)?.kind === 'state' ? identityOf(payload) : undefined;
-    if (source === undefined || identity === undefined || this.#nameOf(source) !== undefined) return;
+    if (source === undefined || identity === undefined) return;
     const { site, device } = source;
     const { boot, seq } = identity;
-    if (this.#options.dedupIndex.has({ site, device, boot, seq })) return;
+    const isRenamed = this.#nameOf(source) !== undefined;
+    if (isRenamed) this.#options.dedupIndex.noteRenamed({ site, device, boot, seq });
+    if (isRenamed || this.#options.dedupIndex.has({ site, device, boot, seq })) return;
     // Declares the rejected reading's sequence number as a gap, so that it is not counted as missing.
     const gap = { boot, fromSeq: seq, toSeq: seq, cause: error.code };
     this.#decoded.records.push({ type: 'gap', site, device, atMs: receivedMs, gap });
@@ -364,7 +376,12 @@ export class Decoder {
         const record = reportOf(topic, arrival);
         if (record?.type === 'health' && record.health.kind === 'broker')
           this.#options.onBrokerHealth?.(site, record.health);
-        if (record !== undefined) this.#decoded.records.push(name === undefined ? record : unnumbered(record));
+        if (record?.type === 'gap' && name !== undefined)
+          this.#options.dedupIndex.noteRenamed(
+            { ...topic, boot: record.gap.boot, seq: record.gap.fromSeq },
+            record.gap.toSeq,
+          );
+        if (record !== undefined) this.#decoded.records.push(name === undefined ? record : unnumbered(record, name));
       }
     }
   }
@@ -379,6 +396,7 @@ export class Decoder {
     const newestMs = updates.length > 1 ? new Map<string, number>() : undefined;
     let arrival = message;
     for (const update of updates) {
+      if (update.input !== undefined) update.device = this.#options.names?.distinct(update.device) ?? update.device;
       const tsMs = update.reading?.tsMs ?? message.receivedMs;
       const isOlder = tsMs < (newestMs?.get(update.device) ?? 0);
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);
@@ -427,7 +445,7 @@ export class Decoder {
     const { batch } = this.#decoded;
     const index = batch.append(shape, reading, arrival.receivedMs, flags);
     try {
-      this.#applyStages(index, arrival.era);
+      this.#applyStages(index, arrival.era, this.#formerKey(site, update.ownName ?? device, arrival.afterEdit));
       this.#noteReceipt(index, arrival.afterEdit, update.ownName ?? device);
       this.#noteLive();
     } catch (error) {
@@ -437,10 +455,16 @@ export class Decoder {
     this.#takeReading(index, arrival.era, arrival.mayBeReplay, arrival);
   }
 
-  #applyStages(index: number, era: ClockEra | undefined): void {
+  /** For a message from before an edit: the key that had its device's settings then. */
+  #formerKey(site: string, own: string, after: string | undefined): string | undefined {
+    if (after === undefined || site !== this.#decoding.site) return undefined;
+    return deviceKey(site, this.#edits.namesAfter(after).get(own) ?? own);
+  }
+
+  #applyStages(index: number, era: ClockEra | undefined, formerKey?: string): void {
     const { batch } = this.#decoded;
     const atMs = (batch.receivedMs[index] as number) + (era?.offsetsMs.at(-1) ?? 0);
-    for (const stage of this.#options.stages ?? NO_STAGES) stage.apply(batch, index, atMs);
+    for (const stage of this.#options.stages ?? NO_STAGES) stage.apply(batch, index, atMs, formerKey);
   }
 
   #checkFuture({ tsMs, timeQuality, seq, boot }: NormalReading, receivedMs: number, era: ClockEra): void {
@@ -454,8 +478,13 @@ export class Decoder {
     const { device: row } = batch.shapes[index] as Shape;
     // The dedup index is partitioned by the device's own shard, so a reading that came through another shard is not tracked in
     // it.
-    // Nor is a renamed device, whose earlier sequence numbers are under another name.
+    // Of a renamed device, it only notes which sequence numbers have arrived, under the name in its topics.
     const isRenamed = Boolean(this.#planNames) && this.#options.names?.isRenamed(row.device) === true;
+    if (isRenamed && isTracked(batch, index)) {
+      const [site, device] = [row.site, this.#options.names!.ownName(row.device)];
+      const key = { site, device, boot: batch.strings[batch.boot[index]!]!, seq: batch.seq[index]! };
+      if (batch.shard[index] === shardOf(site, device)) this.#options.dedupIndex.noteRenamed(key);
+    }
     if (batch.shard[index] !== row.shard || isRenamed) markPlain(batch, index);
     const isRetry = isRenamed && this.#classifier.isRecentRetry(batch, index);
     const verdict = isRetry ? 'duplicate' : this.#classifier.classify(batch, index, mayBeReplay);
@@ -547,10 +576,10 @@ function reportOf({ site, device, kind }: MeshTopic, { payload, receivedMs }: Ar
   return { type: 'health', site, health: own(parseWith(healthSchema, payload), 'health') };
 }
 
-/** A renamed device's sequence numbers are not tracked, so a gap that it declares is recorded by its size. */
-function unnumbered(record: Readable): Readable {
+/** Records a renamed device's gap by its size, since a `gap` record would open its sequence numbers under the new name. */
+function unnumbered(record: Readable, node: string): Readable {
   if (record.type !== 'gap') return record;
-  const { site, device: node, atMs, gap } = record;
+  const { site, atMs, gap } = record;
   const count = gap.count ?? gap.toSeq - gap.fromSeq + 1;
   return {
     type: 'linkgap',

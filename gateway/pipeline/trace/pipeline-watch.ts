@@ -17,6 +17,8 @@ import { Journey } from './journey.ts';
 
 export interface PipelineWatchOptions {
   gateway: string;
+  /** An inquiry has the name in a device's topics. A renamed device's readings have this one. */
+  nameOf?: (subject: Subject) => string | undefined;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   matcher: DeviceMatcher;
@@ -57,7 +59,7 @@ export class PipelineWatch implements IntakeObserver {
     for (const trace of this.#traces.open) {
       if (receivedMs < trace.startedMs - CLOCK_SLACK_MS) continue;
       // Also looks for the device among the decoded readings, since some payloads name one or more devices themselves.
-      const own = partOf(message, trace);
+      const own = partOf(message, trace, this.#options.nameOf?.(trace));
       if (own === undefined && !matcher.matches(trace, topic, account)) continue;
       const id = trace.idOf({ ...arrival, broker });
       const sighting = { id, broker, receivedMs, topic, account, shard };
@@ -111,9 +113,11 @@ export class PipelineWatch implements IntakeObserver {
   inspect(inquiry: Inquiry): Pick<Findings, 'rejections' | 'sightings' | 'sinceMs' | 'isFull' | 'bufferFault'> {
     const { matcher, stores, bufferFault } = this.#options;
     const key = deviceKey(inquiry.site, inquiry.device);
+    const presentKey = deviceKey(inquiry.site, this.#options.nameOf?.(inquiry) ?? inquiry.device);
     const rejections = this.#rejections.find(
       ({ topic, account = '' }, subject) =>
-        subject === key || (topic !== undefined && matcher.matches(inquiry, topic, account)),
+        subject === (topic === undefined ? presentKey : key) ||
+        (topic !== undefined && matcher.matches(inquiry, topic, account)),
     );
     const trace = this.#traces.renew(inquiry);
     const state = { stores: stores(), bufferFault: bufferFault() };
@@ -132,13 +136,17 @@ export class PipelineWatch implements IntakeObserver {
   }
 }
 
-function partOf({ records, refusals, duplicates }: DecodedMessage, subject: Subject): DecodedMessage | undefined {
-  const isOwn = (source: Pick<StampedReading, 'site' | 'device'> | undefined): boolean =>
-    source?.device === subject.device && source.site === subject.site;
+function partOf(
+  { records, refusals, duplicates }: DecodedMessage,
+  subject: Subject,
+  name = subject.device,
+): DecodedMessage | undefined {
+  const isOwn = (source: Pick<StampedReading, 'site' | 'device'> | undefined, device = name): boolean =>
+    source?.device === device && source.site === subject.site;
   const part = {
     records: records.filter((record) => record.type === 'reading' && isOwn(record.reading)),
-    refusals: refusals.filter(({ source }) => isOwn(source)),
-    duplicates: duplicates.filter(isOwn),
+    refusals: refusals.filter(({ source }) => isOwn(source, subject.device)),
+    duplicates: duplicates.filter((reading) => isOwn(reading)),
   };
   return part.records.length + part.refusals.length + part.duplicates.length > 0 ? part : undefined;
 }

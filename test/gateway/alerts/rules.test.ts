@@ -493,3 +493,51 @@ it('edits a rule, keeping the other settings and the destinations', async () => 
   expect(await edit({ hysteresis: null, forMs: null })).toMatchObject({ hysteresis: 0.5, forMs: 0 });
   await expect(edit({ removeDestinations: ['x'] })).rejects.toThrow('It has: json b.example; json c.example');
 });
+
+describe('after an edit', () => {
+  it.each([
+    { from: 'barn', to: 'next', untilMs: 1 },
+    { from: 'next', to: 'barn' },
+  ])("a replaced sensor's alert ends with the merge %j", async (merge) => {
+    await site.add({ when: FROST });
+    await report({ [A]: -5 });
+    await report({ [B]: 9 }, 2 * S, 'next');
+    site.edits = [{ ...merge, kind: 'merge', names: [], atMs: site.clock.wallMs() } as never];
+    await site.pass(3 * S);
+    expect(site.sent).toMatchObject([{ state: 'firing' }, { state: 'resolved', device: merge.to }]);
+  });
+
+  it('an alert and its history follow a rename without a notification', async () => {
+    await site.add({ when: 'temperature > 30', device: 'barn' });
+    await report({ temperature: 35 }, 20 * S);
+    site.edits = [
+      { kind: 'rename', from: 'barn', to: 'shed', names: [['barn', 'shed']], atMs: site.clock.wallMs() } as never,
+    ];
+    site.devices.set('shed', { ...site.devices.get('barn')!, device: 'shed' }).delete('barn');
+    await site.pass(3 * S);
+    await site.settle(site.service.moveDevice('barn', 'shed', 'ada'));
+    await report({ temperature: 36 }, 40 * S, 'shed');
+    expect((await site.service.view()).active).toMatchObject([{ device: 'shed', state: 'firing' }]);
+    await report({ temperature: 20 }, 2 * S, 'shed');
+    expect(site.states).toEqual(['firing', 'resolved']);
+    const event = { device: 'shed', summary: expect.stringMatching(/^shed: /) };
+    expect(await site.service.history({ device: 'shed', limit: 9 })).toMatchObject([event, event]);
+  });
+
+  it.each([
+    ['temperature > 30', [20, 85], 20, 'resolved'],
+    ['any temperature > 30', [85], null, 'resolved'],
+    ['temperature > 30', [85, 29.9], 29.9, 'resolved'],
+    ['temperature > 30', [85, 35], 35, 'firing'],
+    ['temperature > 30', [35, 29.9, 85], 29.9, 'firing'],
+  ])('%s with %j, of which %s is left, is %s', async (when, values, left, state) => {
+    await site.add({ when });
+    for (const temperature of values) await report({ temperature });
+    const entry = Object.assign(site.devices.get('barn')!, { metrics: { temperature: left } });
+    site.service.engine.watcher.correct(entry, (_, value) => value === 85);
+    await site.pass(2 * S);
+    expect(site.states.at(-1)).toBe(state);
+    await report({ temperature: 40 });
+    expect(site.states.at(-1)).toBe('firing');
+  });
+});

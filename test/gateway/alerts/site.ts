@@ -23,6 +23,7 @@ import { beginAuditLog, selfEnrolling } from '../../../gateway/cluster/audit-log
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 import { type Freshness, freshnessOf } from '../../../gateway/devices/live-state/freshness.ts';
 import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../gateway/devices/registry/index.ts';
+import { DeviceNames, type Edit } from '../../../gateway/edits/index.ts';
 import { FLAGS, nextIntervalMs, SeriesTable } from '../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 import { batchOf } from '../series/batch-of.ts';
@@ -51,6 +52,7 @@ export class Site {
   readonly sent: AlertNotification[] = [];
   readonly points: Point[] = [];
   readonly errors: string[] = [];
+  edits: Edit[] = [];
   isBrokerUp = true;
   /** The gateways that cannot reach the KV store, and those that can read it but not write. */
   readonly cutOff = new Set<string>();
@@ -282,6 +284,7 @@ export class Site {
         },
       },
       entryOf: (device) => this.devices.get(device),
+      names: new DeviceNames(this),
       freshnessOf: (device) => this.#freshness.get(device),
       devices: {
         entries: () => this.#entries(),

@@ -5,19 +5,31 @@ const move = (atMs: number, from: string, to: string, ...names: Move['names']): 
   return { id: String(atMs), kind: 'rename', summary: '', by: '', firstMs: 0, atMs, from, to, names };
 };
 
-it('follows a swap of two names, also for a message that is read late', () => {
+it('follows a swap of two names, also for what was recorded before it', () => {
   const names = new DeviceNames({
     edits: [move(10, 'a', 'x', ['a', 'x']), move(20, 'b', 'a', ['b', 'a']), move(30, 'x', 'b', ['a', 'b'])],
   });
-  for (const atMs of [5, 15, 25, 35]) expect([names.nameOf('a', atMs), names.nameOf('b', atMs)]).toEqual(['b', 'a']);
+  expect([names.nameOf('a'), names.nameOf('b')]).toEqual(['b', 'a']);
+  expect([5, 25].map((atMs) => names.moveSince('a', atMs)?.to)).toEqual(['b', undefined]);
   expect([names.ownName('a'), names.ownName('b'), names.ownName('c')]).toEqual(['b', 'a', 'c']);
   expect([names.nameOf('x'), names.nameOf('c'), names.nameOf('__proto__')]).toEqual([undefined, undefined, undefined]);
 });
 
-it("gives a replaced sensor's earlier messages to the merged device, and not its later ones", () => {
+it("gives a replaced sensor's earlier records to the merged device, and not its later ones", () => {
   const keepNew = new DeviceNames({ edits: [move(10, 'old', 'new')] });
-  expect([keepNew.nameOf('old', 9), keepNew.nameOf('old', 10)]).toEqual(['new', undefined]);
+  expect([keepNew.moveSince('old', 9)?.to, keepNew.moveSince('old', 10)]).toEqual(['new', undefined]);
   const keepOld = new DeviceNames({ edits: [move(10, 'new', 'old', ['new', 'old'], ['old', 'old-replaced'])] });
-  expect([keepOld.nameOf('old', 9), keepOld.nameOf('old', 10)]).toEqual(['old', 'old-replaced']);
-  expect([keepOld.nameOf('new', 9), keepOld.nameOf('new', 10)]).toEqual(['old', 'old']);
+  expect([keepOld.moveSince('old', 9), keepOld.nameOf('old')]).toEqual([undefined, 'old-replaced']);
+  expect([keepOld.moveSince('new', 9)?.to, keepOld.nameOf('new')]).toEqual(['old', 'old']);
+});
+
+it("keeps a hub's device apart from a device of another hub that was given its name", () => {
+  const pairs: Move['names'] = [
+    ['lamp', 'barn.lamp'],
+    ['barn.fan', 'fan'],
+    ['barn.0x1', 'barn.door'],
+  ];
+  const names = new DeviceNames({ edits: pairs.map((pair, at) => move(at, ...pair, pair)) });
+  expect(pairs.map(([, name]) => names.distinct(name))).toEqual(['barn.lamp-namesake', 'fan-namesake', 'barn.door']);
+  for (const [own] of pairs) expect(names.distinct(own)).toBe(own);
 });

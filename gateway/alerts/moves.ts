@@ -1,0 +1,35 @@
+import type { DeviceNames, Move } from '../edits/index.ts';
+import { type Alerts, type Observation, subjectOf } from './core/index.ts';
+import type { Mirror } from './mirror.ts';
+import type { EventRecord } from './records.ts';
+
+/** Puts a rule's alerts under their devices' present names. Also returns the observations that end those of replaced sensors. */
+export function movedAlerts(before: Alerts, names: DeviceNames): [Alerts, Observation[]] {
+  if (names.revision === 0) return [before, []];
+  const ended: Observation[] = [];
+  const end = (device: string, { atMs }: Move): unknown =>
+    ended.push({ device, level: 'gone', atMs: atMs + 1, detail: 'has a new sensor' });
+  const alerts = new Map(before);
+  for (const [key, alert] of before) {
+    const { device } = subjectOf(key);
+    const sinceMs = Math.max(alert.lastMs, alert.firedAtMs ?? 0);
+    const [move, onto] = [names.moveSince(device, sinceMs), names.moveOnto(device, sinceMs)];
+    if (move === undefined && onto?.kind === 'merge' && onto.untilMs === undefined) end(key, onto);
+    if (move === undefined || alert.phase === 'over') continue;
+    const movedKey = move.to + key.slice(device.length);
+    if ((alerts.get(movedKey)?.phase ?? 'over') !== 'over') continue;
+    alerts.set(movedKey, { ...alert, lastMs: move.atMs }).delete(key);
+    if (move.untilMs !== undefined) end(movedKey, move);
+  }
+  return [alerts, ended];
+}
+
+/** The alert history with the devices' present names. The stored events stay as they were sent. */
+export function movedEvents({ events }: Mirror, names: DeviceNames): EventRecord[] {
+  return Array.from(events.values(), ({ notification: sent, ...event }) => {
+    const devices = sent.devices.map((name) => names.moveSince(name, sent.atMs)?.to ?? name);
+    const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
+    const summary = sent.summary.replace(/^[\w.-]+/, (word) => (word === sent.device ? device : word));
+    return { ...event, notification: { ...sent, device, devices, summary } };
+  });
+}
