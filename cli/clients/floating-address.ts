@@ -1,9 +1,11 @@
-import { messageOf } from '../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 
 /** A failover leaves the address without a holder, or with two, for less than this. */
 const SETTLE_MS = 5_000;
+/** The node itself waits 5 s for an offline peer. */
+const LIST_TIMEOUT_MS = 15_000;
 
 /** Why devices cannot rely on the floating address; undefined if one node holds it, or the site has none. */
 export async function floatingFault(endpoints: Endpoints, clock: Clock): Promise<string | undefined> {
@@ -14,12 +16,17 @@ export async function floatingFault(endpoints: Endpoints, clock: Clock): Promise
   ]);
   try {
     for (const deadlineMs = clock.monotonicMs() + SETTLE_MS; ; await delay(clock, 1_000)) {
-      const { nodes, floatingAddress } = await askNodes(endpoints, '/v1/nodes', { schema: nodeListSchema });
+      const { nodes, floatingAddress } = await askNodes(endpoints, '/v1/nodes', {
+        schema: nodeListSchema,
+        timeoutMs: LIST_TIMEOUT_MS,
+      });
       const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).map(({ name }) => name);
       if (floatingAddress === undefined || holders.length === 1) return undefined;
       if (clock.monotonicMs() >= deadlineMs) return holderWarning(floatingAddress, holders);
     }
   } catch (error) {
+    // A remote user may have access to the gateways alone.
+    if (['NODE_UNREACHABLE', 'AUTH_FAILED', 'USAGE'].includes(codeOf(error))) return undefined;
     return `The holder of the floating address ${endpoints.floatingAddress} is unknown: ${messageOf(error)}`;
   }
 }
