@@ -16,7 +16,7 @@ import { progressFileOf } from './checkpoints.ts';
 export async function checkGatewayFormats(config: GatewayConfig): Promise<void> {
   const at = (name: string): string => join(config.dataDir, name);
   await checkJsonVersion(progressFileOf(config), PROGRESS_VERSIONS);
-  for (const name of ['accounts.json', 'clock.json', 'shards.json', 'taken-over.json'])
+  for (const name of ['accounts.json', 'clock.json', 'engine-progress.json', 'shards.json', 'taken-over.json'])
     await checkJsonVersion(at(name));
   await checkLogFormat(bufferDirectoryOf(config));
   await checkLogFormat(at('dead-letters'), unknownLetterFormat);

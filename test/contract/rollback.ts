@@ -20,6 +20,7 @@ export interface RestorableEngine {
   erase(site: string): Promise<void>;
 }
 
+const BOARD_KEY = 'lattice/boards/v1/boards/hall';
 const PATIENT = { timeoutMs: 60_000 };
 
 class Gateway {
@@ -87,6 +88,7 @@ export function rollbackContract(name: string, engineOf: () => RestorableEngine)
       await Promise.all(writers.map((each) => each.set('old')));
       const reader = await start('running', 'g2');
       await reader.set('old');
+      for (const { kv } of writers) await kv.put(BOARD_KEY, JSON.stringify({ name: 'Hall', links: [{ hash: 'ab' }] }));
       const restore = await engine.snapshot();
       const lost = await Promise.all(writers.map((each) => fill(each.kv, 200).then(() => each.set('new'))));
       const watches = [running, reader].map((each) => each.next(lost[0]!));
@@ -105,6 +107,7 @@ export function rollbackContract(name: string, engineOf: () => RestorableEngine)
       expect(await Promise.all(watches)).toEqual(['REVISION_COMPACTED', 'REVISION_COMPACTED']);
       for (const [at, gateway] of writers.entries()) {
         expect(await eventually(() => gateway.value())).toBe('old');
+        expect((await eventually(() => gateway.kv.get(BOARD_KEY)))?.value).toBe('{"name":"Hall","links":[]}');
         expect(damageProblems(gateway.dataDir)).toEqual([
           {
             code: 'COORDINATION_ROLLED_BACK',

@@ -4,6 +4,7 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { loadMirrored, recordDamage, writeMirrored } from '../../../core/files/index.ts';
 import { type Coordinator, openEtcdCoordinator, openZooKeeperCoordinator } from '../coordination/index.ts';
+import { revokeBoardLinks } from './board-links.ts';
 import type { ConsensusConfig, ExternalConsensusConfig } from './config.ts';
 import { ExternalConsensus } from './external-consensus.ts';
 import { seedEtcd, seedZooKeeper } from './external-seed.ts';
@@ -29,7 +30,9 @@ async function openGuarded(config: ExternalConsensusConfig, options: ConsensusOp
   // Progress that was saved for another engine, prefix or gateway name does not apply.
   const scope = `${config.driver} ${config.driver === 'etcd' ? config.prefix : config.path} ${name}`;
   const schema = progressSchema.extend({ scope: z.literal(scope) });
-  const saved = await loadMirrored(file, (bytes) => tryParseJson(bytes, schema), { log });
+  const saved = await loadMirrored(file, (bytes) => tryParseJson(bytes, schema), { log }).catch(
+    (error: unknown) => void log.warn({ file, reason: messageOf(error) }, 'failed to read the saved KV revision'),
+  );
   const engine = await openEngine(config, options);
   let saving = Promise.resolve();
   const detector = new RollbackDetector(engine, {
@@ -42,9 +45,11 @@ async function openGuarded(config: ExternalConsensusConfig, options: ConsensusOp
         .catch((error: unknown) => log.warn({ file, reason: messageOf(error) }, 'failed to save the KV revision'));
       return saving;
     },
-    onLoss(lost) {
+    async onLoss(description, floor) {
+      const lost = `${description} Any links to boards are revoked.`;
       log.error({ code: 'COORDINATION_ROLLED_BACK' }, lost);
-      return recordDamage(dataDir, { code: 'COORDINATION_ROLLED_BACK', file: '', lost });
+      await recordDamage(dataDir, { code: 'COORDINATION_ROLLED_BACK', file: '', lost });
+      await revokeBoardLinks(engine, floor);
     },
   });
   return guardEngine(engine, detector, options);

@@ -36,7 +36,8 @@ export interface RollbackOptions {
   saved: Progress | undefined;
   /** Never rejects. */
   save(progress: Progress): Promise<void>;
-  onLoss(description: string): Promise<void>;
+  /** Called before the revision is raised to `floor`, and again if the recovery fails. */
+  onLoss(description: string, floor: number): Promise<void>;
 }
 
 export class RollbackDetector {
@@ -114,7 +115,7 @@ export class RollbackDetector {
 
   async #recover({ floor, loss }: { floor: number; loss?: string }): Promise<void> {
     const engine = this.#engine;
-    if (loss !== undefined) await this.#options.onLoss(loss);
+    if (loss !== undefined) await this.#options.onLoss(loss, floor);
     const raise = async (): Promise<void> => {
       for (let revision = 0; revision < floor; ) ({ revision } = await engine.put(FLOOR_KEY, String(floor)));
     };
