@@ -2,22 +2,17 @@ import { dirname, resolve } from 'node:path';
 import querystring from 'node:querystring';
 import type { MqttClient } from 'mqtt';
 import { accountTopic, ownLogin } from '../auth/index.ts';
-import { connectBroker } from '../net/mqtt/index.ts';
+import { BrokerConnector, type BrokerConnectorOptions, type FailoverConnection } from '../net/mqtt/index.ts';
 import { meshTopic, parseMeshTopic } from '../protocol/index.ts';
-import type { Clock, Timer } from '../time/index.ts';
-import { brokerUrlFor, type TlsConfig } from '../tls/index.ts';
+import type { Clock } from '../time/index.ts';
 import { AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
 import { readRetained } from './retained.ts';
 
 const RETRY_MS = 500;
 const KEEPALIVE_S = 5;
-const CONNECT_TIMEOUT_MS = 5_000;
 
-export interface FollowerOptions extends AccountScope {
-  /** Broker URLs, tried in turn, and read again for each attempt. */
-  brokers: readonly string[];
-  tls?: TlsConfig | undefined;
+export interface FollowerOptions extends AccountScope, BrokerConnectorOptions {
   /** Holds the cache, which keeps revocations in force after a restart while no broker is reachable. */
   dataDir: string | undefined;
   clock: Clock;
@@ -45,8 +40,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     log?.warn({ dataDir }, 'the account cache is damaged; refusing logins until a broker answers');
   directory.isComplete &&= cache !== 'pending';
   const writer = dataDir === undefined ? undefined : new AccountCacheWriter(dataDir, messages, options);
-  let client: MqttClient | undefined;
-  let retry: Timer | undefined;
+  let connection: FailoverConnection | undefined;
   let isStopped = false;
 
   const apply = (topic: string, payload: Buffer): void => {
@@ -55,35 +49,22 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     if (directory.isComplete) writer?.save();
   };
 
-  const connect = (attempt: number): void => {
-    const { brokers } = options;
-    const url = brokers[attempt % brokers.length];
-    if (url === undefined) return;
-    const current = connectBroker(brokerUrlFor(options.tls, url), {
-      ...ownLogin(options, 'console', 'console'),
-      clientId: '',
-      reconnectPeriod: 0,
-      keepalive: KEEPALIVE_S,
-      connectTimeout: CONNECT_TIMEOUT_MS,
-    });
-    client = current;
+  const login = () => ({ ...ownLogin(options, 'console', 'console'), clientId: '', keepalive: KEEPALIVE_S });
+  const onClient = (client: MqttClient): void => {
     // Lock-outs that the broker does not send again were lifted while this process was disconnected, and are cleared below.
     const lifted = new Set([...directory.lockOuts.keys()].map((device) => meshTopic(site, device, 'access')));
-    const drop = (): void => void current.stream.destroy();
-    current.on('error', drop).on('message', (topic, payload) => {
+    const drop = (): void => void client.stream.destroy();
+    client.on('message', (topic, payload) => {
       lifted.delete(topic);
       apply(topic, payload);
     });
-    current.once('connect', () => {
-      readRetained(current, accountFilters(site)).then(() => {
+    client.once('connect', () => {
+      readRetained(client, accountFilters(site)).then(() => {
         for (const topic of lifted) apply(topic, Buffer.alloc(0));
         if (directory.isComplete || isStopped) return;
         directory.isComplete = true;
         writer?.save();
       }, drop);
-    });
-    current.once('close', () => {
-      if (!isStopped) retry = clock.setTimer(RETRY_MS, () => connect(attempt + 1));
     });
   };
 
@@ -91,12 +72,11 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     start() {
       if (directory.isComplete && cache === own) writer?.repair();
       else if (directory.isComplete) writer?.save();
-      connect(0);
+      connection = new BrokerConnector(options).keepConnected({ clock, retryMs: RETRY_MS, login, onClient });
     },
     async stop() {
       isStopped = true;
-      retry?.cancel();
-      client?.end(true);
+      connection?.release()?.end(true);
       await writer?.stop();
     },
   };
