@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import type {
   ConfState,
   Entry,
+  HardState,
   Message,
   MessageType,
   SnapshotMetadata,
@@ -18,6 +19,8 @@ export const entry: fc.Arbitrary<Entry> = fc.record({
   type: fc.constantFrom('EntryNormal', 'EntryConfChange', 'EntryConfChangeV2'),
   data: bytes,
 });
+
+export const hardState: fc.Arbitrary<HardState> = fc.record({ term: number, vote: number, commit: number });
 
 export const confState: fc.Arbitrary<ConfState> = fc.record({
   voters: ids,
