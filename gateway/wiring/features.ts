@@ -7,6 +7,7 @@ type With<Hook extends keyof Running> = Required<Pick<Running, Hook>>;
 
 /** The running features of a gateway, in the order of their start. */
 export class Features {
+  /** The decoder holds this array before the features start, so it is filled in place. */
   readonly stages: Stage[] = [];
   readonly #running = new Map<string, Running>();
   // Cached, since they are called for every batch or reading.
@@ -47,7 +48,10 @@ export class Features {
   /** Rejects until every feature has started, so that none misses the change. */
   async onDevice(change: DeviceChange): Promise<void> {
     if (!this.#isStarted) throw new LatticeError('UNREACHABLE', 'The gateway is still starting.');
-    for (const running of this.with('onDevice')) await running.onDevice(change);
+    const all = this.with('onDevice');
+    // A removal is not retried, so one feature's failure must not keep it from the others.
+    if (change.kind === 'remove') await Promise.all(all.map(async (running) => running.onDevice(change)));
+    else for (const running of all) await running.onDevice(change);
   }
 
   /** The steps of one phase of a shutdown, in reverse order of the start. */

@@ -1,5 +1,5 @@
 import mqtt from 'mqtt';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { addGauge } from '../../../core/net/http/index.ts';
 import { FEATURES } from '../../../gateway/features/index.ts';
@@ -59,4 +59,16 @@ it('reports a change of a device to all features, or fails so that it is retried
 
 it('gives each feature a name of its own', () => {
   expect(new Set(FEATURES.map(({ name }) => name)).size).toBe(FEATURES.length);
+});
+
+it('reports a removal to every feature, even if an earlier one fails', async () => {
+  const hooks = [vi.fn().mockRejectedValue(new Error('disk full')), vi.fn()];
+  const features = new Features();
+  await features.start(
+    hooks.map((onDevice, index) => ({ name: `feature-${index}`, start: () => ({ onDevice }) })),
+    {} as Site,
+  );
+  const removal = { kind: 'remove', site: 'home', device: 'lamp' } as const;
+  await expect(features.onDevice(removal)).rejects.toThrow('disk full');
+  expect(hooks[1]).toHaveBeenCalledWith(removal);
 });
