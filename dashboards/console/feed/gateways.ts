@@ -65,7 +65,8 @@ export class GatewayClient {
 
   /** Like `open`, but checks and returns the JSON response. Also rejects with the gateway's error. */
   async read<Op extends Operation>(op: Op, call?: Call<Op>): Promise<Output<Op, 'response'>> {
-    return op.response?.parse(await readResponse(await this.open(op, call))) as Output<Op, 'response'>;
+    const body = await readResponse(await this.open(op, call));
+    return (op.response ? op.response.parse(body) : body) as Output<Op, 'response'>;
   }
 
   #sendTo(http: string, { user, method, url, body, signal }: UserRequest): Promise<Response> {
