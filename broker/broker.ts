@@ -91,7 +91,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
   let listeners: Listeners | undefined;
   let stopping: Promise<void> | undefined;
 
-  // A part reaches those that are created after it through callbacks, which it must not call while it is being created.
+  // The parts depend on each other, so earlier ones get callbacks that refer to later ones. Constructors must not call them.
   const publishHealth = (): void => listeners && balancer.publishHealth();
   const journal = createJournal(context);
   const links = createLinks(context, {

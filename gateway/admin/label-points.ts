@@ -33,7 +33,7 @@ export async function writeLabelPoints(options: LabelPointsOptions, signal: Abor
     records = keys.records;
     changed.abort();
   };
-  // Points from an outdated copy would supersede the right ones.
+  // Waits for the current labels: points written from an outdated copy would be the newest, and so hide the correct ones.
   void follow(options, { prefix: LABELS_PREFIX }, signal, { unloaded: 'wait', saved: 'wait', current: onLabels });
   while (!signal.aborted) {
     try {

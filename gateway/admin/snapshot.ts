@@ -48,7 +48,7 @@ export const snapshotRecordSchema = z.discriminatedUnion('type', [
 ]);
 export type SnapshotRecord = z.infer<typeof snapshotRecordSchema>;
 
-/** A feature's share of a backup. It rejects before it yields a record, if it can, so that the failure sets the HTTP status. */
+/** Supplies a feature's records for a backup. Only a failure before the promise resolves can still set the HTTP status. */
 export type BackupSource = () => Promise<AsyncIterable<SnapshotRecord>>;
 
 export interface SnapshotSources {

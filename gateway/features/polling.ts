@@ -23,7 +23,7 @@ function start({ config, clock, log, cluster, broker, devices, decoding, feature
       clock,
       transport: cluster.agreement?.transport,
       accounts,
-      // A broker that refuses this gateway's session still carries commands to polled switches.
+      // Automations have their own connection, so they can command polled switches while the gateway's session is refused.
       isBrokerUp: () => broker.client.isUp || features.get(automations)?.effects?.isConnected === true,
       nameOf: devices.nameOf,
       latestOf: (account) => {

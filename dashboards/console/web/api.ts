@@ -49,7 +49,7 @@ export async function api<Result = unknown>(path: string, options: RequestOption
   return (text === '' ? undefined : JSON.parse(text)) as Result;
 }
 
-/** The console forwards only these. In the browser, an operation has only its method and path: see `bundleScript`. */
+/** An operation that the console forwards to a gateway. In the browser it has only its method and path: see `bundleScript`. */
 export type ConsoleOperation = Operation & { console: true };
 /** `gateway` is the id of the only gateway to ask. */
 export type ConsoleCall<Op extends Operation> = Omit<Call<Op>, 'at' | 'timeoutMs'> & { gateway?: string };

@@ -22,7 +22,7 @@ export interface Followed {
   isReload: boolean;
 }
 
-/** One handler per state. All are required, so that no user takes "not loaded" for "empty", or an old copy for the current one. */
+/** One handler per state. All are required, so that no caller takes "not loaded" for "empty", or an old copy for the current one. */
 export interface FollowHandlers {
   /** A read has failed, and nothing is known about the keys. */
   unloaded: ((error: unknown) => void) | 'wait';
