@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/time/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
 import type { LinkLimits } from './limits.ts';
 import type { Neighbour } from './neighbour.ts';
 import type { FederationPort, RetainedEntry } from './port.ts';
@@ -12,6 +12,8 @@ import {
   RetainedDigest,
 } from './retained/index.ts';
 import type { Frame } from './wire/index.ts';
+
+const PREFETCH_RETRY_MS = 500;
 
 export interface RetainedSyncOptions {
   port: FederationPort;
@@ -111,8 +113,13 @@ export class RetainedSync {
     switch (kind) {
       case 'digest': {
         if (prefetch?.hasSentKeys) {
-          delete comparison?.prefetch;
-          if ((await Promise.all(prefetch.merges)).every(Boolean)) this.prefetch?.onFetched(neighbour.peer);
+          if ((await Promise.all(prefetch.merges)).every(Boolean)) {
+            delete comparison?.prefetch;
+            return this.prefetch?.onFetched(neighbour.peer);
+          }
+          // With replication, the journal refuses writes until a peer holds its copy, which is just after the first link is up.
+          await delay(this.#options.clock, PREFETCH_RETRY_MS);
+          if (this.#comparisons.get(neighbour) === comparison) this.attach(neighbour);
           return;
         }
         await settled();
