@@ -45,7 +45,7 @@ export class EditFilter {
     const times = edits
       .map(({ eras, atMs }, at) => (eras === undefined && at > lastDeletion ? atMs : eras?.[era]?.[0]))
       .map((atMs) => (atMs === undefined || atMs > limitMs ? Number.NEGATIVE_INFINITY : atMs));
-    const lastMs = Math.max(...times);
+    const lastMs = latestOf(times);
     return (ms) => (ms > lastMs ? undefined : this.idBefore((_, at) => ms <= (times[at] as number)));
   }
 
@@ -107,12 +107,14 @@ export class EditFilter {
   }
 }
 
+const latestOf = (times: number[]): number => times.reduce((a, b) => Math.max(a, b), Number.NEGATIVE_INFINITY);
+
 function concerns(edit: Edit, device: string, tsMs: number): boolean {
   return edit.kind === 'delete' ? covers(edit, device, tsMs) : edit.from === device && tsMs <= edit.atMs;
 }
 
 function indexOf(edits: readonly Edit[]) {
-  const endMs = Math.max(...edits.map((edit) => (edit.kind === 'delete' ? edit.toMs : edit.atMs + 1)));
+  const endMs = latestOf(edits.map((edit) => (edit.kind === 'delete' ? edit.toMs : edit.atMs + 1)));
   return { edits, endMs, names: new Map<string, Map<string, string>>() };
 }
 

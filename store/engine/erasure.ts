@@ -216,6 +216,8 @@ function markLines(table: Table, request: EraseRequest): string[] {
     const had = table.fields.map(({ name }, column) => [name, row[column + 1]]).filter(([, value]) => value !== null);
     const isWhole = table.after[at]?.every((value, column) => column === 0 || value === null);
     const fields = Object.entries(deletedFields(Object.fromEntries(had) as Point['fields'], isWhole));
-    return fields.length === 0 ? [] : `${key} ${fields.map(([name, value]) => `${name}=${value}i`)} ${row[0]}`;
+    return fields.every(([, value]) => value === 0n)
+      ? []
+      : `${key} ${fields.map(([name, value]) => `${name}=${value}i`)} ${row[0]}`;
   });
 }

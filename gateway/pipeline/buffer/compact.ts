@@ -5,16 +5,18 @@ import { Column, FLAGS, NONE, type ReadingBatch, Shape } from '../../series/inde
 /*
  * A binary format for readings and gaps, half the size of JSON and faster. Numbers are varints; text is length-prefixed UTF-8.
  *
- *    reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   [shard]   [edit   device]   number of metrics   (name   value)…
- *             flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain, 64 shard, 128 receipt
+ *    reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   [shard]   number of metrics   (name   value)…
+ *             flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain, 64 shard
  *             name: its 1-based index in NAMES, or 0 and a text
  *             value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
  *    gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
+ *    reading  3   as 1, with its receipt (edit id, device) before the number of metrics
  *
  * The first byte distinguishes these from JSON records, which begin with a brace.
  */
 export const READING_MARK = 1;
 export const GAP_MARK = 2;
+export const RECEIPT_MARK = 3;
 
 /** Names that take one byte. Append only: stored records refer to them by index. */
 const NAMES = [
@@ -38,7 +40,6 @@ const PLACES = new Map(NAMES.map((name, at) => [name, at + 1]));
 const VALUE = { text: 0, false: 1, true: 2, double: 3, decimal: 4 } as const;
 const PLAIN = 32;
 const HAS_SHARD = 64;
-const HAS_RECEIPT = 128;
 const DECIMALS_MAX = 4;
 const POWERS = Array.from({ length: DECIMALS_MAX + 1 }, (_, decimals) => 10 ** decimals);
 /** Above this, a varint is no shorter than a double. */
@@ -76,8 +77,8 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   const hasShard = shard !== shape.device.shard;
   const has = (boot === NONE ? 0 : 1) + (seq === NONE ? 0 : 2) + (tieBreak === NONE ? 0 : 4);
   const receipt = batch.receipts?.get(index);
-  const marks = (batch.has(index, FLAGS.plain) ? PLAIN : 0) + (hasShard ? HAS_SHARD : 0) + (receipt ? HAS_RECEIPT : 0);
-  into.byte(READING_MARK);
+  const marks = (batch.has(index, FLAGS.plain) ? PLAIN : 0) + (hasShard ? HAS_SHARD : 0);
+  into.byte(receipt ? RECEIPT_MARK : READING_MARK);
   into.byte(has + 8 * (batch.timeQuality[index] as number) + marks);
   into.ascii(template[0] as string);
   if (boot !== NONE) into.text(batch.strings[boot] as string);
@@ -104,7 +105,7 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
 export function decodeReading(bytes: Buffer): StampedReading {
   const reader = new ByteReader(bytes, fault, 1);
   const flags = reader.byte();
-  const timeQuality = TIME_QUALITIES[(flags & ~(PLAIN | HAS_SHARD | HAS_RECEIPT)) >> 3];
+  const timeQuality = TIME_QUALITIES[(flags & ~(PLAIN | HAS_SHARD)) >> 3];
   if (timeQuality === undefined) throw fault('Unknown time quality.');
   const site = reader.text(TEXT_BYTES_MAX);
   const device = reader.text(TEXT_BYTES_MAX);
@@ -114,9 +115,7 @@ export function decodeReading(bytes: Buffer): StampedReading {
   const tieBreak = (flags & 4) === 0 ? undefined : reader.varint();
   const shard = (flags & HAS_SHARD) === 0 ? undefined : reader.byte();
   const receipt =
-    (flags & HAS_RECEIPT) === 0
-      ? undefined
-      : { after: reader.text(TEXT_BYTES_MAX), device: reader.text(TEXT_BYTES_MAX) };
+    bytes[0] === READING_MARK ? undefined : { after: reader.text(TEXT_BYTES_MAX), device: reader.text(TEXT_BYTES_MAX) };
   const metrics: StampedReading['metrics'] = {};
   for (let left = reader.varint(); left > 0; left--) {
     const place = reader.varint();

@@ -14,7 +14,15 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { RecordRun } from '../../../core/wal/index.ts';
 import { DeviceRow, ReadingBatch } from '../../series/index.ts';
-import { decodeGap, decodeReading, encodeGap, GAP_MARK, READING_MARK, writeReadingAt } from './compact.ts';
+import {
+  decodeGap,
+  decodeReading,
+  encodeGap,
+  GAP_MARK,
+  READING_MARK,
+  RECEIPT_MARK,
+  writeReadingAt,
+} from './compact.ts';
 
 /** A record that stays on disk until the store has it. */
 export type BufferRecord =
@@ -86,13 +94,14 @@ export function recordText(record: Readable): string {
 
 /** Names the record's format if this version does not know it. A malformed record of a known kind decodes as `unreadable`. */
 export function unknownRecordFormat(record: Buffer): string | undefined {
-  if (record[0] === READING_MARK || record[0] === GAP_MARK) return undefined;
+  if (record[0] === READING_MARK || record[0] === GAP_MARK || record[0] === RECEIPT_MARK) return undefined;
   return unknownJsonKind(record, ['r', 'g', 'h', 'l']);
 }
 
 export function decodeRecord(bytes: Uint8Array): BufferRecord {
   try {
-    if (bytes[0] === READING_MARK) return { type: 'reading', reading: decodeReading(asBuffer(bytes)) };
+    if (bytes[0] === READING_MARK || bytes[0] === RECEIPT_MARK)
+      return { type: 'reading', reading: decodeReading(asBuffer(bytes)) };
     if (bytes[0] === GAP_MARK) return { type: 'gap', ...decodeGap(asBuffer(bytes)) };
   } catch {
     return { type: 'unreadable', bytes };

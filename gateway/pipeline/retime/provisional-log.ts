@@ -14,6 +14,8 @@ import { type Entry, readEntries } from './entries.ts';
  *   entries   1, the era's key, the number of readings among the entries, then the entries (entries.ts)
  */
 const ENTRIES_MARK = 1;
+/** Replaces ENTRIES_MARK if a reading has a receipt, so that 0.3.0 refuses the log instead of skipping that reading. */
+const RECEIPTS_MARK = 2;
 const KEY_BYTES_MAX = 256;
 const SEGMENT_BYTES = 1_024 * 1_024;
 const READ_BYTES = 256 * 1_024;
@@ -73,7 +75,13 @@ export class ProvisionalLog {
   }
 
   /** Resolves once the entries are durable, or counted as omitted. Never rejects. */
-  async add(origin: string, era: ClockEra, entries: Uint8Array, readings: number): Promise<HeldEra> {
+  async add(
+    origin: string,
+    era: ClockEra,
+    entries: Uint8Array,
+    readings: number,
+    hasReceipts = false,
+  ): Promise<HeldEra> {
     const key = eraKey(era);
     const isNew = !this.eras.has(key);
     const held = this.eras.get(key) ?? heldEra({ era, origin, from: 0, omitted: 0, settled: { steps: 0, below: 0 } });
@@ -83,7 +91,7 @@ export class ProvisionalLog {
       if (isNew) await this.#begin(held, log);
       if (entries.length > 0 && log.bytes < this.#options.bytesMax) {
         const writer = new ByteWriter(entries.length + KEY_BYTES_MAX);
-        writer.byte(ENTRIES_MARK);
+        writer.byte(hasReceipts ? RECEIPTS_MARK : ENTRIES_MARK);
         writer.text(key);
         writer.varint(readings);
         writer.bytes(entries);
@@ -186,7 +194,7 @@ export class ProvisionalLog {
 
 /** Describes a log record's format if this version of Lattice does not support it; otherwise returns undefined. */
 export function unknownProvisionalFormat(record: Buffer): string | undefined {
-  return record[0] === ENTRIES_MARK ? undefined : unknownJsonKind(record, ['era']);
+  return record[0] === ENTRIES_MARK || record[0] === RECEIPTS_MARK ? undefined : unknownJsonKind(record, ['era']);
 }
 
 function heldEra(state: State): HeldEra {
@@ -200,7 +208,7 @@ function noteEntries(held: HeldEra, position: number, readings: number, bytes: n
 }
 
 function entriesRecord(payload: Uint8Array): { key: string; readings: number; entries: Buffer } | undefined {
-  if (payload[0] !== ENTRIES_MARK) return undefined;
+  if (payload[0] !== ENTRIES_MARK && payload[0] !== RECEIPTS_MARK) return undefined;
   const bytes = asBuffer(payload);
   const reader = new ByteReader(bytes, RangeError, 1);
   return { key: reader.text(KEY_BYTES_MAX), readings: reader.varint(), entries: bytes.subarray(reader.at) };
