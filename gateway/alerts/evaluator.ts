@@ -20,7 +20,7 @@ import {
   writtenWhen,
 } from './core/index.ts';
 import type { Mirror, RuleState } from './mirror.ts';
-import { movedAlerts } from './moves.ts';
+import { movedAlerts, past } from './moves.ts';
 import {
   type EventRecord,
   eventKey,
@@ -113,10 +113,11 @@ export class Evaluator {
     if (rule === undefined) return consumed;
     const nowMs = this.#options.nowMs();
     const stored = mirror.alertsOf(rule);
-    const [before, ended] = isAboutDevices(rule.condition) ? movedAlerts(stored, names) : [stored, []];
+    const [before, ended] = isAboutDevices(rule.condition) ? movedAlerts(stored, names, nowMs) : [stored, []];
     const reported = entries.flatMap(([, entry]) => (entry.ruleId === rule.id ? entry.observations : []));
     const derived = site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled);
-    const isMoving = (key: string): boolean => names.moveOnto(subjectOf(key).device, nowMs - MOVE_MS) !== undefined;
+    const isMoving = (key: string): boolean =>
+      past(names.moveOnto(subjectOf(key).device, nowMs - MOVE_MS), nowMs) !== undefined;
     const mine = derived.filter(({ device, level }) => isMine(rule, device) && !(level === 'gone' && isMoving(device)));
     const observations = [...ended, ...reported, ...mine];
     const observed = new Set(observations.map(({ device }) => device));

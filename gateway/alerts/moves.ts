@@ -3,8 +3,12 @@ import { type Alerts, type Observation, subjectOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
+/** Ignores a move that a wrong clock has dated in the future, since it would apply to every new alert until then. */
+export const past = (move: Move | undefined, nowMs: number): Move | undefined =>
+  move && move.atMs <= nowMs + 1_000 ? move : undefined;
+
 /** Puts a rule's alerts under their devices' present names. Also returns the observations that end those of replaced sensors. */
-export function movedAlerts(before: Alerts, names: DeviceNames): [Alerts, Observation[]] {
+export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): [Alerts, Observation[]] {
   if (names.revision === 0) return [before, []];
   const ended: Observation[] = [];
   const end = (device: string, { atMs }: Move): unknown =>
@@ -13,7 +17,9 @@ export function movedAlerts(before: Alerts, names: DeviceNames): [Alerts, Observ
   for (const [key, alert] of before) {
     const { device } = subjectOf(key);
     const sinceMs = Math.max(alert.lastMs, alert.firedAtMs ?? 0);
-    const [move, onto] = [names.moveSince(device, sinceMs), names.moveOnto(device, sinceMs)];
+    const [move, onto] = [names.moveSince(device, sinceMs), names.moveOnto(device, sinceMs)].map((each) =>
+      past(each, nowMs),
+    );
     if (move === undefined && onto?.kind === 'merge' && onto.untilMs === undefined) end(key, onto);
     if (move === undefined || alert.phase === 'over') continue;
     const movedKey = move.to + key.slice(device.length);

@@ -55,8 +55,16 @@ export class DeviceNames {
   distinct(name: string): string {
     this.#refresh();
     if (this.#names.size === 0 || this.#names.has(name)) return name;
-    const [holder, other] = [this.#present.get(name) ?? name, `${name.slice(0, 55)}-namesake`];
-    return hubOf(holder) !== hubOf(name) || this.#names.has(other) ? other : name;
+    const other = `${name.slice(0, 55)}-namesake`;
+    // Moves of 0.3.0 have no `eras`. That release shared the history, which a site may rely on to continue an import.
+    const isApart = this.isBorrowed(name) && this.moveOnto(name, -1)?.eras !== undefined;
+    return isApart || this.#names.has(other) ? other : name;
+  }
+
+  /** Whether a device of another hub, or of none, was renamed to this name. */
+  isBorrowed(name: string): boolean {
+    const own = this.ownName(name);
+    return own !== name && hubOf(own) !== hubOf(name);
   }
 
   /** The name in the topics and the login of the device that is shown as `name`. */

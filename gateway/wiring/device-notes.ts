@@ -84,7 +84,9 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       { shard, receivedMs },
     ) => {
       if (input ?? ownName) registry.noteInput(site, device, input, shard);
-      if (input !== undefined) devices.state?.noteInput(site, device, input, address);
+      // A device that shares the name of a renamed one must not get its commands.
+      if (input !== undefined && (ownName || !devices.names?.isBorrowed(device)))
+        devices.state?.noteInput(site, device, input, address);
       // Under 0.3.0, a hub's device may have left its command topic under the name that this one was given.
       else if (ownName && device.includes('.') && !ownName.includes('.')) devices.state?.clearInput(site, device);
       if (meta ?? label) describe(site, device, { name: label ?? device }, meta);

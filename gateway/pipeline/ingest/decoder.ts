@@ -396,7 +396,8 @@ export class Decoder {
     const newestMs = updates.length > 1 ? new Map<string, number>() : undefined;
     let arrival = message;
     for (const update of updates) {
-      if (update.input !== undefined) update.device = this.#options.names?.distinct(update.device) ?? update.device;
+      if (update.input !== undefined && update.site === this.#decoding.site)
+        update.device = this.#options.names?.distinct(update.device) ?? update.device;
       const tsMs = update.reading?.tsMs ?? message.receivedMs;
       const isOlder = tsMs < (newestMs?.get(update.device) ?? 0);
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);

@@ -495,6 +495,13 @@ it('edits a rule, keeping the other settings and the destinations', async () => 
 });
 
 describe('after an edit', () => {
+  it('that a wrong clock dated in the future, a new alert keeps firing', async () => {
+    await site.add({ when: FROST });
+    site.edits = [{ kind: 'merge', from: 'next', to: 'barn', names: [], atMs: site.clock.wallMs() + 1e7 } as never];
+    await report({ [A]: -5 }, 9 * S);
+    expect(site.states).toEqual(['firing']);
+  });
+
   it.each([
     { from: 'barn', to: 'next', untilMs: 1 },
     { from: 'next', to: 'barn' },

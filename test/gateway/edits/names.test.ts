@@ -29,7 +29,9 @@ it("keeps a hub's device apart from a device of another hub that was given its n
     ['barn.fan', 'fan'],
     ['barn.0x1', 'barn.door'],
   ];
-  const names = new DeviceNames({ edits: pairs.map((pair, at) => move(at, ...pair, pair)) });
+  const released = pairs.map((pair, at) => move(at, ...pair, pair));
+  expect(new DeviceNames({ edits: released }).distinct('barn.lamp')).toBe('barn.lamp');
+  const names = new DeviceNames({ edits: released.map((each) => ({ ...each, eras: {} as never })) });
   expect(pairs.map(([, name]) => names.distinct(name))).toEqual(['barn.lamp-namesake', 'fan-namesake', 'barn.door']);
   for (const [own] of pairs) expect(names.distinct(own)).toBe(own);
 });
