@@ -43,6 +43,8 @@ interface Comparison {
  */
 export interface Prefetch {
   includes: (topic: string) => boolean;
+  /** False if this broker has never had these messages. It then ignores comparisons, so that no neighbour prefetches from it. */
+  hasCopy?: boolean;
   onFetched: (peer: string) => void;
   signal: AbortSignal;
 }
@@ -112,6 +114,7 @@ export class RetainedSync {
     const prefetch = kind === 'digest' && isBeginning(body) ? undefined : comparison?.prefetch;
     switch (kind) {
       case 'digest': {
+        if (isBeginning(body) && this.prefetch?.hasCopy === false && !this.prefetch.signal.aborted) return;
         if (prefetch?.hasSentKeys) {
           if ((await Promise.all(prefetch.merges)).every(Boolean)) {
             delete comparison?.prefetch;

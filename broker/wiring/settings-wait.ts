@@ -1,3 +1,5 @@
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { accountFilters } from '../../core/accounts/index.ts';
 import { filterMatches } from '../../core/protocol/index.ts';
 import { delay } from '../../core/time/index.ts';
@@ -19,16 +21,19 @@ export function afterSettings(
   listen: () => Promise<void>,
 ): () => Promise<void> {
   const { config, site, store, clock, log, stopped, sitePeers } = context;
-  if (sitePeers === undefined || config.links.peers.length === 0) return listen;
+  if (sitePeers === undefined) return listen;
   const filters = [...accountFilters(site), `lattice/v1/${site}/inputs/+`];
   const [fetched, done] = [new Set<string>(), new AbortController()];
+  // The file outlasts a restart, after which the journal is no longer new.
+  const mark = join(config.dataDir, 'awaiting-settings');
+  if (sitePeers.hasJoined && store.isJournalNew) writeFileSync(mark, '', { mode: 0o600, flush: true });
+  const hasCopy = !existsSync(mark);
   federation.prefetchRetained?.({
+    hasCopy,
     includes: (topic) => filters.some((filter) => filterMatches(filter, topic)),
     onFetched: (peer) => fetched.add(peer),
     signal: done.signal,
   });
-  const hasCopy =
-    !sitePeers.hasJoined || [...store.state.retained.entries()].some(({ stampBroker }) => stampBroker !== config.id);
   const until = async (isReached: () => boolean, maxMs: number): Promise<boolean> => {
     const endMs = clock.monotonicMs() + maxMs;
     while (!isReached() && !stopped.aborted && clock.monotonicMs() < endMs) await delay(clock, POLL_MS, stopped);
@@ -40,7 +45,9 @@ export function afterSettings(
     while (!(await until(isLoaded, RETRY_MS)))
       for (const peer of federation.reachable()) federation.reconnect?.(peer, 'it has not sent the settings');
     done.abort();
-    if (!stopped.aborted) await listen();
+    if (stopped.aborted) return;
+    rmSync(mark, { force: true });
+    await listen();
   };
   return async () => {
     await until(() => isLoaded() && sitePeers.online.every((peer) => fetched.has(peer)), WAIT_MS);
