@@ -5,6 +5,8 @@ import type { SharedState } from '../cluster/crdt/index.ts';
 const POLL_MS = 50;
 /** How long a gateway with saved settings waits for peers that are unreachable, and for the changes of those that are connected. */
 const WAIT_MS = { unreachable: 5_000, connected: 60_000 };
+/** A tick that is `minMs` late shows that the process was frozen. It then takes `settleMs` to notice which connections have closed. */
+const STALL = { tickMs: 1_000, minMs: 5_000, settleMs: 1_000 };
 
 export interface SettingsGateOptions {
   shared: Pick<SharedState, 'hasSiteState' | 'adoptAsSiteState' | 'progress'>;
@@ -27,6 +29,8 @@ export class SettingsGate {
   hasCopy: boolean;
   readonly #options: SettingsGateOptions;
   readonly #startedMs: number;
+  #tickedMs = Number.POSITIVE_INFINITY;
+  #resumedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: SettingsGateOptions) {
     this.#options = options;
@@ -39,12 +43,35 @@ export class SettingsGate {
     while (!signal.aborted && !this.#check()) await delay(this.#options.clock, POLL_MS, signal);
     this.isOpen = !signal.aborted;
     this.hasCopy ||= this.isOpen;
+    if (!this.#options.isAlone) void this.#watchStalls(signal);
+  }
+
+  /**
+   * Whether to read a broker's feed now. After a partition or a stall, the broker may be back before the gateways that have the
+   * missed changes. `unreachableMs` is the monotonic time at which the broker last failed to respond.
+   */
+  mayFetch(unreachableMs: number): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (!this.isOpen || nowMs - this.#tickedMs > STALL.minMs || nowMs - this.#resumedMs < STALL.settleMs) return false;
+    if (nowMs - Math.max(unreachableMs, this.#resumedMs) >= WAIT_MS.unreachable) return true;
+    const { peers = 0, reachable } = this.#options.shared.progress;
+    return 2 * reachable >= peers;
+  }
+
+  async #watchStalls(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    while (!signal.aborted) {
+      this.#tickedMs = clock.monotonicMs();
+      await delay(clock, STALL.tickMs, signal, 'coarse');
+      if (clock.monotonicMs() - this.#tickedMs > STALL.minMs) this.#resumedMs = clock.monotonicMs();
+    }
   }
 
   /** The short wait of an ordinary restart is not a problem. */
   problems(): NonNullable<GatewayStatus['problems']> {
     if (this.isOpen || (this.hasCopy && this.#waitedMs < 2 * WAIT_MS.unreachable)) return [];
-    const reason = "Waiting for the site's settings from the other nodes. Readings wait in the brokers' journals.";
+    const reason =
+      "Waiting for the site's settings from the other nodes; start or remove them. Readings wait in the brokers' journals.";
     return [{ code: 'SETTINGS_NOT_LOADED', reason }];
   }
 
@@ -59,6 +86,8 @@ export class SettingsGate {
     const isSynced = isUpToDate && (hasAll || this.#waitedMs >= WAIT_MS.unreachable);
     // If none of these gateways has any state, the site is new.
     if (isSynced && (hasAll || (mayBootstrap && 2 * reachable >= peers))) shared.adoptAsSiteState();
-    return shared.hasSiteState && (peers === 0 || hasShardMap()) && (isSynced || this.#waitedMs >= WAIT_MS.connected);
+    // A gateway that has saved settings but has lost its map assigns the shards by hashing, so that it works without a quorum.
+    const hasShards = peers === 0 || hasShardMap() || (this.hasCopy && this.#waitedMs >= WAIT_MS.unreachable);
+    return shared.hasSiteState && hasShards && (isSynced || this.#waitedMs >= WAIT_MS.connected);
   }
 }

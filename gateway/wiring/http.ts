@@ -1,4 +1,5 @@
 import type { FastifyInstance } from 'fastify';
+import { LatticeError } from '../../core/errors/index.ts';
 import { tlsUrl } from '../../core/net/index.ts';
 import { listenError } from '../../core/process/index.ts';
 import { secureApp } from '../../core/tls/index.ts';
@@ -7,6 +8,9 @@ import { withMembership } from '../cluster/membership/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
 import type { Site } from './site.ts';
 import { faultsOf, wholeStatus } from './status.ts';
+
+/** The routes that would present, edit or back up an empty state as if it were the site's. */
+const NEEDS_STATE = /^\/(devices|device-metrics|data|query|v1\/admin\/snapshot)/;
 
 /** Serves the HTTP API: the gateway's own routes and those of its features. */
 export async function listen(site: Site): Promise<{ app: FastifyInstance; url: string }> {
@@ -44,6 +48,10 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     shards: site.shards?.service,
     delivery: readings.delivery,
     jobs: cluster.leaderTasks,
+  });
+  app.addHook('preHandler', async ({ routeOptions }) => {
+    if (site.shards?.settings.hasCopy === false && NEEDS_STATE.test(routeOptions.url ?? ''))
+      throw new LatticeError('SETTINGS_NOT_LOADED', `${id} is waiting for the site's settings.`);
   });
   const sources = features.with('backup').map((each) => () => each.backup());
   adminRoutes(app, { ...admin, shared, sources, backups: cluster.leaderTasks?.backups });

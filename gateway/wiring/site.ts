@@ -194,7 +194,7 @@ export class Site {
     this.broker.client.start();
     this.readings.start();
     const loaded = this.shards?.start();
-    this.readings.feed.start(() => this.shards?.settings.isOpen !== false);
+    this.readings.feed.start((unreachableMs) => this.shards?.settings.mayFetch(unreachableMs) !== false);
     // A new gateway normally has its settings within this time, and `status` then succeeds as soon as it is ready.
     if (loaded && !this.shards?.settings.hasCopy) await waitAtMost(this.clock, SETTINGS_WAIT_MS, loaded);
   }

@@ -3,7 +3,6 @@ import { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from '../../../co
 import type { FeedMessages } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts';
-import { METRIC_COLLECTION } from '../../metrics/index.ts';
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
 
 const COLLECTION = 'input';
@@ -28,7 +27,6 @@ export class SharedStore implements DeclarationStore {
   readonly #clock: Pick<Clock, 'wallMs'>;
   #opened: SharedState | undefined;
   #isUnsaved = false;
-  #hasCaughtUp = false;
   /**
    * Ascending buffer positions that broker cursors must not pass until other gateways have the device declarations (units,
    * discovery data) made after them.
@@ -89,18 +87,9 @@ export class SharedStore implements DeclarationStore {
     this.#isUnsaved = true;
   }
 
-  /**
-   * Returns a promise if decoding must wait for device declarations (units, discovery data) or metric settings that this
-   * gateway missed while it was down. Lattice's own topics need only the settings, so they wait just once on a site without any.
-   */
+  /** Returns a promise if decoding must wait for declarations, names or metric settings that a reconnected peer may have. */
   ready(messages: FeedMessages): Promise<void> | undefined {
-    if (this.#opened?.isCatchingUp !== true) return undefined;
-    const [setting] = this.#opened.state.docs(METRIC_COLLECTION);
-    if (this.#hasCaughtUp && setting === undefined && [...messages].every(({ topic }) => topic.startsWith('mesh/')))
-      return undefined;
-    return this.#opened.caughtUp().then(() => {
-      this.#hasCaughtUp = true;
-    });
+    return messages.length > 0 && this.#opened?.isCatchingUp ? this.#opened.caughtUp() : undefined;
   }
 
   /**

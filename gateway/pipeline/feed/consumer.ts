@@ -46,8 +46,8 @@ export class FeedConsumer {
     setMaxListeners(0, this.#stopped.signal);
   }
 
-  /** Nothing is fetched until `hasSettings` returns true. */
-  start(hasSettings?: () => boolean): void {
+  /** Nothing is fetched while `hasSettings` returns false. */
+  start(hasSettings?: OriginReaderOptions['hasSettings']): void {
     this.#hasSettings = hasSettings;
     const { clock, client, delivery, removed = [] } = this.#options;
     for (const journal of removed.flatMap((broker) => delivery.journals.current(broker) ?? [])) {

@@ -34,8 +34,8 @@ export interface OriginReaderOptions {
   /** A message on one of these shards ends the pause between fetches. */
   urgentShards?: () => number[] | undefined;
   owns: (shard: number) => boolean;
-  /** Nothing is fetched while this is false. Default: always true. */
-  hasSettings?: (() => boolean) | undefined;
+  /** Nothing is fetched while this is false. It gets the monotonic time at which the broker last failed to respond. */
+  hasSettings?: ((unreachableMs: number) => boolean) | undefined;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
   /** Called with the number of messages that were waiting in shards taken over from another gateway. */
@@ -63,6 +63,7 @@ export class OriginReader {
   #rules = { version: '', history: new RuleHistory() };
   #interrupted = new AbortController();
   #timeoutMs = TIMEOUT_MS.min;
+  #unreachableMs = Number.NEGATIVE_INFINITY;
   #retryMs = RETRY_MS.min;
 
   constructor(origin: string, options: OriginReaderOptions) {
@@ -87,8 +88,7 @@ export class OriginReader {
       const { signal } = this.#interrupted;
       try {
         const journal = await this.refresh(signal);
-        if (journal !== undefined && this.#options.hasSettings?.() !== false)
-          await this.#follow(journal, signal, stopped);
+        if (journal !== undefined && this.#hasSettings()) await this.#follow(journal, signal, stopped);
       } catch (error) {
         const why = { origin: this.#origin, code: codeOf(error), reason: messageOf(error) };
         if (!stopped.aborted) log.error(why, 'failed to ingest a batch; retrying');
@@ -96,6 +96,10 @@ export class OriginReader {
       await delay(clock, this.#retryMs, signal);
       this.#retryMs = Math.min(RETRY_MS.max, 2 * this.#retryMs);
     }
+  }
+
+  #hasSettings(): boolean {
+    return this.#options.hasSettings?.(this.#unreachableMs) !== false;
   }
 
   protected isNeeded(): boolean {
@@ -116,6 +120,7 @@ export class OriginReader {
     // Retries if another response from the broker has replaced our record of its journal during the request.
     if (delivery.journals.current(this.#origin) !== before) return this.refresh(signal);
     if (state.type !== 'state') {
+      this.#unreachableMs = clock.monotonicMs();
       if (before !== undefined) before.state = 'unreachable';
       return undefined;
     }
@@ -181,7 +186,7 @@ export class OriginReader {
       const batch = await this.fetch(request, waitMs + this.#timeoutMs, signal);
       if (isAtEnd) journal.polledMs = clock.wallMs();
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
-      if (batch.type !== 'batch' || signal.aborted) return;
+      if (batch.type !== 'batch' || signal.aborted || !this.#hasSettings()) return;
       // Rechecks the cursors before declaring a loss, since the broker also trims what another gateway has committed.
       if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
       // While a broker comes or goes, the readers of its journal and of its copy may have fetched the same messages.

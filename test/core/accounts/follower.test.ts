@@ -1,8 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { followAccounts } from '../../../core/accounts/index.ts';
+import { followAccounts, markAccountsPending } from '../../../core/accounts/index.ts';
 import { AccountDirectory, Authenticator, accountTopic } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { removeDevice } from '../../broker/support/accounts.ts';
@@ -105,6 +105,20 @@ it("starts from another part's cache if its own is missing", async () => {
   await expect.poll(gateway.isRevoked).toBe(true);
   await gateway.stop();
   expect(open('store').isRevoked()).toBe(true);
+});
+
+it('is incomplete on a node that has joined, until a broker has sent the accounts', async () => {
+  const [meshDir, { port }] = [await newFolder(), await startBroker()];
+  writeFileSync(join(meshDir, 'secrets.json'), '{}');
+  mkdirSync(join(meshDir, 'node'));
+  await markAccountsPending(join(meshDir, 'node'));
+  const directory = new AccountDirectory([]);
+  const place = { brokers: [`mqtt://127.0.0.1:${port}`], dataDir: join(meshDir, 'store') };
+  const follower = followAccounts({ site: 'home', siteKey: SITE_KEY, directory, ...place, clock: systemClock });
+  onTestFinished(follower.stop);
+  expect(directory.isComplete).toBe(false);
+  follower.start();
+  await expect.poll(() => directory.isComplete).toBe(true);
 });
 
 it('hides account records from operators', async () => {

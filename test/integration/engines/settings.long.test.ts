@@ -147,6 +147,7 @@ describe('settings on Raft', () => {
     rmSync(join(site.second.dataDir, 'gateway-2', 'state'), { recursive: true });
     await site.startSecond();
     expect(await command(site.second, 'status', 1)).toContain("Waiting for the site's settings");
+    expect(await site.get(site.second, 2, '/devices')).toContain('SETTINGS_NOT_LOADED');
     await site.first.up();
     await site.expectStored();
     await site.expectAlertAndSwitch();

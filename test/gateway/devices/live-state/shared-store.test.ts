@@ -73,9 +73,7 @@ test('lets a gateway that connects decode once it has what its peer has', async 
   expect(newcomer.get('s', 'unit')).toBe('kPa');
 
   b.setPeers(['a', 'c'], ['a', 'c']);
-  expect(newcomer.ready(batchOn('mesh/v1/home/d/state'))).toBeUndefined();
-  expect(newcomer.ready(batchOn('zigbee2mqtt/d'))).toBeDefined();
-  b.write({ collection: 'metric', key: 'home/d', leaf: '=offset.level' }, [[0, 1]]);
+  // The new peer may have the site's first metric setting, or a rename.
   expect(newcomer.ready(batchOn('mesh/v1/home/d/state'))).toBeDefined();
 });
 
