@@ -1,3 +1,4 @@
+import { z } from 'zod';
 import { printWarning } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -27,25 +28,39 @@ import { listedEdits } from '../../clients/device-names.ts';
 /** A reading in line protocol: its device, and its timestamp in ns. */
 const READING = /^reading,(?:\S*?,)?device=([^\s,]+)[, ].* (-?\d+)$/gm;
 
-/** Undefined if no gateway responds, as one of 0.3.0 does not. */
+const moveSchema = z.object({
+  firstMs: z.number().default(0),
+  names: z.array(z.tuple([z.string(), z.string()])).default([]),
+});
+
+/** The site's edits, oldest first. Undefined if no gateway responds; gateways of 0.3.0 lack the route. */
 async function editLog(endpoints: Endpoints) {
   const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.log, { at }));
   const log = await Promise.any(requests).catch(() => undefined);
-  return log?.map((entry) => ({ ...entry, edit: pointEditSchema.parse(entry.edit) }));
+  return log?.map((entry) => ({ ...entry, ...moveSchema.parse(entry.edit), edit: pointEditSchema.parse(entry.edit) }));
 }
 
 /**
  * Returns a function that applies the site's edits to a point from another store. The point's timestamp stands in for its arrival
  * time. `isFormer`: that store is the site's former embedded one, which has had the edits that finished in its time.
+ * `newestMs`: the time of the site's newest reading in that store, which is assumed to have had the renames before it.
  */
-export async function copyEditor(endpoints: Endpoints, isFormer = false) {
+export async function copyEditor(endpoints: Endpoints, isFormer = false, newestMs = 0) {
   const log = await editLog(endpoints);
   if (log === undefined) printWarning('no gateway listed the deletions and renames, so they are not applied');
   const due = (log ?? []).filter(({ isDone, driver = 'embedded' }) => !(isFormer && isDone && driver === 'embedded'));
   return (point: Point, policy: string): Point[] => {
     if (point.measurement !== MEASUREMENTS.reading || point.tags['site'] !== endpoints.site) return [point];
-    const later = due.flatMap(({ edit }) => (edit.kind === 'delete' || msOf(point) <= edit.atMs ? edit : []));
     const level = ROLLUP_LEVELS.find((each) => each === policy);
+    const endMs = msOf(point) + (level ? ROLLUP_BUCKET_MS[level] : 1);
+    // If a rename has brought the point to its name, the earlier edits of that name were about another device.
+    const moved = due.findLastIndex(
+      ({ edit, firstMs }) =>
+        edit.kind !== 'delete' && edit.to === point.tags['device'] && edit.atMs < newestMs && firstMs < endMs,
+    );
+    const later = due
+      .slice(moved + 1)
+      .flatMap(({ edit }) => (edit.kind === 'delete' || msOf(point) <= edit.atMs ? edit : []));
     const left = applyEdits(point, level ? later.map((one) => ofRollup(one, point, ROLLUP_BUCKET_MS[level])) : later);
     // Only the former store's readings were counted as stored, and so must be counted as deleted.
     return left.measurement === point.measurement || (isFormer && !level) ? [left] : [];
@@ -68,14 +83,27 @@ function ofRollup(edit: PointEdit, { fields }: Point, bucketMs: number): PointEd
 export async function importEditor(endpoints: Endpoints) {
   const { edits = [], renamed = [] } = (await listedEdits(endpoints)) ?? {};
   const pending = edits.filter(({ state, deletes }) => state !== 'done' && deletes);
-  const unfinished = pending[0] && (await editLog(endpoints))?.flatMap(({ edit, isDone }) => (isDone ? [] : edit));
+  const log = (pending[0] ?? renamed[0]) && (await editLog(endpoints));
+  const unfinished = pending[0] && log?.flatMap(({ edit, isDone }) => (isDone ? [] : edit));
   const names = new Map(renamed);
   for (const [, present] of renamed) names.delete(present);
-  const rename = (tag: string, _at: number, key: string): string =>
-    `${key},`.includes(`,site=${endpoints.site},`) ? (names.get(tag) ?? tag) : tag;
+  const warned = new Set<string>();
+  const rename = (line: string, own: string): string => {
+    if (!names.has(own) || /,site=([^\s,]+)/.exec(line)?.[1] !== endpoints.site) return line;
+    // A reading goes where the device's history of that time went. After a merge, that is not the device's present name.
+    const atMs = Number(/ (-?\d+)$/.exec(line)?.[1] ?? Number.POSITIVE_INFINITY) / 1e6;
+    let name = log ? own : names.get(own);
+    for (const { edit, names: given } of log ?? []) {
+      if (atMs > edit.atMs) name = given.find(([each]) => each === own)?.[1] ?? name;
+      else if (edit.kind !== 'delete' && edit.from === name) name = edit.to;
+    }
+    const warning = `${own} was renamed or replaced, so its readings are stored under ${name}`;
+    if (!warned.has(warning)) printWarning(warning);
+    warned.add(warning);
+    return line.replace(`,device=${own}`, `,device=${name}`);
+  };
   return (text: string, isRaw: boolean): string => {
-    const lines =
-      names.size === 0 ? text : text.replace(/^reading,\S+/gm, (key) => key.replace(/(?<=,device=)[^,]+/, rename));
+    const lines = names.size === 0 ? text : text.replace(/^reading,(?:\S*?,)?device=([^\s,]+).*/gm, rename);
     if (isRaw && unfinished) return [...markLines(lines, unfinished), lines].join('\n');
     checkNotDeleted(lines, pending);
     return lines;
@@ -96,7 +124,7 @@ function markLines(lines: string, unfinished: readonly PointEdit[]): string[] {
   return marks.map(encodePoint).filter((line) => typeof line === 'string');
 }
 
-/** Marks protect neither rollups nor anything on a site of 0.3.0 from an unfinished deletion. Throws REFUSED_FOR_SAFETY. */
+/** Throws REFUSED_FOR_SAFETY if an unfinished deletion covers a line. For lines that marks cannot protect: rollups, and any on 0.3.0. */
 export function checkNotDeleted(lines: string, edits: readonly EditView[]): void {
   for (const { summary, deletes, waitingFor } of edits) {
     if (deletes === undefined) continue;

@@ -1,9 +1,10 @@
 import { resolve } from 'node:path';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
+import { printWarning } from '../../../core/data-files/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, loadSettings } from '../../../core/local-mesh/index.ts';
-import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { driverAt, outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import {
@@ -50,7 +51,7 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
         signal: new AbortController().signal,
         span: [fromMs, nowMs + HOUR_MS],
         ...(copy && { isWanted: (_device, measurement) => measurement === MEASUREMENTS.reading }),
-        ...(!options.give && { edit: await copyEditor(loadEndpoints(resolve(options.data))) }),
+        ...(!options.give && { edit: await editorFor(from, options) }),
         onProgress: (now) => {
           replaceLine(process.stderr, `${summaryOf(now, !copy)} …`);
         },
@@ -64,6 +65,22 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
       await Promise.all([own.close(), other.close()]);
     }
   });
+}
+
+/** Applies the site's deletions and renames to the points of `source`, and warns once if that omits a reading. */
+async function editorFor(source: RepairSide, { data }: StoreRepairOptions) {
+  const endpoints = loadEndpoints(resolve(data));
+  const [newest] = await source.query(
+    `SELECT last("tq") FROM "${MEASUREMENTS.reading}" WHERE "site" = '${endpoints.site}'`,
+  );
+  const edit = await copyEditor(endpoints, false, Number(newest?.values[0]?.[0] ?? 0));
+  let omitted = 0;
+  return (point: Point, policy: string): Point[] => {
+    const left = edit(point, policy);
+    if (left[0]?.fields !== point.fields && omitted++ === 0)
+      printWarning('values that a deletion selects are not copied; to store them anyway, use `lattice store import`');
+    return left;
+  };
 }
 
 function sideOf(target: Partial<StoreConfig>): RepairSide {

@@ -1,0 +1,51 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import { copyEditor, importEditor } from '../../../../cli/commands/store/edited.ts';
+import type { Endpoints } from '../../../../core/local-mesh/index.ts';
+
+/** A site whose gateway lists these finished edits. */
+async function siteWith(edits: object[], renamed: string[][] = []): Promise<Endpoints> {
+  const server = createServer(({ url }, response) => {
+    const body = url?.endsWith('/log') ? edits.map((edit) => ({ edit, isDone: true })) : { edits: [], renamed };
+    response.setHeader('content-type', 'application/json').end(JSON.stringify(body));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const gateways = [{ name: 'g1', http: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }];
+  return { site: 'home', username: 'admin', password: 'secret', gateways } as unknown as Endpoints;
+}
+
+const move = (from: string, to: string, atMs: number, names = [[from, to]]) => ({
+  kind: 'rename',
+  from,
+  to,
+  atMs,
+  firstMs: 1,
+  names,
+});
+const SWAP = [move('a', 'x', 10), move('b', 'a', 11), move('x', 'b', 12, [['a', 'b']])];
+const REUSE = [{ kind: 'delete', devices: ['a'], fromMs: 0, toMs: 11, atMs: 10 }, move('b', 'a', 11)];
+
+it.each([
+  ['before two names were swapped', SWAP, 5, ['b', 'a']],
+  ['after two names were swapped', SWAP, 20, ['a', 'b']],
+  ['before a deleted name was reused', REUSE, 5, [undefined, 'a']],
+  ['after a deleted name was reused', REUSE, 20, ['a', 'a']],
+])('repairs from a store that was last written %s', async (_, edits, newestMs, expected) => {
+  const edit = await copyEditor(await siteWith(edits), false, newestMs);
+  const point = { measurement: 'reading', fields: { t: 1 }, timeNs: 2_000_000n };
+  const nameOf = (device: string) => edit({ ...point, tags: { device, site: 'home' } }, 'autogen')[0]?.tags['device'];
+  expect(['a', 'b'].map(nameOf)).toEqual(expected);
+});
+
+it("imports a replaced sensor's readings into the history that they belong to", async () => {
+  const renamed = Object.entries({ t2: 'freezer', t1: 'freezer-replaced' });
+  const edits = [move('t1', 'freezer', 10), { ...move('t2', 'freezer', 20, renamed), kind: 'merge' }];
+  const edit = await importEditor(await siteWith(edits, renamed));
+  const line = (device: string, ms: number, site = 'home') => `reading,device=${device},site=${site} t=1 ${ms}000000`;
+  for (const ms of [5, 15]) expect(edit(line('t1', ms), true)).toBe(line('freezer', ms));
+  expect(edit(line('t1', 25), true)).toBe(line('freezer-replaced', 25));
+  expect(edit(line('t1', 5, 'barn'), true)).toBe(line('t1', 5, 'barn'));
+});
