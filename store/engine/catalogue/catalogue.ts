@@ -1,5 +1,5 @@
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Deletion } from '../read/index.ts';
@@ -54,11 +54,22 @@ export interface DatabaseRecord {
 export class Catalogue {
   readonly databases = new Map<string, DatabaseRecord>();
   #seriesCount = 0;
+  #markSeriesCount = 0;
   #nextId = 1;
   #changes: CatalogueChange[] = [];
 
   get seriesCount(): number {
     return this.#seriesCount;
+  }
+
+  /** The count to which the series limit applies. Deletion marks are counted separately, so that they cannot lock out new devices. */
+  seriesCountFor(measurement: string): number {
+    return measurement === MEASUREMENTS.deletion ? this.#markSeriesCount : this.#seriesCount - this.#markSeriesCount;
+  }
+
+  #countSeries(measurement: string, added: number): void {
+    this.#seriesCount += added;
+    if (measurement === MEASUREMENTS.deletion) this.#markSeriesCount += added;
   }
 
   /** Unique across the store's databases, policies, measurements, files and deletions. */
@@ -178,7 +189,7 @@ export class Catalogue {
     if (measurement.rollup !== undefined) this.note(['dropRollup', id]);
     policy.measurements.delete(name);
     policy.keys.clear();
-    this.#seriesCount -= measurement.seriesByKey.size;
+    this.#countSeries(name, -measurement.seriesByKey.size);
   }
 
   /** Adds a field, or changes the type of one. Only a boolean or an integer can become a float, since all are stored as doubles. */
@@ -211,7 +222,7 @@ export class Catalogue {
     const { measurement } = series;
     if (!measurement.seriesByKey.delete(series.key)) return;
     measurement.sorted = undefined;
-    this.#seriesCount--;
+    this.#countSeries(measurement.name, -1);
     this.note(['dropSeries', measurement.id, series.id]);
     this.#noteMeasurement(measurement);
     measurement.policy.keys.clear();
@@ -251,7 +262,7 @@ export class Catalogue {
     measurement.seriesByKey.set(key, series);
     measurement.sorted = undefined;
     measurement.nextSeries = Math.max(measurement.nextSeries, id + 1);
-    this.#seriesCount++;
+    this.#countSeries(measurement.name, 1);
     return series;
   }
 }

@@ -147,7 +147,7 @@ class LineApplier implements LineSink {
     const conflict = this.#conflict(key.measurement, measurement, line);
     if (conflict !== undefined) return this.#drop(conflict);
     const known = measurement?.seriesByKey.get(key.text);
-    const refusal = known === undefined ? admission.refuse(catalogue.seriesCount) : undefined;
+    const refusal = known === undefined ? admission.refuse(catalogue.seriesCountFor(key.measurement)) : undefined;
     if (refusal !== undefined) {
       this.quarantined++;
       return this.#drop(refusal);

@@ -300,3 +300,13 @@ test('the newest value matches the points, however they change after it was quer
   clock.advance(DAY_MS);
   expect(newest()).toBeUndefined();
 });
+
+test('deletion marks have their own series limit, so they cannot lock out a new device', () => {
+  const state = new StoreState({ ...LIMITS, seriesMax: 2 });
+  state.change({ type: 'createDatabase', name: 'db' });
+  const dropped = (key: string): number => {
+    const body = Buffer.from([1, 2, 3].map((n) => `${key}=${n} a=1 1`).join('\n'));
+    return state.write({ database: 'db', body, stampUnitNs: 1n }, 0, () => 0n).outcome.dropped;
+  };
+  expect([dropped('deletion,edit'), dropped('reading,device')]).toEqual([1, 1]);
+});
