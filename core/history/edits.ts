@@ -66,8 +66,12 @@ export function deletedFields(fields: Point['fields'], isWhole = true): Record<s
   };
 }
 
+/** Hashes the values from before calibration and the range check, whose settings may change between a reading and its resend. */
 export function digestOf(fields: Point['fields']): number {
-  return fnv1a(Object.entries(fields).map(String).sort().join());
+  const sent = Object.entries(fields)
+    .filter(([name]) => name !== 'unavailable' && !(rawFieldOf(name) in fields))
+    .map(([name, value]) => `${name.replace(rawFieldOf(''), '')},${value}`);
+  return fnv1a(sent.sort().join());
 }
 
 /** The marks that protect a reading from the next passes of unfinished deletions. Write them before the reading. */

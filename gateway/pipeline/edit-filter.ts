@@ -49,10 +49,24 @@ export class EditFilter {
     return (ms) => (ms > lastMs ? undefined : this.idBefore((_, at) => ms <= (times[at] as number)));
   }
 
-  /** Whether any edit's devices and time range include a reading. One comparison for a live reading. */
+  /** Whether any edit's devices and time range include a reading, under any of its device's names. One comparison for a live reading. */
   concerns(source: Source, tsMs: number): boolean {
     const { edits, endMs } = this.#indexed;
-    return tsMs < endMs && this.appliesTo(source) && edits.some((edit) => concerns(edit, source.device, tsMs));
+    if (tsMs >= endMs || !this.appliesTo(source)) return false;
+    const former = this.formerNames(source.device);
+    return edits.some((edit) => concerns(edit, source.device, tsMs) || former.some((name) => covers(edit, name, tsMs)));
+  }
+
+  /** The names that a device had before its present one, starting with its own name. */
+  formerNames(device: string): readonly string[] {
+    return this.#indexed.former.get(device) ?? [];
+  }
+
+  /** The receipt of a device's reading that arrived just before the deletion made at `editMs`. */
+  receiptBefore(editMs: number, device: string): Receipt | undefined {
+    const after = this.idBefore(({ kind, atMs }) => kind === 'delete' && atMs === editMs);
+    const [own = device] = this.formerNames(device);
+    return after === undefined ? undefined : { after, device: this.namesAfter(after).get(own) ?? own };
   }
 
   /** The names that renamed devices had just after an edit, by their own names. */
@@ -115,7 +129,10 @@ function concerns(edit: Edit, device: string, tsMs: number): boolean {
 
 function indexOf(edits: readonly Edit[]) {
   const endMs = latestOf(edits.map((edit) => (edit.kind === 'delete' ? edit.toMs : edit.atMs + 1)));
-  return { edits, endMs, names: new Map<string, Map<string, string>>() };
+  const byOwn = new Map<string, string[]>();
+  for (const [own, name] of edits.flatMap(({ names = [] }) => names)) getOrCreate(byOwn, own, () => [own]).push(name);
+  const former = new Map(Array.from(byOwn.values(), (all) => [all.at(-1), all.slice(0, -1)]));
+  return { edits, endMs, former, names: new Map<string, Map<string, string>>() };
 }
 
 export const NO_EDITS = new EditFilter();

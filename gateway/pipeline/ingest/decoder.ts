@@ -81,6 +81,8 @@ export interface Decoded extends Appendable, Taken {
   refusals: Refusal[];
   /** Readings that count as new, but may overwrite a stored point. */
   old: { index: number; counts: Outcomes }[];
+  /** Readings that count as overwrites, although the earlier point may have been deleted. */
+  repeated: Decoded['old'];
 }
 
 export interface DecodedMessage {
@@ -490,6 +492,8 @@ export class Decoder {
     const isRetry = isRenamed && this.#classifier.isRecentRetry(batch, index);
     const verdict = isRetry ? 'duplicate' : this.#classifier.classify(batch, index, mayBeReplay);
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
+    if (verdict === 'overwrite' && counts !== undefined && batch.receipts?.has(index))
+      this.#decoded.repeated.push({ index, counts });
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
     if (counts !== undefined && verdict === 'new' && !mayBeReplay && !row.isProbe && isOld(batch, index, resumedMs))
       this.#decoded.old.push({ index, counts });
@@ -504,7 +508,14 @@ export class Decoder {
 }
 
 function emptyDecoded(capacity: number): Decoded {
-  return { batch: new ReadingBatch(capacity), eras: new Array(capacity), records: [], refusals: [], old: [] };
+  return {
+    batch: new ReadingBatch(capacity),
+    eras: new Array(capacity),
+    records: [],
+    refusals: [],
+    old: [],
+    repeated: [],
+  };
 }
 
 function isSetBack(era: ClockEra | undefined): era is ClockEra {
@@ -538,7 +549,9 @@ function isOld(batch: ReadingBatch, index: number, resumedMs = 0): boolean {
   if (batch.tieBreak[index] !== NONE || isTracked(batch, index)) return false;
   // A message that was read before a crash or failover would find its own point.
   if ((batch.receivedMs[index] as number) < resumedMs) return false;
-  return (batch.tsMs[index] as number) < resumedMs || isBeyondMemory(batch, index);
+  return (
+    (batch.tsMs[index] as number) < resumedMs || isBeyondMemory(batch, index) || batch.receipts?.has(index) === true
+  );
 }
 
 function markPlain(batch: ReadingBatch, index: number): void {

@@ -3,11 +3,14 @@ import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { FLAGS, NONE, type Shape } from '../../series/index.ts';
 import type { Readable } from '../buffer/index.ts';
+import { NO_EDITS } from '../edit-filter.ts';
 import type { Taken } from '../retime/index.ts';
 import { Appender, type AppenderOptions } from './appender.ts';
 import { type Arrival, type Decoded, Decoder, type DecoderOptions, type Refusal } from './decoder.ts';
 import type { Fetched } from './fetched.ts';
-import { DELETED, OverwriteLookup, STORED } from './overwrites.ts';
+import { DELETED, OverwriteLookup, STORED, VACATED } from './overwrites.ts';
+
+const REFILLED_MAX = 50_000;
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
@@ -28,6 +31,8 @@ export class Intake extends Appender {
   readonly #options: IntakeOptions;
   readonly #decoder: Decoder;
   readonly #overwrites: OverwriteLookup;
+  /** The deleted points whose timestamps a new reading has taken. The store may not have that reading yet. */
+  readonly #refilled = new Set<string>();
   #tieBreak = 0;
   /** The latest append in progress. A duplicate waits for it, so that it is not acknowledged before the original is durable. */
   #lastTaken: Promise<void> | undefined;
@@ -106,22 +111,37 @@ export class Intake extends Appender {
   }
 
   /** Counts resent readings as overwrites. One that was deleted is dated back to before its deletion, unless it is a backfill. */
-  async #findResent({ batch, old }: Decoded): Promise<void> {
-    const { lookupStore, filter, onRepeated } = this.#options;
+  async #findResent({ batch, old, repeated }: Decoded): Promise<void> {
+    const { lookupStore, filter = NO_EDITS, onRepeated } = this.#options;
     const store = lookupStore?.();
     if (store === undefined) return;
     const rowOf = (index: number) => (batch.shapes[index] as Shape).device;
-    const mayBeResent = (at: number) => batch.tieBreak[at] === NONE && !batch.has(at, FLAGS.history | FLAGS.removed);
-    const [covered, indexes] = [[...(batch.receipts?.keys() ?? [])].filter(mayBeResent), old.map(({ index }) => index)];
-    const deleted = await this.#overwrites.find(DELETED, batch, covered, store);
-    for (const [index, [, , editMs]] of deleted) {
-      const after = filter?.idBefore(({ atMs }) => atMs === Number(editMs));
-      if (after !== undefined) batch.setReceipt(index, { after, device: rowOf(index).device });
+    const covered = [...(batch.receipts?.keys() ?? [])].filter(
+      (at) => batch.tieBreak[at] === NONE && !batch.has(at, FLAGS.removed),
+    );
+    const candidates = covered.filter((at) => !batch.has(at, FLAGS.history));
+    const aliasesOf = (device: string) => filter.formerNames(device);
+    const deleted = await this.#overwrites.find({ ...DELETED, aliasesOf }, batch, candidates, store);
+    for (const [index, [, , editMs, name]] of deleted) {
+      const receipt = filter.receiptBefore(Number(editMs), rowOf(index).device);
+      const isResent = receipt?.device === name && filter.losesValues({ ...batch.reading(index), receipt });
+      if (isResent) batch.setReceipt(index, receipt);
+      else deleted.delete(index);
     }
+    const indexes = [...old, ...repeated].map(({ index }) => index);
     const stored = await this.#overwrites.find(STORED, batch, indexes, store);
     for (const { index, counts } of old.filter(({ index }) => stored.has(index) || deleted.has(index))) {
       counts.overwritten++;
       onRepeated?.(rowOf(index), 'overwrite');
+    }
+    // The first reading at a deleted timestamp is a new point. Counted as an overwrite, it would hide the loss of another.
+    const absent = covered.filter((at) => !stored.has(at) && !deleted.has(at));
+    const countsOf = new Map(repeated.map(({ index, counts }) => [index, counts]));
+    if (this.#refilled.size > REFILLED_MAX) this.#refilled.clear();
+    for (const [index, mark] of await this.#overwrites.find(VACATED, batch, absent, store)) {
+      const [key, counts] = [`${rowOf(index).key} ${batch.seq[index]} ${mark}`, countsOf.get(index)];
+      if (counts !== undefined && !this.#refilled.has(key)) counts.overwritten--;
+      this.#refilled.add(key);
     }
   }
 

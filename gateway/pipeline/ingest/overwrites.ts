@@ -8,6 +8,8 @@ import { stampOf } from './stamps.ts';
 /** A query, and the keys by which its rows are matched with readings. */
 interface Lookup {
   select: string;
+  /** Other names under which to look for a device's rows. */
+  aliasesOf?: (device: string) => readonly string[];
   ofRow: (row: unknown[]) => unknown;
   ofReading: (batch: ReadingBatch, index: number) => unknown;
 }
@@ -21,9 +23,16 @@ export const STORED: Lookup = {
 
 /** Finds the deletion mark of a reading with the same timestamp and values. */
 export const DELETED: Lookup = {
-  select: `SELECT "digest", "edit" FROM "${MEASUREMENTS.deletion}"`,
+  select: `SELECT "digest", "edit", "device" FROM "${MEASUREMENTS.deletion}"`,
   ofRow: ([timeMs, digest]) => `${timeMs} ${digest}`,
   ofReading: (batch, index) => `${batch.tsMs[index]} ${digestOf(new ReadingPoint(batch.reading(index)).fields)}`,
+};
+
+/** Finds the mark of a reading with the same timestamp that was deleted whole, whatever its values. */
+export const VACATED: Lookup = {
+  select: `SELECT "readings", "edit" FROM "${MEASUREMENTS.deletion}"`,
+  ofRow: ([timeMs, readings]) => (Number(readings) > 0 ? Number(timeMs) : undefined),
+  ofReading: ({ tsMs }, index) => tsMs[index],
 };
 
 /** Lookups may take this share of the time, in bursts of up to `burstMs`, so that they cannot hold up ingestion. */
@@ -57,7 +66,8 @@ export class OverwriteLookup {
       for (const [{ site, device }, own] of Map.groupBy(indexes, (at) => (batch.shapes[at] as Shape).device)) {
         const times = Float64Array.from(own, (index) => batch.tsMs[index] as number).sort();
         // Ids have no characters that need escaping.
-        const where = `"site" = '${site}' AND "device" = '${device}' AND time >= ${times[0]}ms AND time < ${(times.at(-1) as number) + 1}ms`;
+        const names = [device, ...(lookup.aliasesOf?.(device) ?? [])].map((name) => `"device" = '${name}'`);
+        const where = `"site" = '${site}' AND (${names.join(' OR ')}) AND time >= ${times[0]}ms AND time < ${(times.at(-1) as number) + 1}ms`;
         const [series] = await store.query(`${lookup.select} WHERE ${where} LIMIT ${ROWS_MAX}`, deadline.signal);
         const rows = new Map(series?.values.map((row) => [lookup.ofRow(row), row]));
         for (const index of own) {

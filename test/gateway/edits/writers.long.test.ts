@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { ALL_TIME } from '../../../core/history/index.ts';
+import { ALL_TIME, digestOf } from '../../../core/history/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { COUNT_DELETED, storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -208,4 +208,51 @@ it('applies the edits since a dead letter arrived when it is replayed', async ()
     [PAST_MS, futureMs].map((ts) => [ts, 'new', null, 1]),
     0,
   );
+});
+
+it('recognizes a resend under each later name of its device', async () => {
+  const test = await setUp(0);
+  const readings = [0, 1].map((at) => ({ ts: test.site.now() + 1_000 + at, a: 1, b: 2 }));
+  for (const reading of readings) test.send('d1', reading);
+  await test.drained();
+  await test.delete({ devices: ['d1'], toMs: readings[1]!.ts });
+  await test.rename('d1', 'd1', 'mid');
+  await test.delete({ devices: ['mid'], metrics: ['a'] });
+  await test.rename('d1', 'mid', 'new');
+  await test.rename('d2', 'd2', 'd1');
+  await test.apply();
+  for (const reading of readings) test.send('d1', reading);
+  test.send('d2', readings[0]!);
+  await test.drained();
+  expect((await test.gateway.status()).counts).toMatchObject({ stored: 5, overwritten: 2 });
+  await test.has(
+    [
+      [readings[0]!.ts, 'd1', 1, 2],
+      [readings[1]!.ts, 'new', null, 2],
+    ],
+    1,
+  );
+});
+
+it('recognizes a resend by its values before calibration', () => {
+  const digest = digestOf({ a: 1, b: 2 });
+  expect(digestOf({ a: 6, 'a~raw': 1, b: 2 })).toBe(digest);
+  expect(digestOf({ 'a~raw': 1, b: 2, unavailable: 'a' })).toBe(digest);
+  expect(digestOf({ a: 1, 'a~raw': 6, b: 2 })).not.toBe(digest);
+});
+
+it('counts the first backfill onto a deleted timestamp as a new point', async () => {
+  const test = await setUp(0);
+  for (const ts of [PAST_MS, PAST_MS + 1]) test.send('d1', { ts, a: 1, b: 2 });
+  await test.drained();
+  await test.delete({ toMs: PAST_MS + 1 });
+  await test.delete({ metrics: ['b'] });
+  await test.apply();
+  for (const ts of [PAST_MS, PAST_MS, PAST_MS + 1]) test.send('d1', { ts, a: 3 }, 'backfill');
+  await test.drained();
+  await test.has(
+    [PAST_MS, PAST_MS + 1].map((ts) => [ts, 'd1', 3, null]),
+    1,
+  );
+  expect((await test.gateway.status()).counts).toMatchObject({ stored: 5, overwritten: 2 });
 });
