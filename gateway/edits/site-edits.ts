@@ -21,7 +21,7 @@ export interface SiteEditsOptions {
   /** The offsets and scales of a device, as text. */
   calibrationsOf: (device: string) => string[];
   /** Gives `move.to` the metric settings and live state of a move. `add` must be called as the live state moves. */
-  start: (move: Omit<Move, 'id'>, add: () => Promise<string>) => Promise<string>;
+  start: (move: Omit<Move, 'id'>, add: (atMs?: number) => Promise<string>) => Promise<string>;
 }
 
 /** The requesting user. `audit` records the request, and runs it. */
@@ -176,7 +176,7 @@ export class SiteEdits {
     const { config, log, nowMs, start } = this.#options;
     const firstMs = dryRun ? 0 : await this.#firstMsOf(given.from);
     const move = { ...given, firstMs, atMs: Math.floor(nowMs()), by: who.user };
-    const add = (): Promise<string> => log.add({ ...move, atMs: Math.floor(nowMs()) }, config.id);
+    const add = (atMs = Math.floor(nowMs())): Promise<string> => log.add({ ...move, atMs }, config.id);
     return { id: dryRun ? undefined : await who.audit(() => start(move, add)), notes, device: move.to };
   }
 

@@ -172,7 +172,7 @@ class Edits implements Running {
   }
 
   /** Copies the metric settings before the name changes, so that no reading goes uncorrected. */
-  async #start(move: Omit<Move, 'id'>, add: () => Promise<string>): Promise<string> {
+  async #start(move: Omit<Move, 'id'>, add: (atMs?: number) => Promise<string>): Promise<string> {
     const { site } = this.#site.config;
     const [replaced, successor] = move.untilMs === undefined ? [move.to, move.from] : [move.from, move.to];
     const changes = new Map<string, MetricChange>();
@@ -182,14 +182,26 @@ class Edits implements Running {
       changes.set(metric, { ...changes.get(metric), ...setting });
     if (move.kind === 'rename')
       this.#state.settings.copyCalibrations(deviceKey(site, move.from), deviceKey(site, move.to));
+    const begin = async (atMs?: number): Promise<string> => {
+      const added = add(atMs);
+      if (successor === move.from && this.#site.fleet.edits.moving(move.from)?.to === move.to)
+        this.#state.copyDevice(site, move.from, move.to);
+      this.#moveLive(move);
+      return added;
+    };
+    let begun: Promise<string> | undefined;
+    // A name that passes from one sensor to another must do so at the same receive time as its settings change.
+    const handOver = (sinceMs: number): void => {
+      begun ??= begin(sinceMs - 1);
+      // The caller gets the rejection below.
+      begun.catch(() => {});
+    };
     await this.#state.settings.change(
       [...changes].map(([metric, change]) => [deviceKey(site, move.to), metric, change]),
+      move.kind === 'merge' && successor === move.from ? handOver : undefined,
     );
-    const added = add();
-    if (successor === move.from && this.#site.fleet.edits.moving(move.from)?.to === move.to)
-      this.#state.copyDevice(site, move.from, move.to);
-    this.#moveLive(move);
-    return added;
+    begun ??= begin();
+    return begun;
   }
 
   /** Takes the old name out of the device list and Home Assistant, and announces the new one. */

@@ -119,14 +119,16 @@ export class MetricSettings {
 
   /**
    * Makes the changes, which apply from one time. Resolves once they are durable and that time has passed, with whether the
-   * reachable gateways had them by then. Throws STATE_FULL, STATE_BEHIND.
+   * reachable gateways had them by then. If anything changes, `onDue` gets that time just before any broker's clock reaches it.
+   * Throws STATE_FULL, STATE_BEHIND.
    */
-  async change(changes: readonly DeviceChange[]): Promise<{ isOnTime: boolean }> {
+  async change(changes: readonly DeviceChange[], onDue?: (sinceMs: number) => void): Promise<{ isOnTime: boolean }> {
     const { shared, clock, nowMs, isAlone } = this.#options;
     const kind = isAlone() ? 'alone' : 'shared';
     const sinceMs = Math.ceil(nowMs()) + LEAD_MS[kind];
     const dueMs = clock.monotonicMs() + LEAD_MS[kind];
     if (changes.filter((change) => this.#write(change, sinceMs)).length === 0) return { isOnTime: true };
+    if (onDue) clock.setTimer(Math.max(0, dueMs - SKEW_MS[kind] - clock.monotonicMs()), () => onDue(sinceMs));
     await shared.flushed(TIMEOUT_MS.disk);
     await shared.replicated(TIMEOUT_MS.peers).catch(() => {});
     const leftMs = dueMs - clock.monotonicMs();

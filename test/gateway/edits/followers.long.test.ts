@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import type { MqttClient } from 'mqtt';
 import { connectAsync } from 'mqtt';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -111,7 +112,7 @@ it('lists no replaced sensor that has only a login or a last will', async () => 
   expect(stderr).toContain('device remove old-replaced');
 });
 
-it("does not give a successor's backlog the calibration of the sensor that it replaces", async () => {
+it('gives a replaced sensor and its successor each its own calibration during a merge', async () => {
   for (const name of ['pit', 'probe']) await send(`${name}/state`, { depth: 1 });
   await got('/devices/home/pit').toHaveProperty('metrics');
   await got('/devices/home/probe').toHaveProperty('metrics');
@@ -120,8 +121,16 @@ it("does not give a successor's backlog the calibration of the sensor that it re
   const merging = api('/devices/home/pit/merge', { to: 'probe', keep: 'old', interleave: true }).finally(
     () => (isMerged = true),
   );
-  for (; !isMerged; sent++) await send('probe/state', { depth: 1 });
-  await merging;
-  const stored = () => queryStore(node.endpoints, "SELECT count(depth), max(depth) FROM reading WHERE device = 'pit'");
-  await soon(stored).toMatchObject([{ values: [[0, sent, 1]] }]);
+  const sending = [];
+  for (; !isMerged; sent++) {
+    sending.push(send('probe/state', { depth: 1 }), send('pit/state', { depth: -1 }));
+    await setTimeout(3);
+  }
+  await Promise.all([merging, ...sending]);
+  const stored = () =>
+    queryStore(
+      node.endpoints,
+      "SELECT count(depth), min(depth), max(depth) FROM reading WHERE device = 'pit' AND depth > -2",
+    );
+  await soon(stored).toMatchObject([{ values: [[0, sent, 1, 1]] }]);
 });
