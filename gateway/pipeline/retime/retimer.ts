@@ -60,6 +60,8 @@ interface Unsynced extends EntryChunk {
 const GATHERED_BYTES_MAX = 256 * 1_024;
 /** Ingestion waits for a flush when more than this many entry chunks, or flushes, are pending. */
 const UNSYNCED_MAX = 8;
+/** A quiet site logs each reading in a record of its own. Moving them one by one would cost the store a sync for each. */
+const BATCH_READINGS_MIN = 500;
 const INTERVAL_MS = 1_000;
 const RETRY_MS = 5_000;
 /** The delay before deleting old points again, since a concurrent store repair may write them back within this time. */
@@ -328,8 +330,13 @@ export class Retimer {
       return { ...reading, device, receipt: { after, device } };
     };
     async function* readings(): AsyncGenerator<StampedReading[]> {
-      for await (const entries of provisional.entries(held, since.steps === mark.steps ? since.below : 0, mark.below))
-        yield entries.flatMap((entry) => received(entry) ?? []);
+      const from = since.steps === mark.steps ? since.below : 0;
+      const batch: StampedReading[] = [];
+      for await (const entries of provisional.entries(held, from, mark.below)) {
+        for (const reading of entries.map(received)) if (reading !== undefined) batch.push(reading);
+        if (batch.length >= BATCH_READINGS_MIN) yield batch.splice(0);
+      }
+      yield batch;
     }
     const { signal } = this.#stopped;
     return move(readings(), { ...correction, target, edits, era, writes, clock, onTouched, signal });

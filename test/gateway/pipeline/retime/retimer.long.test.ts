@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { gapText, type Point, ReadingPoint } from '../../../../core/protocol/index.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -57,6 +57,19 @@ function intercept({ client }: Output, check: (point: Point) => string | undefin
 }
 
 describe('after a correction of the clock', () => {
+  it('readings that arrived one by one move in one write', async () => {
+    const { store, site, gateway, has } = await setUp(BEHIND_MS);
+    for (const id of [1, 2, 3]) {
+      site.publish({ id });
+      await balanced(gateway, id);
+      await gateway.readings.retimer.flush();
+    }
+    const write = vi.spyOn(store.client, 'write');
+    site.step(-BEHIND_MS);
+    await has('1@1', '2@2', '3@3');
+    expect(write.mock.calls.map(([points]) => points.length)).toContain(3);
+  });
+
   it('readings with a receive time move, and the history and the devices’ own timestamps among them stay', async () => {
     const { store, site, gateway, has } = await setUp(BEHIND_MS);
     await store.client.write([point(90, site.now() + 1_500), point(91, site.now() + 4_500)]);
