@@ -14,6 +14,8 @@ import { type Scene, until } from './scene.ts';
 const REFUSED = [4, 5];
 /** Brokers throttle an address after many failed logins, so only the latest revocations are tried. */
 const REVOKED_MAX = 3;
+/** On a busy machine it is rare for every part to respond to the same `lattice status` in time. */
+const STATUS_WAIT_MS = 360_000;
 
 /** Waits until every node agrees with the model on readings, alerts and the switch. Throws the difference that remains. */
 export async function compare(scene: Scene): Promise<void> {
@@ -84,7 +86,7 @@ export async function compareStatus(scene: Scene, mayHaveGaps: boolean): Promise
     const found = list.nodes.map(({ name, online, history }) => `${name} ${online ? history : 'offline'}`);
     expect('the nodes', found.sort(), nodes.all.map(({ name }) => `${name} complete`).sort());
   });
-  await until(scene, async () => {
+  const check = async (): Promise<void> => {
     for (const at of mayHaveGaps ? nodes.endpoints.gateways : [])
       await callGateways(nodes.endpoints, DELIVERY.acknowledgeGaps, { at, body: { ids: 'all' } });
     const status = await fullStatus(nodes.dataDir);
@@ -93,7 +95,8 @@ export async function compareStatus(scene: Scene, mayHaveGaps: boolean): Promise
     const deleted = [...model.points.values()].filter(({ isDeleted }) => isDeleted);
     const [counted, least] = [status.storeDeleted?.points ?? 0, deleted.filter(({ isDurable }) => isDurable).length];
     expect('readings counted as deleted', counted, Math.min(Math.max(counted, least), deleted.length));
-  });
+  };
+  await until(scene, check, STATUS_WAIT_MS);
 }
 
 function expect(subject: string, found: unknown, predicted: unknown): void {

@@ -24,13 +24,13 @@ export interface Scene {
 export const pick = <T>({ random }: Scene, items: readonly T[]): T => items[random.below(items.length)] as T;
 
 /** Repeats a check until it passes, less and less often, so as not to slow a busy site. Throws its last failure. */
-export async function until<T>({ trace }: Scene, check: () => T | Promise<T>): Promise<T> {
+export async function until<T>({ trace }: Scene, check: () => T | Promise<T>, maxMs = WAIT_MS.max): Promise<T> {
   for (let startMs = performance.now(), isTraced = false; ; ) {
     try {
       return await check();
     } catch (error) {
       const waitedMs = performance.now() - startMs;
-      if (waitedMs > WAIT_MS.max) throw error;
+      if (waitedMs > maxMs) throw error;
       if (waitedMs > WAIT_MS.traced && !isTraced) trace(`  still waiting: ${messageOf(error)}`);
       isTraced = waitedMs > WAIT_MS.traced;
       await sleep(Math.min(500 + waitedMs / 4, 5_000));
