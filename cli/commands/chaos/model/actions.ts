@@ -56,7 +56,8 @@ export const ACTIONS = {
     scene.trace(`store.import ${device}`);
     const lines = RAW_LEVELS.map((level, index) => {
       const [n, sentMs] = [++scene.devices.count, Date.now() - (index + 1) * DAY_MS];
-      scene.model.points.set(n, { device, level, sentMs, acknowledgedMs: sentMs, offsetMs: 0, isDurable: true });
+      const time = { sentMs, acknowledgedMs: sentMs, offsetMs: 0 };
+      scene.model.points.set(n, { device, level, ...time, isDurable: true, isImported: true });
       return `${new Date(sentMs).toISOString()},${device},${n},${level}\n`;
     });
     const file = join(scene.nodes.folder, 'history.csv');

@@ -92,7 +92,7 @@ export async function compareStatus(scene: Scene, mayHaveGaps: boolean): Promise
     const status = await fullStatus(nodes.dataDir);
     const isSettled = status.delivery?.origins.every(({ state }) => state === 'up' || state === 'lost');
     if (!status.closed || !isSettled) throw new Error(`\`lattice status\` fails:\n${statusText(status)}`);
-    const deleted = [...model.points.values()].filter(({ isDeleted }) => isDeleted);
+    const deleted = [...model.points.values()].filter(({ isDeleted, isImported }) => isDeleted && !isImported);
     const [counted, least] = [status.storeDeleted?.points ?? 0, deleted.filter(({ isDurable }) => isDurable).length];
     expect('readings counted as deleted', counted, Math.min(Math.max(counted, least), deleted.length));
   };

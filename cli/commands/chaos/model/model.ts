@@ -28,6 +28,8 @@ export interface Point {
   /** False if it may be missing: it was not acknowledged, or its only copy may have been on a lost disk. */
   isDurable: boolean;
   isDeleted?: boolean;
+  /** Delivery accounting covers only the readings that a broker received. */
+  isImported?: boolean;
 }
 
 /** The condition `level > limit` on one device, or on `*`. */
