@@ -1,5 +1,6 @@
 import { pino } from 'pino';
 import { createSigningKey } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { type AutomationRequest, automationRequestSchema } from '../../../core/protocol/automations.ts';
 import type { MetricValue } from '../../../core/protocol/index.ts';
 import { type Clock, type Timer, VirtualClock } from '../../../core/time/index.ts';
@@ -305,7 +306,9 @@ export class Site {
     const tap = new Tap({ ...common, site: 'home', engine, liveOf: (device) => node.registry.find('home', device) });
     const group = new MemoryCoordinator(this.store);
     group.range = (...args) =>
-      this.hasQuorum(name) && !node.frozen ? this.group.range(...args) : Promise.reject(new Error('no quorum'));
+      this.hasQuorum(name) && !node.frozen
+        ? this.group.range(...args)
+        : Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
     const book = new RuleBook({
       ...common,
       group,
