@@ -80,3 +80,11 @@ export function keepMarks(point: Point, unfinished: readonly PointEdit[]): Point
     .filter((edit) => point.measurement === MEASUREMENTS.reading && covers(edit, point.tags['device'], msOf(point)))
     .map((edit) => markOf(point, edit, { kept: Object.keys(point.fields).join() }));
 }
+
+/** Stands for an unknown deletion in a mark's `edit` tag. */
+export const ANY_EDIT = { atMs: 0 };
+
+/** The mark that protects a reading from every deletion made before `receivedMs`. Write it before the reading. */
+export function arrivalMark(point: Point, receivedMs: number): Point {
+  return markOf(point, ANY_EDIT, { kept: Object.keys(point.fields).join(), receivedMs });
+}

@@ -1,5 +1,7 @@
 export {
+  ANY_EDIT,
   applyEdits,
+  arrivalMark,
   covers,
   deletedFields,
   digestOf,

@@ -56,7 +56,14 @@ export interface StampedReading {
   /** The message's shard, if it differs from the device's. */
   shard?: number | undefined;
   /** Set if a deletion, rename or merge may concern the reading: the last edit's id when it arrived, and its device's name then. */
-  receipt?: { after: string; device: string } | undefined;
+  receipt?:
+    | {
+        after: string;
+        device: string;
+        /** Set for a backfill that a cut-off gateway took, since there may have been edits that it did not know. */
+        receivedMs?: number | undefined;
+      }
+    | undefined;
   metrics: Record<string, MetricValue>;
 }
 

@@ -42,7 +42,7 @@ export async function endMsOf(store: Reader, where: string, order: 'ASC' | 'DESC
 
 /** The parts of a deletion's range between a device's readings that arrived after it, for engines that delete only ranges. */
 export async function unkeptRanges(store: Pick<Reader, 'query'>, where: string, { fromMs, toMs, atMs }: Erasure) {
-  const marks = `"${MEASUREMENTS.deletion}" WHERE ${where} AND "edit" = '${atMs}' AND time < ${toMs}ms`;
+  const marks = `"${MEASUREMENTS.deletion}" WHERE ${where} AND ("edit" = '${atMs}' OR "receivedMs" > ${atMs}) AND time < ${toMs}ms`;
   const keptMs = (await store.query(`SELECT "kept" FROM ${marks}`))[0]?.values.map(([ms]) => Number(ms)) ?? [];
   const ranges = [fromMs - 1, ...keptMs].map((ms, at) => ({ fromMs: ms + 1, toMs: keptMs[at] ?? toMs }));
   return ranges.filter((range) => range.fromMs < range.toMs);

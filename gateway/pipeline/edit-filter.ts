@@ -16,10 +16,13 @@ type Receipt = NonNullable<StampedReading['receipt']>;
 /** Decides which edits came after a reading, and applies them as the gateway writes it. See docs/design/edits.md. */
 export class EditFilter {
   readonly log: { readonly edits: readonly Edit[]; readonly unfinished: readonly Edit[] };
+  /** Whether the other gateways can make edits of which this one does not learn. */
+  readonly isCutOff: () => boolean;
   readonly #site: string;
   #index = indexOf([]);
 
-  constructor(site = '', log: EditFilter['log'] = { edits: [], unfinished: [] }) {
+  constructor(site = '', log: EditFilter['log'] = { edits: [], unfinished: [] }, isCutOff = () => false) {
+    this.isCutOff = isCutOff;
     this.#site = site;
     this.log = log;
   }
@@ -97,7 +100,7 @@ export class EditFilter {
   /** The point to write for a reading, after the edits since its receipt. Give `era` and `offsetMs` to correct its timestamp. */
   pointOf(reading: StampedReading, era = '', offsetMs = 0): Point {
     const { receipt, tsMs } = reading;
-    const later = receipt && this.appliesTo(reading) ? this.log.edits.filter(({ id }) => id > receipt.after) : [];
+    const later = receipt && this.appliesTo(reading) ? this.log.edits.filter((edit) => isAfter(edit, receipt)) : [];
     const { device } = (later.length > 0 && receipt) || reading;
     const point = new ReadingPoint({ ...reading, device, tsMs: tsMs + offsetMs });
     return later.length === 0 ? point : applyEdits(point, later, ({ eras }) => tsMs + (eras?.[era]?.[1] ?? 0));
@@ -122,6 +125,10 @@ export class EditFilter {
 }
 
 const latestOf = (times: number[]): number => times.reduce((a, b) => Math.max(a, b), Number.NEGATIVE_INFINITY);
+
+function isAfter({ id, kind, atMs }: Edit, { after, receivedMs = 0 }: Receipt): boolean {
+  return id > after && (kind !== 'delete' || atMs >= receivedMs);
+}
 
 function concerns(edit: Edit, device: string, tsMs: number): boolean {
   return edit.kind === 'delete' ? covers(edit, device, tsMs) : edit.from === device && tsMs <= edit.atMs;

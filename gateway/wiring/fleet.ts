@@ -52,7 +52,10 @@ export class FleetParts implements DeviceNotes {
     const { clock, log } = deps;
     this.edits = new EditLog(config.site);
     this.names = new DeviceNames(this.edits);
-    this.filter = new EditFilter(config.site, this.edits);
+    this.filter = new EditFilter(config.site, this.edits, () => {
+      const { peers = 0, reachable = 0 } = this.shared?.progress ?? {};
+      return 2 * reachable < peers;
+    });
     this.#siteLink = new SiteLink({
       site: config.site,
       others: otherSitesOf(config),

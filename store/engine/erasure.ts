@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import {
+  ANY_EDIT,
   deletedFields,
   type EraseRequest,
   HEADER_FIELDS,
@@ -194,7 +195,7 @@ function summariesOf(tables: readonly Table[], when: 'before' | 'after', metric:
 }
 
 /** The series of a deletion's marks on a table's readings; see `markOf`. */
-function markKey({ tags }: Table, { atMs }: EraseRequest): string {
+function markKey({ tags }: Table, { atMs }: Pick<EraseRequest, 'atMs'>): string {
   const sorted = [...new Map(tags).set('edit', String(atMs))].sort(([one], [other]) => (one < other ? -1 : 1));
   return [MEASUREMENTS.deletion, ...sorted.map((tag) => tag.map(escapeName).join('='))].join();
 }
@@ -202,10 +203,19 @@ function markKey({ tags }: Table, { atMs }: EraseRequest): string {
 /** The fields that arrived after the deletion, by timestamp. */
 function keptIn(database: Database, table: Table, request: EraseRequest): Map<bigint, string[]> {
   const marks = database.defaultPolicy?.measurement(MEASUREMENTS.deletion);
-  const [series, field] = [marks?.find(markKey(table, request)), marks?.fields.get('kept')];
   const [first, last] = [table.before[0], table.before.at(-1)];
-  const rows = series && field && first && last && marks?.page(series, [field], rangeOf(msOf(first), msOf(last) + 1));
-  return new Map(rows?.flatMap(([ns, names]) => (names === null ? [] : [[ns, String(names).split(',')]])));
+  const kept = new Map<bigint, string[]>();
+  if (!marks?.fields.has('kept') || first === undefined || last === undefined) return kept;
+  const fields = ['kept', 'receivedMs'].flatMap((name) => marks.fields.get(name) ?? []);
+  for (const edit of [ANY_EDIT, request]) {
+    const series = marks.find(markKey(table, edit));
+    for (const [ns, names, receivedMs] of series
+      ? marks.page(series, fields, rangeOf(msOf(first), msOf(last) + 1))
+      : [])
+      if (names !== null && (edit === request || Number(receivedMs) > request.atMs))
+        kept.set(ns, [...(kept.get(ns) ?? []), ...String(names).split(',')]);
+  }
+  return kept;
 }
 
 /** Marks the step's deleted readings, by which `lattice status` distinguishes them from a loss. */

@@ -10,7 +10,7 @@ import { Column, FLAGS, NONE, type ReadingBatch, Shape } from '../../series/inde
  *             name: its 1-based index in NAMES, or 0 and a text
  *             value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
  *    gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
- *    reading  3   as 1, with its receipt (edit id, device) before the number of metrics
+ *    reading  3   as 1, with its receipt (edit id, device, receive time or 0) before the number of metrics
  *
  * The first byte distinguishes these from JSON records, which begin with a brace.
  */
@@ -87,6 +87,7 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   if (tieBreak !== NONE) into.varint(tieBreak);
   if (hasShard) into.byte(shard);
   if (receipt) for (const text of [receipt.after, receipt.device]) into.text(text);
+  if (receipt) into.varint(receipt.receivedMs ?? 0);
   const { kinds } = shape;
   const first = batch.valueAt[index] as number;
   into.varint(kinds.length);
@@ -115,7 +116,13 @@ export function decodeReading(bytes: Buffer): StampedReading {
   const tieBreak = (flags & 4) === 0 ? undefined : reader.varint();
   const shard = (flags & HAS_SHARD) === 0 ? undefined : reader.byte();
   const receipt =
-    bytes[0] === READING_MARK ? undefined : { after: reader.text(TEXT_BYTES_MAX), device: reader.text(TEXT_BYTES_MAX) };
+    bytes[0] === READING_MARK
+      ? undefined
+      : {
+          after: reader.text(TEXT_BYTES_MAX),
+          device: reader.text(TEXT_BYTES_MAX),
+          receivedMs: reader.varint() || undefined,
+        };
   const metrics: StampedReading['metrics'] = {};
   for (let left = reader.varint(); left > 0; left--) {
     const place = reader.varint();

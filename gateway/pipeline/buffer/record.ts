@@ -52,7 +52,7 @@ const stored = z.union([
       z.int().nullish(),
     ]),
     m: z.record(z.string(), z.union([z.number(), z.boolean(), z.string()])),
-    e: z.object({ after: z.string(), device: z.string() }).optional(),
+    e: z.object({ after: z.string(), device: z.string(), receivedMs: z.int().optional() }).optional(),
   }),
   z.object({ g: z.tuple([z.string(), z.string(), z.int()]), gap: gapSchema }),
   z.object({ h: z.string(), health: healthSchema }),

@@ -280,9 +280,14 @@ export class Decoder {
     const { batch } = this.#decoded;
     const edits = this.#edits;
     const row = (batch.shapes[index] as Shape).device;
-    if (!(after === undefined ? edits.concerns(row, batch.tsMs[index] as number) : edits.appliesTo(row))) return;
+    const isUnordered = after === undefined && batch.has(index, FLAGS.history) && edits.isCutOff();
+    if (
+      !(after === undefined && !isUnordered ? edits.concerns(row, batch.tsMs[index] as number) : edits.appliesTo(row))
+    )
+      return;
     const device = after === undefined ? row.device : (edits.namesAfter(after).get(own) ?? own);
-    batch.setReceipt(index, { after: after ?? edits.latestId, device });
+    const receivedMs = isUnordered ? Math.floor(batch.receivedMs[index] as number) : undefined;
+    batch.setReceipt(index, { after: after ?? edits.latestId, device, receivedMs });
     if (after !== undefined && edits.losesValues(batch.reading(index)))
       batch.flags[index] = (batch.flags[index] as number) | FLAGS.removed;
   }

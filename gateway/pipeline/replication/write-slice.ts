@@ -1,3 +1,4 @@
+import { arrivalMark } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../outputs/index.ts';
 import type { Shape } from '../../series/index.ts';
@@ -28,7 +29,7 @@ export async function writeSlice(
   const { receipts, shapes, tsMs } = slice.batch;
   const isEdited = (at: number) =>
     receipts?.has(at) || edits.concerns((shapes[at] as Shape).device, tsMs[at] as number);
-  const edited = edits.latestId === '' ? [] : all.filter(isEdited);
+  const edited = edits.latestId === '' && receipts === undefined ? [] : all.filter(isEdited);
   const indexes = edited.length === 0 ? all : all.filter((index) => !isEdited(index));
   const records = store.writeReadings === undefined ? recordsOf(slice, indexes, others) : others;
   const points = records.map(({ record }) => recordPoint(record as Readable));
@@ -50,6 +51,11 @@ export async function writeSlice(
     if (!isMoving || measurement !== MEASUREMENTS.reading) return point;
     return { measurement, tags: { ...tags, device: reading.device }, fields, timeNs };
   });
+  const marks = left.flatMap((point, at) => {
+    const receivedMs = receipts?.get(edited[at] as number)?.receivedMs;
+    return receivedMs !== undefined && point.measurement === MEASUREMENTS.reading ? arrivalMark(point, receivedMs) : [];
+  });
+  if (marks.length > 0) await store.write(marks, signal);
   const ofEdited = left.length > 0 ? await edits.write(store, left, signal) : NOTHING;
   for (const { index, reason } of ofEdited.rejected)
     rejected.set(slice.positions[edited[index] as number] as number, reason);

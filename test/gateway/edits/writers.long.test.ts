@@ -4,6 +4,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { COUNT_DELETED, storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type Deletion, editedStores } from '../../../gateway/edits/index.ts';
+import { unkeptRanges } from '../../../gateway/edits/queries.ts';
 import { eventually } from '../../support/eventually.ts';
 import { HOUR_MS } from '../../support/fake-clock.ts';
 import { startPipeline } from '../pipeline/feed/support.ts';
@@ -14,7 +15,7 @@ const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 const PAST_MS = NOW_MS - 1_000 * HOUR_MS;
 
 /** A gateway's pipeline and a real store. The test acts as the leader, which applies the edits to the store. */
-async function setUp(wrongByMs: number) {
+async function setUp(wrongByMs: number, isCutOff = () => false) {
   const store = await embeddedStore();
   const [site, edits] = [wrongSite(wrongByMs, [store]), memoryLog('home')];
   const [edited] = editedStores({ store: storeTargetSchema.parse(store.target), copies: [] }, { clock: systemClock });
@@ -24,7 +25,7 @@ async function setUp(wrongByMs: number) {
     site,
     edits,
     store,
-    gateway: await site.start({ edits }),
+    gateway: await site.start({ edits, isCutOff }),
     drained: () =>
       eventually(async () => {
         expect((await test.gateway.status()).counts.queued).toBe(0);
@@ -255,4 +256,31 @@ it('counts the first backfill onto a deleted timestamp as a new point', async ()
     1,
   );
   expect((await test.gateway.status()).counts).toMatchObject({ stored: 5, overwritten: 2 });
+});
+
+it('keeps a backfill that a cut-off gateway took after a deletion of which it had not learned', async () => {
+  const test = await setUp(0, () => true);
+  test.send('d1', { ts: PAST_MS, a: 1, b: 1 }, 'backfill');
+  test.site.advance();
+  const atMs = test.site.now();
+  test.send('d1', { ts: PAST_MS + 1_000, a: 2, b: 2 }, 'backfill');
+  await test.drained();
+  await test.delete({ atMs });
+  await test.apply();
+  const kept = [[PAST_MS + 1_000, 'd1', 2, 2]];
+  await test.has(kept, 1);
+  expect(await unkeptRanges(test.store.client, `"device" = 'd1'`, { fromMs: 0, toMs: atMs, atMs })).toEqual([
+    { fromMs: 0, toMs: PAST_MS + 1_000 },
+    { fromMs: PAST_MS + 1_001, toMs: atMs },
+  ]);
+  await test.delete({ metrics: ['b'] });
+  await test.apply();
+  await test.has([[PAST_MS + 1_000, 'd1', 2, null]], 1);
+
+  // A store on the other side of the partition gets the same result from the buffer.
+  await test.gateway.stop();
+  const { client } = await embeddedStore();
+  await startPipeline(test.site.origin, [client], { dataDir: test.gateway.dataDir, edits: test.edits });
+  test.store.client = client;
+  await test.has([[PAST_MS + 1_000, 'd1', 2, null]], 1);
 });

@@ -109,6 +109,7 @@ export function testSite() {
 
 export interface GatewayOptions {
   config?: object;
+  isCutOff?: () => boolean;
   edits?: EditLog;
   /** Sends feed requests to a real broker instead. */
   request?: (request: FeedRequest) => Promise<FeedResult>;
@@ -167,7 +168,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
       remove: ignore,
       noteMeta: ignore,
       gatherer: undefined,
-      ...(edits && { edits, names: new DeviceNames(edits), filter: new EditFilter('home', edits) }),
+      ...(edits && { edits, names: new DeviceNames(edits), filter: new EditFilter('home', edits, options.isCutOff) }),
     },
   });
   await options.prepare?.(readings);
