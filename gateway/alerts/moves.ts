@@ -16,7 +16,8 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
   const alerts = new Map(before);
   for (const [key, alert] of before) {
     const { device } = subjectOf(key);
-    const sinceMs = Math.max(alert.lastMs, alert.firedAtMs ?? 0);
+    // After the clock was set back, `lastMs` stays in the future, while the other times become that of the step.
+    const sinceMs = Math.max(alert.lastMs > nowMs + 1_000 ? alert.sinceMs : alert.lastMs, alert.firedAtMs ?? 0);
     const [move, onto] = [names.moveSince(device, sinceMs), names.moveOnto(device, sinceMs)].map((each) =>
       past(each, nowMs),
     );

@@ -114,7 +114,7 @@ export function siteLevels(
     // Waits before marking a device as gone, since a new device's first alert can reach the leader before its registry entry.
     if (
       phase === 'over' ||
-      (nodes === undefined && nowMs - lastMs <= site.seenLagMs + SYNC_MS && !site.seenMs.has(device))
+      (nodes === undefined && Math.abs(nowMs - lastMs) <= site.seenLagMs + SYNC_MS && !site.seenMs.has(device))
     )
       continue;
     if (!(nodes ?? site.seenMs).has(device)) observations.push({ device: key, level: 'gone', atMs: nowMs });

@@ -514,6 +514,24 @@ describe('after an edit', () => {
     expect(site.sent).toMatchObject([{ state: 'firing' }, { state: 'resolved', device: merge.to }]);
   });
 
+  it.each([
+    ['rename', ['shed'], ['firing']],
+    ['removal', [], ['firing', 'resolved']],
+  ])('an alert from before the clock was set back follows a %s', async (kind, devices, states) => {
+    await site.add({ when: 'temperature > 30' });
+    await report({ temperature: 35 }, 20 * S);
+    site.stepClock(-10_800 * S);
+    await site.pass(20 * S);
+    if (kind === 'rename') {
+      site.edits = [{ kind, from: 'barn', to: 'shed', names: [['barn', 'shed']], atMs: site.clock.wallMs() } as never];
+      site.devices.set('shed', { ...site.devices.get('barn')!, device: 'shed' });
+    }
+    site.devices.delete('barn');
+    await site.pass(20 * S);
+    expect((await site.service.view()).active.map(({ device }) => device)).toEqual(devices);
+    expect(site.states).toEqual(states);
+  });
+
   it('an alert and its history follow a rename without a notification', async () => {
     await site.add({ when: 'temperature > 30', device: 'barn' });
     await report({ temperature: 35 }, 20 * S);
