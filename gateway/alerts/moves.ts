@@ -33,8 +33,10 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
 
 /** The alert history with the devices' present names. The stored events stay as they were sent. */
 export function movedEvents({ events }: Mirror, names: DeviceNames): EventRecord[] {
+  // Needs no time, and so also covers a rename under a wrong clock: a device's original name that nobody else has taken.
+  const vacated = (name: string): string | undefined => (names.isRenamed(name) ? undefined : names.nameOf(name));
   return Array.from(events.values(), ({ notification: sent, ...event }) => {
-    const devices = sent.devices.map((name) => names.moveSince(name, sent.atMs)?.to ?? name);
+    const devices = sent.devices.map((name) => names.moveSince(name, sent.atMs)?.to ?? vacated(name) ?? name);
     const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
     const summary = sent.summary.replace(/^[\w.-]+/, (word) => (word === sent.device ? device : word));
     return { ...event, notification: { ...sent, device, devices, summary } };

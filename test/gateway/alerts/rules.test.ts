@@ -530,6 +530,7 @@ describe('after an edit', () => {
     await site.pass(20 * S);
     expect((await site.service.view()).active.map(({ device }) => device)).toEqual(devices);
     expect(site.states).toEqual(states);
+    expect(await site.service.history({ device: 'shed', limit: 9 })).toHaveLength(devices.length);
   });
 
   it('an alert and its history follow a rename without a notification', async () => {
