@@ -4,6 +4,11 @@ const BASE = 'http://console';
 export const isPagePath = (path: string): boolean =>
   /^\/(?!(api|login|logout)(\/|$))([a-z][a-z\d-]*(\/.*)?)?$/.test(path);
 
+/** Programs get 404 for an unknown path, by which `lattice login` recognizes a console. The pages of 0.3.0 still answer any client. */
+export const servesPage = (path: string, accept = ''): boolean =>
+  /^\/((boards|devices|cluster)(\/.*)?|explore|topics|alerts|automations)?$/.test(path) ||
+  (isPagePath(path) && accept.includes('text/html'));
+
 /** The redirect target after login: this URL without its token, or `/`. Never another site. */
 export function pageUrlOf(url: unknown): string {
   const parsed = typeof url === 'string' ? URL.parse(url, BASE) : null;

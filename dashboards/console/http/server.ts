@@ -21,7 +21,7 @@ import { forwardRoutes } from './forward.ts';
 import { historyRoutes } from './history.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
-import { isPagePath, pageUrlOf } from './page-url.ts';
+import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
 import type { Sessions } from './sessions.ts';
 import { StreamHub } from './stream.ts';
 
@@ -154,7 +154,9 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));
   for (const route of ['/', '/*'])
     app.get(route, async (request, reply) =>
-      isPagePath(pathOf(request)) ? sendHtml(reply, (assets.get('/index.html') as Asset).body) : reply.callNotFound(),
+      servesPage(pathOf(request), request.headers.accept)
+        ? sendHtml(reply, (assets.get('/index.html') as Asset).body)
+        : reply.callNotFound(),
     );
   app.get(WALL_PATH, async (_request, reply) =>
     sendHtml(reply, (assets.get('/index.html') as Asset).body.replace('/app.js', '/wall.js')),

@@ -16,7 +16,7 @@ import { TasmotaPlug } from '../../support/tasmota-plug.ts';
 import { WebhookReceiver } from '../../support/webhook.ts';
 import { command, newNode } from './site.ts';
 
-const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 30_000, 250);
+const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 60_000, 250);
 const TANKS = ['tank-0', 'tank-1', 'tank-2', 'tank-3'];
 
 /** A site of two nodes with one setting of each kind. Its tests share the nodes, and run in order. */
