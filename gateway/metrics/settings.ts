@@ -34,6 +34,8 @@ export interface Period {
   readonly settings: ReadonlyMap<string, MetricSetting>;
   /** When each metric's setting last changed. */
   readonly sinceMs: ReadonlyMap<string, number>;
+  /** Whether it applies a version that is dated in the future. */
+  readonly isEarly?: boolean;
 }
 const NOT_READ: Period = { fromMs: 0, untilMs: Number.NEGATIVE_INFINITY, settings: new Map(), sinceMs: new Map() };
 
@@ -78,9 +80,9 @@ export class MetricSettings {
 
   /** The settings for a reading that was received at `atMs`. Passing the `last` result for the device saves a lookup. */
   at(key: string, atMs: number, last?: Period): Period | undefined {
-    if (last !== undefined && last.fromMs <= atMs && atMs < last.untilMs) return last;
+    if (last !== undefined && this.#holds(last, atMs)) return last;
     const known = this.#periods.size === 0 ? undefined : this.#periods.get(key);
-    if (known === undefined || (known.fromMs <= atMs && atMs < known.untilMs)) return known;
+    if (known === undefined || this.#holds(known, atMs)) return known;
     const period = this.#read(key, atMs);
     this.#replace(key, period);
     return period;
@@ -161,6 +163,10 @@ export class MetricSettings {
     await this.change(changes);
   }
 
+  #holds({ fromMs, untilMs, isEarly }: Period, atMs: number): boolean {
+    return fromMs <= atMs && atMs < untilMs && !(isEarly && atMs > this.#options.nowMs() + AHEAD_MS_MAX);
+  }
+
   #replace(key: string, period: Period | undefined): void {
     const old = this.#periods.get(key);
     if (old !== undefined) old.untilMs = Number.NEGATIVE_INFINITY;
@@ -209,23 +215,27 @@ export class MetricSettings {
     if (doc === undefined) return undefined;
     const aheadMs = this.#options.nowMs() + AHEAD_MS_MAX;
     const [settings, sinceMs] = [new Map<string, MetricSetting>(), new Map<string, number>()];
-    let [fromMs, untilMs] = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+    // A reading from before the clock was set back has the same clock as the versions that now seem to be in the future.
+    const isAhead = atMs > aheadMs;
+    let [fromMs, untilMs, isEarly] = [isAhead ? aheadMs : Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY, false];
     for (const { leaf, value } of doc.leaves()) {
       const dot = leaf.indexOf('.');
       const [option, metric] = [leaf.slice(1, dot) as MetricOption, leaf.slice(dot + 1)];
       let current: Version | undefined;
       for (const version of METRIC_OPTIONS.includes(option) ? versionsOf(value) : []) {
         const [ms] = version;
-        if (ms <= atMs || ms > aheadMs) current = version;
+        const appliesEarly = !isAhead && ms > aheadMs;
+        isEarly ||= appliesEarly;
+        if (ms <= atMs || appliesEarly) current = version;
         else untilMs = Math.min(untilMs, ms);
-        if (ms <= Math.min(atMs, aheadMs)) fromMs = Math.max(fromMs, ms);
+        if (ms <= atMs) fromMs = Math.max(fromMs, ms);
       }
       if (current === undefined) continue;
       sinceMs.set(metric, Math.max(sinceMs.get(metric) ?? 0, current[0]));
       const valid = metricSettingSchema.shape[option].safeParse(current[1]).data;
       if (valid !== undefined) settings.set(metric, { ...settings.get(metric), [option]: valid });
     }
-    return { fromMs, untilMs, settings, sinceMs };
+    return { fromMs, untilMs, settings, sinceMs, isEarly };
   }
 }
 
