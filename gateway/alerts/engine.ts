@@ -114,6 +114,7 @@ export class Engine {
   #seenMs = new Map<string, number>();
   #isCaughtUp = false;
   #rulesVersion = 0;
+  #saved = { atMs: Number.NEGATIVE_INFINITY, rulesVersion: 0 };
   /** Whether this gateway is producing status reports. A gateway with no peers and no rules produces none. */
   #isReporting = false;
   /** Callbacks that resume the idle loops. */
@@ -233,9 +234,9 @@ export class Engine {
     this.#running = [
       fallback.start(signal).then(() => this.#every(INTERVAL_MS.probe, needsProbe, () => fallback.check(signal))),
       this.#every(
-        INTERVAL_MS.save,
+        INTERVAL_MS.round,
         () => fallback.isUnsaved,
-        () => fallback.save(),
+        () => this.#saveIfDue(),
       ),
       // Ticks in its own loop, because the flush loop below blocks until a write times out.
       this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
@@ -338,6 +339,14 @@ export class Engine {
       events.flatMap((event) => this.#evaluator.enqueue(event, head, stores));
     await this.#committer.commit(enqueue, this.signal);
     this.#announced.splice(0, events.length);
+  }
+
+  /** Saves a changed rule at once, since a node that restarts without a quorum has only the saved rules. */
+  async #saveIfDue(): Promise<void> {
+    const [atMs, { rulesVersion }] = [this.#options.clock.monotonicMs(), this.mirror];
+    if (rulesVersion === this.#saved.rulesVersion && atMs - this.#saved.atMs < INTERVAL_MS.save) return;
+    this.#saved = { atMs, rulesVersion };
+    await this.#fallback.save();
   }
 
   #isInUse(): boolean {

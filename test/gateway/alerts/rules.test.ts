@@ -494,6 +494,14 @@ it('edits a rule, keeping the other settings and the destinations', async () => 
   await expect(edit({ removeDestinations: ['x'] })).rejects.toThrow('It has: json b.example; json c.example');
 });
 
+it('saves each new rule within a second', async () => {
+  for (const name of ['first-rule', 'second-rule']) {
+    await site.add({ name, when: FROST });
+    await site.pass(S);
+    expect([...site.disks.values()].join()).toContain(name);
+  }
+});
+
 describe('after an edit', () => {
   it('that a wrong clock dated in the future, a new alert keeps firing', async () => {
     await site.add({ when: FROST });
