@@ -25,6 +25,10 @@ export const MEASUREMENTS = {
   alert: 'alert',
   /** Devices' labels and locations, for Grafana. */
   label: 'device_label',
+  /** Each counter's consumption by quarter hour, for Grafana. */
+  consumption: 'consumption',
+  /** For each counter and day, a checksum of the readings and settings that its consumption was computed from. */
+  consumptionInput: 'consumption_input',
   /** Marks the readings that were deleted on purpose, and those that an unfinished deletion must keep. */
   deletion: 'deletion',
   /** Probe readings, kept separate from the fleet's. */
