@@ -1,3 +1,4 @@
+import { gatewayWarnings } from '../core/gateway-client/warnings.ts';
 import { VERSION } from '../core/version.ts';
 import { Command } from './arguments/lattice-command.ts';
 import { addAlertCommands } from './commands/alert/command.ts';
@@ -74,6 +75,13 @@ export function createProgram(entry: string): Command {
     .version(VERSION)
     .showHelpAfterError('See --help.')
     .details(HELP);
+  // A command that polls gets the same warning with each response.
+  let warned = '';
+  gatewayWarnings.report = (warning) => {
+    if (warned.includes(warning)) return;
+    process.stderr.write(`Warning: ${warning}\n`);
+    warned += warning;
+  };
 
   program.commandsGroup('Everyday:');
   addUpCommand(program, entry);

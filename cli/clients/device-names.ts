@@ -1,7 +1,9 @@
 import { resolve } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
+import { callGateways, findAtGateways } from '../../core/gateway-client/index.ts';
+import { gatewayWarnings } from '../../core/gateway-client/warnings.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { DEVICES } from '../../core/operations/devices.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 
 /** The edit log of the first gateway that responds; undefined if none does. */
@@ -15,14 +17,28 @@ export async function renamedDevices(endpoints: Endpoints): Promise<Map<string, 
   return new Map((await listedEdits(endpoints))?.renamed);
 }
 
-/** The name in a device's login and topics, which a rename does not change. */
+/** The name in a device's login and topics, which a rename does not change. Warns if no device has the name, unless it is to be new. */
 export async function ownName(
   { data, site }: { data: string; site?: string | undefined },
   name: string,
+  isNew = false,
 ): Promise<string> {
   try {
     const endpoints = loadEndpoints(resolve(data));
-    return site === undefined || site === endpoints.site ? ownNameIn(await renamedDevices(endpoints), name) : name;
+    const params = { site: site ?? endpoints.site, device: name };
+    const ask = (at: { http: string }) => findAtGateways(endpoints, DEVICES.name, { at, params });
+    const unchecked = () => ({
+      ownName: name,
+      warning: `No gateway responded; assuming that ${name} was not renamed.`,
+    });
+    const found = isNew ? undefined : await Promise.any(endpoints.gateways.map(ask)).catch(unchecked);
+    if (found?.warning) gatewayWarnings.report?.(found.warning);
+    if (found !== undefined || params.site !== endpoints.site) return found?.ownName ?? name;
+    // Gateways of 0.3.0 have only the list.
+    const renamed = await renamedDevices(endpoints);
+    if (isNew && renamed.has(name))
+      gatewayWarnings.report?.(`Readings sent as ${name} are stored under ${renamed.get(name)}.`);
+    return ownNameIn(renamed, name);
   } catch (error) {
     // A command that was given a broker needs no data folder.
     if (error instanceof LatticeError) return name;

@@ -4,6 +4,7 @@ import type { Input, Operation, Output, PathParams } from './operation.ts';
 import { gatewayRequest } from './request.ts';
 import { readResponse } from './responses.ts';
 import { urlOf } from './url.ts';
+import { gatewayWarnings, WARNING_HEADER } from './warnings.ts';
 
 /** The default request timeout; longer than a multi-site transaction may take. */
 const TIMEOUT_MS = 30_000;
@@ -52,8 +53,11 @@ export function openAtGateways<Op extends Operation>(account: Account, op: Op, c
   });
 }
 
-function send(account: Account, { http }: Gateway, op: Operation, call: Call<Operation>): Promise<Response> {
+async function send(account: Account, { http }: Gateway, op: Operation, call: Call<Operation>): Promise<Response> {
   const { body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
   const url = new URL(http.replace(/\/$/, '') + urlOf(op, call));
-  return gatewayRequest(url, { account, method: op.method, body, timeoutMs, signal });
+  const response = await gatewayRequest(url, { account, method: op.method, body, timeoutMs, signal });
+  const warning = response.headers.get(WARNING_HEADER);
+  if (warning !== null) gatewayWarnings.report?.(warning);
+  return response;
 }

@@ -4,3 +4,4 @@ export { type Input, type Operation, type Output, objectOf, operation, type Path
 export { gatewayRequest } from './request.ts';
 export { errorOf, errorSchema, readResponse } from './responses.ts';
 export { urlOf } from './url.ts';
+export { WARNING_HEADER } from './warnings.ts';

@@ -3,6 +3,7 @@ import { counterKindOf, deviceId, guessedKindOf, isRawField, metricOf, type Numb
 import { type Calibration, consumptionOf } from './consumption/index.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans } from './means/index.ts';
+import { nearNames } from './near-names.ts';
 import { type Periods, periodsOf } from './periods.ts';
 import { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 import type { Source } from './source.ts';
@@ -120,7 +121,8 @@ function unmatched(kind: string, patterns: readonly string[] = [], found: string
   if (missing.length === 0) return [];
   const names = `${known.slice(0, 20).join(', ') || 'none'}${known.length > 20 ? ', …' : ''}`;
   const advice = kind === 'counter' ? ' To treat a metric as a counter, name it and add --counter, or --kind.' : '';
-  const text = `No stored ${kind} matches ${missing.map((each) => JSON.stringify(each)).join(' or ')}. Stored: ${names}.`;
+  const near = nearNames(missing[0] as string, known, false);
+  const text = `No stored ${kind} matches ${missing.map((each) => JSON.stringify(each)).join(' or ')}. Stored: ${names}.${near}`;
   if (found.length === 0) throw new LatticeError('USAGE', text + advice);
   return [text + advice];
 }

@@ -30,6 +30,7 @@ export { type ExportRequest, type ExportSite, exportEvents } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
+export { nearNames } from './near-names.ts';
 export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 export type { Source } from './source.ts';
 export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';

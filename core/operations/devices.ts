@@ -80,6 +80,10 @@ export const DEVICES = {
     ...QUICK_READ,
     response: objectOf<DeviceSnapshot>(),
   }),
+  name: operation('GET /devices/:site/:device/name', "The name in a device's login and topics.", {
+    console: true,
+    response: z.object({ ownName: z.string(), warning: z.string().describe('Empty if a device has the name.') }),
+  }),
   add: operation('POST /devices/:site/:device', "Add a device, and return its login and its firmware's settings.", {
     ...ofAccount,
     audit: 'device.add',

@@ -12,7 +12,6 @@ export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
 export { LabelMirror } from './label-mirror.ts';
 export { writeLabelPoints } from './label-points.ts';
-export { nearNames } from './near-names.ts';
 export { SiteFormulas } from './site-formulas.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';
 export { SiteMetrics } from './site-metrics.ts';

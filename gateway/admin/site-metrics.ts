@@ -1,4 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { nearNames } from '../../core/history/index.ts';
 import type { MetricChanged, MetricView, SetRequest } from '../../core/operations/metrics.ts';
 import {
   converterOf,
@@ -10,7 +11,6 @@ import {
 } from '../../core/protocol/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { MetricSettings } from '../metrics/index.ts';
-import { nearNames } from './near-names.ts';
 
 export interface SiteMetricsOptions {
   site: string;

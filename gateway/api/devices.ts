@@ -51,13 +51,9 @@ export function deviceRoutes(
   /** A renamed device keeps its login and its topics. */
   const ownNameOf = (params: { site: string; device: string }): string => names.ownName(deviceOf(params));
   const presentName = (own: string): string => names.nameOf(own) ?? own;
-  const assertDevice = ({ users, records }: AccountDirectory, device: string): void => {
-    if (
-      !users.has(device) &&
-      (records.get(names.ownName(device))?.isRemoved === false || isLive(presentName(device)) || isLive(device))
-    )
-      return;
-    throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(device)}.`);
+  const assertDevice = ({ users, records }: AccountDirectory, own: string): void => {
+    if (!users.has(own) && (records.get(own)?.isRemoved === false || isLive(presentName(own)))) return;
+    throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(presentName(own))}.`);
   };
   const auditOf =
     (request: FastifyRequest, more?: object): Audit =>
@@ -135,12 +131,13 @@ export function deviceRoutes(
     return { device, id, result: await auditOf(request)(details, () => callThroughBroker(accountSite(), clock, call)) };
   });
   route(DEVICES.label, async ({ params, body }, request) => {
-    const device = deviceOf(params);
+    const own = ownNameOf(params);
+    const device = presentName(own);
     // Falls back to the brokers' account records, since this gateway's cached copy may lack a device that was just added.
     try {
-      assertDevice(authenticator.directory, device);
+      assertDevice(authenticator.directory, own);
     } catch {
-      await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, device));
+      await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, own));
     }
     const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
     return { site, device, ...(await changeLabel(required(auditLogOf(api), 'agreement'), device, body, act)) };

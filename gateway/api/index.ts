@@ -8,6 +8,7 @@ export { deviceRoutes } from './devices.ts';
 export { editRoutes } from './edits.ts';
 export { exportRoutes, isStoredNumber } from './export.ts';
 export { metricRoutes } from './metric-settings.ts';
+export { warnOfNames } from './name-warnings.ts';
 export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';

@@ -71,6 +71,13 @@ export class EditLog {
     this.#site = site;
   }
 
+  /** A site's log, if it has one. */
+  static find(site: string, shared: SharedState): EditLog | undefined {
+    const log = shared.state.doc(COLLECTION, site) && new EditLog(site);
+    log?.open(shared);
+    return log;
+  }
+
   /** The log is empty until this call. */
   open(shared: SharedState): void {
     this.#shared = shared;

@@ -2,6 +2,12 @@ import type { Edit, Move } from './log.ts';
 
 const hubOf = (name: string): string => name.slice(0, name.indexOf('.') + 1);
 
+/**
+ * How a request uses a name. `live`: for a device that has reported or has a login. `stored`: also for one that has only history,
+ * so the handler must look for it in the store. `own`: for a new login or topic.
+ */
+export type NameUse = 'live' | 'stored' | 'own';
+
 /** Maps the name under which a device publishes, its own name, to the name under which it is stored and shown. */
 export class DeviceNames {
   readonly #log: { readonly edits: readonly Edit[] };
@@ -21,10 +27,22 @@ export class DeviceNames {
     return this.#moves.length;
   }
 
-  /** Each own name that differs from the present name, with that name. */
+  /** Each own name that differs from the present name, with that name. Of two with one name, its holder comes first. */
   get renamed(): [own: string, name: string][] {
     this.#refresh();
-    return [...this.#names].filter(([own, name]) => own !== name);
+    const rank = ([own, name]: [string, string]): number => Number(this.#present.get(name) !== own);
+    return [...this.#names].filter(([own, name]) => own !== name).sort((one, other) => rank(one) - rank(other));
+  }
+
+  /** The present name of the device that last left this name; undefined if none has, or if a later move has reused it. */
+  successorOf(former: string): string | undefined {
+    this.#refresh();
+    let name = former;
+    for (const { from, to } of this.#sources.has(former) ? this.#moves : [])
+      if (from === name || from === former || to === former) name = to;
+    if (name === former) return undefined;
+    const present = this.#names.get(former) ?? former;
+    return present === former ? name : present;
   }
 
   /** The present name; undefined if the device never had another. */
@@ -84,8 +102,10 @@ export class DeviceNames {
     if (edits === this.#edits) return;
     this.#edits = edits;
     this.#moves = edits.filter((edit) => edit.kind !== 'delete');
-    this.#names = new Map(this.#moves.flatMap(({ names }) => names));
-    this.#present = new Map([...this.#names].map(([own, name]) => [name, own]));
+    const given = this.#moves.flatMap(({ names }) => names);
+    this.#names = new Map(given);
+    // Release 0.3.0 could give one name to two devices. The later one holds it.
+    this.#present = new Map(given.flatMap(([own, name]) => (this.#names.get(own) === name ? [[name, own]] : [])));
     this.#sources = new Set(this.#moves.map(({ from }) => from));
   }
 }

@@ -1,9 +1,8 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { hasCondition, matchesPattern, timeRangeOf } from '../../core/history/index.ts';
+import { hasCondition, matchesPattern, nearNames, timeRangeOf } from '../../core/history/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
 import { ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { outputOf, type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
-import { nearNames } from '../admin/index.ts';
 import type { Deletion, EditLog, Move } from './log.ts';
 import type { DeviceNames } from './names.ts';
 import { previewDeletion } from './preview.ts';
@@ -118,7 +117,17 @@ export class SiteEdits {
       throw new LatticeError('USAGE', `Names that begin with "${hub}." belong to the devices of ${hub}.`);
     if (own !== to) notes.push(`The device needs no change: it keeps its login and its topics as ${own}.`);
     const move = { kind: 'rename' as const, from, to, summary: `rename ${from} to ${to}` };
-    return this.#start({ ...move, names: [[own, to]] }, dryRun, notes, who);
+    const renamed: Move['names'] = [[own, to]];
+    // A device that was merged away or removed may still have the name, and may report again.
+    if (names.ownName(to) !== to && from !== to) renamed.push([names.ownName(to), this.#retiredName(to, devices)]);
+    return this.#start({ ...move, names: renamed }, dryRun, notes, who);
+  }
+
+  #retiredName(name: string, devices: readonly string[]): string {
+    for (let nth = 1; ; nth++) {
+      const retired = `${name.slice(0, 50)}-replaced${nth > 1 ? `-${nth}` : ''}`;
+      if (!devices.includes(retired) && !this.#options.names.isRenamed(retired)) return retired;
+    }
   }
 
   async merge(
@@ -146,13 +155,7 @@ export class SiteEdits {
     const dropped = calibrationsOf(old);
     if (dropped.length > 0)
       notes.push(`The calibration of ${old} does not apply to ${successor}: ${dropped.join('; ')}.`);
-    let retired = old;
-    for (
-      let nth = 1;
-      keep === 'old' && (retired === old || devices.includes(retired) || names.isRenamed(retired));
-      nth++
-    )
-      retired = `${old.slice(0, 50)}-replaced${nth > 1 ? `-${nth}` : ''}`;
+    const retired = keep === 'old' ? this.#retiredName(old, devices) : old;
     const own = names.ownName(old);
     notes.push(
       `If the replaced sensor reports again, it appears as ${retired}. To revoke its login: lattice device remove ${retired}`,

@@ -1,5 +1,6 @@
+import { DEVICES } from '../../core/operations/devices.ts';
 import { moveLabel, writeLabelPoints } from '../admin/index.ts';
-import { auditLogOf, deviceRoutes } from '../api/index.ts';
+import { auditLogOf, deviceRoutes, router } from '../api/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
 /** The devices' logins, labels and locations. The leader copies the labels to the stores, for Grafana. */
@@ -27,8 +28,13 @@ function start({
     for (const each of [store, ...copies]) void writeLabelPoints({ ...labels, store: each }, tenure.signal);
   });
   return {
-    routes: (app) =>
-      deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries),
+    routes(app) {
+      deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
+      router(app)(DEVICES.name, ({ params: { site, device } }) => ({
+        ownName: devices.ownName(device, site),
+        warning: devices.warning([`${site}/${device}`]),
+      }));
+    },
     async onDevice(change) {
       if (change.kind !== 'remove' && auditLog) await moveLabel(auditLog, change, { site, by: change.by });
     },

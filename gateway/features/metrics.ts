@@ -33,7 +33,15 @@ function start({ config, clock, state, devices, readings, inspector, broker, own
     if (live !== undefined) discovery.forgetMetric(live, metric);
     state.forgetMetric(site, device, metric);
   };
-  const tasks = new FormulaTasks({ site, clock, owns, publish: broker.publish, state, forget });
+  const tasks = new FormulaTasks({
+    site,
+    clock,
+    owns,
+    publish: broker.publish,
+    state,
+    forget,
+    ownName: devices.ownName,
+  });
   const formulas = new SiteFormulas({
     site,
     state,

@@ -7,6 +7,8 @@ const INTERVAL_MS = 1_000;
 
 export interface FormulaTasksOptions {
   site: string;
+  /** The name in a device's topics. */
+  ownName: (device: string) => string;
   state: FormulaState;
   /** Mesh time. */
   clock: Clock;
@@ -71,7 +73,7 @@ export class FormulaTasks {
 
   /** Publishes when an input of a result has reported, and once when a result is lost. */
   #publish(device: string, formulas: readonly Formula[], last: string | undefined): void {
-    const { site, state, clock, publish } = this.#options;
+    const { site, state, clock, publish, ownName } = this.#options;
     const nowMs = clock.wallMs();
     const results = formulas.map((formula) => {
       const values = formula.inputs.map((input) => state.samples.valueAt(input, nowMs, formula.setting.maxAgeMs));
@@ -83,6 +85,6 @@ export class FormulaTasks {
     this.#published.set(device, basis);
     if (basis === last) return;
     const payload = JSON.stringify(Object.fromEntries(results.map(([metric, value]) => [metric, value])));
-    publish(meshTopic(site, device, 'state'), payload).catch(() => this.#published.delete(device));
+    publish(meshTopic(site, ownName(device), 'state'), payload).catch(() => this.#published.delete(device));
   }
 }

@@ -1,9 +1,14 @@
+import type { AccountDirectory } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import { isRetired } from '../../core/operations/devices.ts';
-import { deviceKey } from '../../core/protocol/index.ts';
+import { deviceKey, isProbe } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
+import { DeviceNames, EditLog, type NameUse } from '../edits/index.ts';
 import type { FleetParts } from './fleet.ts';
+
+const WARNINGS_MAX = 5;
 
 /**
  * The one place to look up a device. An entry merges what this gateway has ingested with what the others have replicated.
@@ -14,6 +19,7 @@ export function deviceDirectory(
   fleet: Pick<FleetParts, 'state' | 'names'>,
   registry: DeviceRegistry,
   labels: LabelMirror,
+  accounts: Pick<AccountDirectory, 'records'>,
 ): DeviceDirectory {
   const complete = (own: DeviceEntry): DeviceEntry | undefined =>
     fleet.state ? fleet.state.devices.complete(own) : own;
@@ -32,6 +38,42 @@ export function deviceDirectory(
       .filter(({ device, lastSeenMs }) => !isRetired(device, fleet.names.ownName(device), lastSeenMs))
       .sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
   };
+  const namesBySite = new Map([[ownSite, fleet.names]]);
+  /** A linked site's renames arrive with its shared state. */
+  const namesIn = (site = ownSite): DeviceNames | undefined => {
+    const log = namesBySite.has(site) ? undefined : fleet.state && EditLog.find(site, fleet.state.shared);
+    if (log !== undefined) namesBySite.set(site, new DeviceNames(log));
+    return namesBySite.get(site);
+  };
+  const ownName = (device: string, site?: string): string => namesIn(site)?.ownName(device) ?? device;
+  const nameOf = (own: string, site?: string): string => namesIn(site)?.nameOf(own) ?? own;
+  const has = (device: string, site = ownSite): boolean => {
+    const record = site === ownSite ? accounts.records.get(ownName(device)) : undefined;
+    const hasLogin = record?.role === 'device' && !record.isRemoved && nameOf(ownName(device)) === device;
+    return hasLogin || entryIn(site, device) !== undefined;
+  };
+  const allNames = (): { site: string; device: string }[] => {
+    const logins = Array.from(accounts.records.keys(), (own) => ({ site: ownSite, device: nameOf(own) }));
+    return [...ofAllSites(), ...logins].filter(({ site, device }) => !isProbe(device) && has(device, site));
+  };
+  const warning = (given: readonly string[], use: NameUse = 'live'): string => {
+    const found: string[] = [];
+    let all: ReturnType<typeof allNames> | undefined;
+    for (const text of new Set(given)) {
+      const [name = '', site = ownSite] = text.split('/').reverse();
+      if (use === 'own' && nameOf(name) !== name) return `Readings sent as ${name} are stored under ${nameOf(name)}.`;
+      if (use === 'own' || found.length >= WARNINGS_MAX || name === '*' || isProbe(name) || has(name, site)) continue;
+      const successor = namesIn(site)?.successorOf(name);
+      if (successor !== undefined) found.push(`${name} is now named ${successor}.`);
+      if (successor !== undefined || use === 'stored') continue;
+      all ??= allNames();
+      const known = all.filter((each) => matchesPattern(site, each.site)).map(({ device }) => device);
+      // The devices of a site that shares no state are unknown here.
+      if ((site !== ownSite && known.length === 0) || known.some((each) => matchesPattern(name, each))) continue;
+      found.push(`No live device matches ${site === ownSite ? name : text}.${nearNames(name, [...new Set(known)])}`);
+    }
+    return found.join(' ');
+  };
   return {
     entry: (device) => entryIn(ownSite, device),
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
@@ -39,8 +81,10 @@ export function deviceDirectory(
     entryIn,
     ofAllSites,
     live: (device) => registry.find(ownSite, device),
-    ownName: (device) => fleet.names.ownName(device),
-    nameOf: (ownName) => fleet.names.nameOf(ownName) ?? ownName,
+    ownName,
+    nameOf,
+    has,
+    warning,
     inPath({ site, device }) {
       if (site === ownSite) return device;
       throw new LatticeError('USAGE', `This gateway manages the devices of the site ${ownSite}.`);
@@ -58,8 +102,13 @@ export interface DeviceDirectory {
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
   labels: LabelMirror;
-  ownName: (device: string) => string;
-  nameOf: (ownName: string) => string;
+  /** `site` defaults to this gateway's. An own name that no other device has taken stands for itself. */
+  ownName: (device: string, site?: string) => string;
+  nameOf: (ownName: string, site?: string) => string;
+  /** Whether a device that has reported or has a login goes by this name. */
+  has: (device: string) => boolean;
+  /** A sentence with the nearest name for each `DEVICE` or `SITE/DEVICE`, name or pattern, that no device has. Empty if none. */
+  warning: (given: readonly string[], use?: NameUse) => string;
   /** The device in a route's path. Throws USAGE if it belongs to another site. */
   inPath: (params: { site: string; device: string }) => string;
 }

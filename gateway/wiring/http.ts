@@ -3,7 +3,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { tlsUrl } from '../../core/net/index.ts';
 import { listenError } from '../../core/process/index.ts';
 import { secureApp } from '../../core/tls/index.ts';
-import { adminRoutes, createApi, storeRoutes } from '../api/index.ts';
+import { type ApiOptions, adminRoutes, createApi, storeRoutes, warnOfNames } from '../api/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
 import type { Site } from './site.ts';
@@ -17,8 +17,10 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
   const { config, cluster, fleet, readings, devices, features, admin } = site;
   const { id, http, tls } = config;
   const { shared } = site.state;
-  const byOwnName = <T extends { site: string; device: string }>(of: T): T =>
-    of.site === config.site ? { ...of, device: devices.ownName(of.device) } : of;
+  const byOwnName = <T extends { site: string; device: string }>(of: T): T => ({
+    ...of,
+    device: devices.ownName(of.device, of.site),
+  });
   const app = createApi({
     ...admin,
     keys: config,
@@ -42,7 +44,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     fillMetrics: (registry) => {
       for (const each of [cluster, fleet, ...features.with('fillMetrics')]) each.fillMetrics(registry);
     },
-    fleet: cluster.sites,
+    fleet: cluster.sites && renamedFleet(cluster.sites, site),
     shadows: fleet.shadows && renamedShadows(fleet.shadows, site),
     time: cluster.timeService(),
     shards: site.shards?.service,
@@ -53,6 +55,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     if (site.shards?.settings.hasCopy === false && NEEDS_STATE.test(routeOptions.url ?? ''))
       throw new LatticeError('SETTINGS_NOT_LOADED', `${id} is waiting for the site's settings.`);
   });
+  warnOfNames(app, devices.warning);
   const sources = features.with('backup').map((each) => () => each.backup());
   adminRoutes(app, { ...admin, shared, sources, backups: cluster.leaderTasks?.backups });
   storeRoutes(app, config, admin.clock);
@@ -67,11 +70,26 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
 }
 
 /** Translates device names, since a renamed device's shadow is still stored under the name in its topics. */
-function renamedShadows(shadows: Shadows, { config, devices }: Site): Pick<Shadows, 'get' | 'desire' | 'settle'> {
-  const own = (site: string, device: string): string => (site === config.site ? devices.ownName(device) : device);
+function renamedShadows(shadows: Shadows, { devices }: Site): Pick<Shadows, 'get' | 'desire' | 'settle'> {
+  const own = (site: string, device: string): string => devices.ownName(device, site);
   return {
     get: (site, device) => shadows.get(site, own(site, device)),
     desire: (site, device, ...rest) => shadows.desire(site, own(site, device), ...rest),
     settle: (site, device, ...rest) => shadows.settle(site, own(site, device), ...rest),
+  };
+}
+
+/** The same for desired settings. The response has the names that the request gave. */
+function renamedFleet(sites: NonNullable<ApiOptions['fleet']>, { devices: { ownName } }: Site): typeof sites {
+  return {
+    status: () => sites.status(),
+    desired: (site, device) => sites.desired(site, ownName(device, site)),
+    async rollOut(changes, ...rest) {
+      const owned = changes.map((each) => ({ ...each, device: ownName(each.device, each.site) }));
+      const result = await sites.rollOut(owned, ...rest);
+      const given = new Map(owned.map(({ site, device }, at) => [`${site}/${device}`, changes[at]?.device]));
+      for (const each of result.devices) each.device = given.get(`${each.site}/${each.device}`) ?? each.device;
+      return result;
+    },
   };
 }

@@ -121,7 +121,7 @@ export class Site {
       beforeCommit: () => this.shards?.watermarks.publish(),
     });
     const labels = new LabelMirror(() => cluster.agreement && { ...deps, group: cluster.agreement.coordinator });
-    this.devices = deviceDirectory(config.site, this.fleet, this.readings.live.registry, labels);
+    this.devices = deviceDirectory(config.site, this.fleet, this.readings.live.registry, labels, directory);
   }
 
   /** Whether this gateway ingests the devices of a shard. */
@@ -179,10 +179,8 @@ export class Site {
       owners: () =>
         this.shards?.service.roles.entries.map(({ owner }) => owner) ??
         Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, config.members)[0] ?? ''),
-      lastSeenMs: (site, device) =>
-        devices.entryIn(site, site === config.site ? devices.nameOf(device) : device)?.lastSeenMs,
-      pollOf: (site, device) =>
-        devices.entryIn(site, site === config.site ? devices.nameOf(device) : device)?.meta?.poll,
+      lastSeenMs: (site, device) => devices.entryIn(site, devices.nameOf(device, site))?.lastSeenMs,
+      pollOf: (site, device) => devices.entryIn(site, devices.nameOf(device, site))?.meta?.poll,
       unread: this.inputs.unread,
     });
   }

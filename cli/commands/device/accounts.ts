@@ -1,7 +1,7 @@
 import { addDevice, type IssueOptions, removeDevice, rotateDevice } from '../../../core/accounts/index.ts';
 import type { Grants } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { matchesPattern } from '../../../core/history/index.ts';
+import { matchesPattern, nearNames } from '../../../core/history/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
@@ -25,7 +25,7 @@ export function deviceAdd(
   const acl = validGrants(options, kind ? kindGrants(kind, device) : {});
   return AccountAdmin.run(options, async (admin) => {
     const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
-    const own = await ownName(options, device);
+    const own = await ownName(options, device, true);
     const issued = await addDevice(admin, device, {
       acl,
       ownName: own,
@@ -79,11 +79,13 @@ export function deviceRemove(
         removeDevice(admin, ownNameIn(renamed, name)),
       );
     if (device.includes('*')) {
-      const devices = (await devicesOf(admin))
-        .map((each) => each.device)
-        .filter((name) => matchesPattern(device, name));
+      const names = (await devicesOf(admin)).map((each) => each.device);
+      const devices = names.filter((name) => matchesPattern(device, name));
       if (devices.length === 0)
-        throw new LatticeError('ACCOUNT_NOT_FOUND', `No device matches ${JSON.stringify(device)}.`);
+        throw new LatticeError(
+          'ACCOUNT_NOT_FOUND',
+          `No device matches ${JSON.stringify(device)}.${nearNames(device, names)}`,
+        );
       process.stderr.write(`${device} matches ${devices.length}: ${devices.join(', ')}\n`);
       await confirm('Remove them and close their connections?', options.yes);
       for (const name of devices) await remove(name);

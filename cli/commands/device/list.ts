@@ -12,7 +12,7 @@ import {
 import { createReader, importedDevices, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
-import { ownNameIn, renamedDevices } from '../../clients/device-names.ts';
+import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
 import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
@@ -63,7 +63,10 @@ export function deviceList(options: AccountOptions): Promise<number> {
 
 export function deviceShow(name: string, options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
+    const asked = renamedDevices(admin.endpoints);
     const device = named(await withLabels(admin.endpoints, withImported(admin)), name);
+    if (device === undefined) throw await notFound(admin, name);
+    const own = ownNameIn(await asked, device.device);
     const sections = [
       table(
         [...HEADINGS, 'TOPIC'],
@@ -75,21 +78,18 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
       if (rows.length > 0) sections.push(table(headings, rows));
     }
     const all = (await inputsIfKnown(admin.endpoints))?.unread ?? [];
-    const unread = all.filter(
-      ({ account, keys }) => account === device.device || (keys && device.device.startsWith(`${account}.`)),
-    );
+    const unread = all.filter(({ account, keys }) => account === own || (keys && own.startsWith(`${account}.`)));
     sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
     return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
   });
 }
 
-/** Finds a device by id, or else by label. Throws ACCOUNT_NOT_FOUND, USAGE. */
-function named(devices: Device[], name: string): Device {
+/** Finds a device by id, or else by label. Throws USAGE. */
+function named(devices: Device[], name: string): Device | undefined {
   const exact = devices.filter(({ device }) => device === name);
   const found =
     exact.length > 0 ? exact : devices.filter(({ meta, label }) => label === name || meta?.['name'] === name);
-  if (found[0] === undefined) throw notFound(name);
-  if (found.length === 1) return found[0];
+  if (found.length <= 1) return found[0];
   throw new LatticeError('USAGE', `Several devices have that name: ${found.map(({ device }) => device).join(', ')}.`);
 }
 
@@ -134,10 +134,12 @@ export async function deviceNames(admin: AccountAdmin): Promise<Set<string>> {
 export async function assertDevice(admin: AccountAdmin, name: string): Promise<void> {
   assertName(name);
   if (!(await isDevice(admin, name)) && !(await withImported(admin)).some(({ device }) => device === name))
-    throw notFound(name);
+    throw await notFound(admin, name);
 }
 
-function notFound(name: string): LatticeError {
+/** Also prints the directory's warning, which has the nearest name. */
+async function notFound({ endpoints }: AccountAdmin, name: string): Promise<LatticeError> {
+  await ownName({ data: endpoints.dataDir }, name);
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 

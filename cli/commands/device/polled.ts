@@ -52,7 +52,7 @@ export async function savePolled(
     throw new LatticeError('USAGE', 'A polled device does not log in, so it takes neither --kind nor --certificate.');
   return AccountAdmin.run(options, async (admin) => {
     const { site, directory } = admin;
-    const own = await ownName(options, device);
+    const own = await ownName(options, device, verb === 'add');
     if (verb === 'add') admin.assertAvailable(device);
     else await assertDevice(admin, device);
     const record = directory.records.get(own);

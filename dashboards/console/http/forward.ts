@@ -3,7 +3,7 @@ import type { ReadableStream } from 'node:stream/web';
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
-import { errorSchema } from '../../../core/gateway-client/index.ts';
+import { errorSchema, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
 import { isForConsole } from '../../../core/operations/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { ApiFault } from '../model/types.ts';
@@ -46,6 +46,7 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
         try {
           const [user, url, body] = [delegationOf(request), path + target.search, request.body as Buffer | undefined];
           const response = await gateways.send({ user, method, url, gateway, body, signal: closed.signal });
+          if (response.headers.has(WARNING_HEADER)) reply.header(WARNING_HEADER, response.headers.get(WARNING_HEADER));
           // A gateway's 401 becomes a 502, since a 401 would tell the page that its own session has ended.
           if (!response.ok)
             return reply.code(response.status === 401 ? 502 : response.status).send(await faultOf(response));

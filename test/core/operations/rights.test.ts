@@ -41,6 +41,7 @@ GET /device-metrics reader console
 POST /devices/:site/:device/metrics operator console metric.set
 POST /devices/:site/:device/metrics/add operator console metric.add
 POST /devices/:site/:device/metrics/remove operator console metric.remove
+GET /devices/:site/:device/name reader console
 GET /devices/:site/:device/rejections reader console
 POST /devices/:site/:device/trace reader
 GET /devices/:site/:device/shadow reader console

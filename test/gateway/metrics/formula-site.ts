@@ -30,6 +30,7 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
   const timers = new VirtualClock();
   const published: unknown[] = [];
   const tasks = new FormulaTasks({
+    ownName: (device) => device,
     site: 'home',
     state,
     clock: {

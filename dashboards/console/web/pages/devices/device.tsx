@@ -22,6 +22,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const params = { site, device: name };
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
   const { data: entry, error, reload } = useGateway(DEVICES.get, { params });
+  const { ownName = name, warning } = useGateway(DEVICES.name, { params }).data ?? {};
   const views = useMetricViews(name);
   const isOperator = useIsOperator();
   if (row === undefined && entry === undefined) {
@@ -32,11 +33,11 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
             <Empty title="Loading…" />
           ) : (
             <Empty title={`There is no device named ${name}.`}>
-              <a href="/devices">All devices</a>
+              {warning} <a href="/devices">All devices</a>
             </Empty>
           )}
         </Card>
-        <Inputs account={name} />
+        <Inputs account={ownName} />
         <Rejections params={params} refreshMs={10_000} />
       </Page>
     );
@@ -83,7 +84,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       </Card>
       <UnfinishedEdits />
       <SwitchCard params={params} />
-      <Inputs account={name} />
+      <Inputs account={ownName} />
       <HistoryCard
         name={name}
         row={row}

@@ -1,7 +1,7 @@
 const SHOWN_MAX = 5;
 
-/** A sentence, with a leading space, that suggests the names most like a mistyped one. Empty if there are no names. */
-export function nearNames(typed: string, names: readonly string[]): string {
+/** A sentence, with a leading space, that suggests the names most like a mistyped one. If none is like it, it may list others. */
+export function nearNames(typed: string, names: readonly string[], listsOthers = true): string {
   const pairsOf = (name: string): Set<string> => {
     const text = ` ${name.toLowerCase()} `;
     return new Set(Array.from({ length: text.length - 1 }, (_, at) => text.slice(at, at + 2)));
@@ -16,5 +16,7 @@ export function nearNames(typed: string, names: readonly string[]): string {
   const near = scored.filter(({ score }) => score >= 0.4);
   const shown = (near.length > 0 ? near : scored).slice(0, SHOWN_MAX).map(({ name }) => name);
   if (near.length > 0) return ` Did you mean ${shown.join(', ')}?`;
-  return names.length === 0 ? '' : ` Known: ${shown.join(', ')}${names.length > SHOWN_MAX ? ' and more' : ''}.`;
+  return names.length === 0 || !listsOthers
+    ? ''
+    : ` Known: ${shown.join(', ')}${names.length > SHOWN_MAX ? ' and more' : ''}.`;
 }
