@@ -83,7 +83,14 @@ export const EDITS = {
   }),
   log: operation('GET /data/edits/log', 'List the edits in full, for commands that write readings to a store.', {
     access: 'operator',
-    response: z.array(z.object({ edit: z.unknown(), isDone: z.boolean(), driver: z.string().optional() })),
+    response: z.array(
+      z.object({
+        edit: z.unknown(),
+        isDone: z.boolean(),
+        driver: z.string().optional(),
+        isVacated: z.boolean().optional().describe('No device has the name that this move left.'),
+      }),
+    ),
   }),
   list: operation('GET /data/edits', 'List unfinished and recent deletions, renames and merges.', {
     console: true,

@@ -11,6 +11,7 @@ export function editRoutes(
   app: FastifyInstance,
   { service, log, names }: { service: SiteEdits; log: EditLog; names: DeviceNames },
   api: AdminApi,
+  isTaken: (name: string) => boolean,
 ): void {
   const { site } = api.config;
   const { directory } = api.authenticator;
@@ -38,7 +39,7 @@ export function editRoutes(
   route(EDITS.log, () =>
     log.edits.map((edit) => {
       const { state, driver } = log.statusOf(edit.id);
-      return { edit, isDone: state === 'done', driver };
+      return { edit, isDone: state === 'done', driver, isVacated: edit.kind !== 'delete' && !isTaken(edit.from) };
     }),
   );
   route(EDITS.list, () => ({

@@ -78,8 +78,8 @@ class Edits implements Running {
   }
 
   routes(app: FastifyInstance): void {
-    const { fleet, admin } = this.#site;
-    editRoutes(app, { service: this.#service, log: fleet.edits, names: fleet.names }, admin);
+    const { fleet, admin, devices } = this.#site;
+    editRoutes(app, { service: this.#service, log: fleet.edits, names: fleet.names }, admin, devices.has);
   }
 
   async stop(): Promise<void> {

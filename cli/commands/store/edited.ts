@@ -79,31 +79,45 @@ function ofRollup(edit: PointEdit, { fields }: Point, bucketMs: number): PointEd
   return { kind, devices, atMs, metrics, fromMs: fromMs - bucketMs + 1, toMs };
 }
 
-/** Returns a function that gives imported lines their devices' present names, and protects them from unfinished deletions. */
-export async function importEditor(endpoints: Endpoints) {
+/**
+ * Returns a function that gives imported lines their devices' present names, and protects them from unfinished deletions.
+ * `moved` collects the names under which each former `SITE/DEVICE` was stored.
+ */
+export async function importEditor(endpoints: Endpoints, moved = new Map<string, Set<string>>()) {
   const { edits = [], renamed = [] } = (await listedEdits(endpoints)) ?? {};
   const pending = edits.filter(({ state, deletes }) => state !== 'done' && deletes);
-  const log = (pending[0] ?? renamed[0]) && (await editLog(endpoints));
+  const log = (edits[0] ?? renamed[0]) && (await editLog(endpoints));
   const unfinished = pending[0] && log?.flatMap(({ edit, isDone }) => (isDone ? [] : edit));
   const names = new Map(renamed);
   for (const [, present] of renamed) names.delete(present);
-  const warned = new Set<string>();
-  const rename = (line: string, own: string): string => {
-    if (!names.has(own) || /,site=([^\s,]+)/.exec(line)?.[1] !== endpoints.site) return line;
+  // By former name: the device that had it, and the index of the first edit to follow.
+  const former = new Map([...names.keys()].map((own) => [own, { own, start: 0 }]));
+  for (const [start, { edit, names: given, isVacated }] of (log ?? []).entries()) {
+    if (edit.kind === 'delete') continue;
+    if (!names.has(edit.to)) former.delete(edit.to);
+    // A merge that gives no names leaves the replaced sensor its name, but not its history.
+    if (!names.has(edit.from) && (isVacated || given.length === 0))
+      former.set(edit.from, { own: given[0]?.[0] ?? '', start });
+  }
+  const rename = (line: string, typed: string): string => {
+    const { own, start } = former.get(typed) ?? {};
+    if (own === undefined || /,site=([^\s,]+)/.exec(line)?.[1] !== endpoints.site) return line;
     // A reading goes where the device's history of that time went. After a merge, that is not the device's present name.
     const atMs = Number(/ (-?\d+)$/.exec(line)?.[1] ?? Number.POSITIVE_INFINITY) / 1e6;
-    let name = log ? own : names.get(own);
-    for (const { edit, names: given } of log ?? []) {
+    let name = log ? typed : (names.get(own) as string);
+    for (const { edit, names: given } of log?.slice(start) ?? []) {
       if (atMs > edit.atMs) name = given.find(([each]) => each === own)?.[1] ?? name;
       else if (edit.kind !== 'delete' && edit.from === name) name = edit.to;
     }
-    const warning = `${own} was renamed or replaced, so its readings are stored under ${name}`;
-    if (!warned.has(warning)) printWarning(warning);
-    warned.add(warning);
-    return line.replace(`,device=${own}`, `,device=${name}`);
+    const key = `${endpoints.site}/${typed}`;
+    const used = moved.get(key) ?? new Set();
+    if (name !== typed && !used.has(name))
+      printWarning(`${typed} was renamed or replaced, so its readings are stored under ${name}`);
+    moved.set(key, used.add(name));
+    return line.replace(`,device=${typed}`, `,device=${name}`);
   };
   return (text: string, isRaw: boolean): string => {
-    const lines = names.size === 0 ? text : text.replace(/^reading,(?:\S*?,)?device=([^\s,]+).*/gm, rename);
+    const lines = former.size === 0 ? text : text.replace(/^reading,(?:\S*?,)?device=([^\s,]+).*/gm, rename);
     if (isRaw && unfinished) return [...markLines(lines, unfinished), lines].join('\n');
     checkNotDeleted(lines, pending);
     return lines;

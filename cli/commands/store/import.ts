@@ -51,10 +51,15 @@ export async function storeImport(options: ImportOptions, path: string): Promise
       ? bodiesOf(pointLines(csvHistory(file, { ...options, isInstant }, timeZone), { site, report, devices }))
       : laidOut(file, options, scaler, series),
   );
-  const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options)).finally(() =>
+  const moved = new Map<string, Set<string>>();
+  const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options, moved)).finally(() =>
     report.warnings.forEach(printWarning),
   );
-  const settings = kinds.settings();
+  const settings = kinds
+    .settings()
+    .flatMap((each) =>
+      Array.from(moved.get(`${each.site}/${each.device}`) ?? [each.device], (device) => ({ ...each, device })),
+    );
   if (!options.dryRun) await saveKinds(settings, options);
   const { skipped, warnings } = report;
   const mapping: Mapping = format === 'csv' ? report.mapping : series.mapping;
@@ -109,13 +114,17 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
   return { lines, refusals: [] };
 }
 
-async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOptions): Promise<Written> {
+async function store(
+  pieces: AsyncIterable<ImportPiece>,
+  { data, db }: ImportOptions,
+  moved: Map<string, Set<string>>,
+): Promise<Written> {
   const { withStores } = await import('./remote.ts');
   const { retentionNote, startExternalRollups } = await import('./rollups.ts');
   const { importEditor } = await import('./edited.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
     const endpoints = loadEndpoints(resolve(data));
-    const edit = await importEditor(endpoints);
+    const edit = await importEditor(endpoints, moved);
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
     showProgress('Reading …');
