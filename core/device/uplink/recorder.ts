@@ -22,7 +22,7 @@ export class Recorder {
 
   /** Resolves once the values are synced to disk. `stampMs` defaults to now. Rejects as DurableLog.append does. */
   async record(values: StatedValues, stampMs?: number): Promise<void> {
-    const stamp = stampMs === undefined ? this.#timestamps.now() : { tsMs: stampMs, timeQuality: 'est' as const };
+    const stamp = stampMs === undefined ? this.#timestamps.now() : this.#timestamps.given(stampMs);
     await this.#log.append(encodeRecord(values, stamp));
     this.recorded++;
   }

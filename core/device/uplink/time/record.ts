@@ -9,6 +9,9 @@ import type { LastRecord } from './time-lines.ts';
  *
  * Its `ts` is then the wall clock's, used only if sync never succeeds. `@` is not a valid metric name, and is removed before
  * publishing.
+ *
+ * If a local program gave that `ts`, the wall clock's time follows it as decimals too small to change its value. After a rollback, an
+ * older release thus publishes the record as given, whereas a new member would become a metric.
  */
 
 export interface Moment {
@@ -21,19 +24,23 @@ export interface Stamp {
   timeQuality: TimeQuality;
   /** Set if the timestamp is provisional, from the unsynchronized wall clock. */
   moment?: Moment;
+  /** The wall clock's time at `moment`, if a local program gave `tsMs`. */
+  wallMs?: number;
 }
 
 const US_PER_MS = 1_000;
 const UNSTAMPED = /^\{"@":\["([0-9a-z-]{1,36})",(\d{1,13}(?:\.\d{1,3})?)\],/;
 const STAMP = /^\{(?:"ts":(\d{1,15}),)?"tq":"(sync|est|none)"/;
+const GIVEN = /^\{"@":[^\]]+\],"ts":(\d+)\.000000(\d+),/;
 
-export function encodeRecord(metrics: StatedValues, { moment, ...stamp }: Stamp): Buffer {
+export function encodeRecord(metrics: StatedValues, { moment, wallMs, ...stamp }: Stamp): Buffer {
   const payload = encodeReading({ ...stamp, seq: undefined, boot: undefined, metrics });
   if (moment === undefined) return Buffer.from(payload);
   // Round down to whole microseconds. A reading is timestamped from the first clock sync at or after its monotonic time, so
   // rounding up could make it miss a clock sync made at the same instant.
   const monotonicMs = Math.floor(Math.max(0, moment.monotonicMs) * US_PER_MS) / US_PER_MS;
-  return Buffer.from(`{"@":${JSON.stringify([moment.osBoot, monotonicMs])},${payload.slice(1)}`);
+  const marked = wallMs === undefined ? payload : payload.replace(',', `.000000${wallMs},`);
+  return Buffer.from(`{"@":${JSON.stringify([moment.osBoot, monotonicMs])},${marked.slice(1)}`);
 }
 
 /** The OS boot and monotonic time at which the reading was taken; undefined if the record's timestamp is already final. */
@@ -42,9 +49,15 @@ export function momentOf(record: string): Moment | undefined {
   return match === null ? undefined : { osBoot: match[1] as string, monotonicMs: Number(match[2]) };
 }
 
+/** A provisional record's timestamp and wall time, if a local program gave the timestamp. */
+export function givenOf(record: string): { tsMs: number; wallMs: number } | undefined {
+  const match = GIVEN.exec(record);
+  return match === null ? undefined : { tsMs: Number(match[1]), wallMs: Number(match[2]) };
+}
+
 /** Removes the `@` member, leaving the provisional wall-clock timestamp. This form is published if clock sync fails. */
 export function withProvisionalTime(record: string): string {
-  return record.replace(UNSTAMPED, '{');
+  return record.replace(GIVEN, '{"ts":$1,').replace(UNSTAMPED, '{');
 }
 
 export function restamped(record: string, tsMs: number, timeQuality: 'sync' | 'est'): string {
@@ -56,14 +69,14 @@ export function meshStampOf(record: string): number | undefined {
   return match?.[1] !== undefined && match[2] === 'sync' ? Number(match[1]) : undefined;
 }
 
-/** A record's clock information, for use at startup; undefined if a local program timestamped it. */
+/** A record's clock information, for use at startup; undefined if it has none. */
 export function lastRecordOf(record: string): LastRecord | undefined {
   const moment = momentOf(record);
   if (moment === undefined) {
     const stampMs = meshStampOf(record);
     return stampMs === undefined ? undefined : { kind: 'stamped', stampMs };
   }
-  const wallMs = Number(STAMP.exec(withProvisionalTime(record))?.[1]);
+  const wallMs = givenOf(record)?.wallMs ?? Number(STAMP.exec(withProvisionalTime(record))?.[1]);
   const isPlausible = wallMs >= READING_LIMITS.pastWallMs;
   return { kind: 'unstamped', ...moment, wallMs: isPlausible ? wallMs : undefined };
 }

@@ -1,7 +1,7 @@
 import type { FollowedClock } from '../../../clock-sync/mesh-clock/index.ts';
 import { READING_LIMITS } from '../../../protocol/index.ts';
 import type { Clock } from '../../../time/index.ts';
-import { type Moment, meshStampOf, momentOf, restamped, type Stamp, withProvisionalTime } from './record.ts';
+import { givenOf, type Moment, meshStampOf, momentOf, restamped, type Stamp, withProvisionalTime } from './record.ts';
 import { momentIn, type OsBoot, SYNC_UNCERTAINTY_MS_MAX, withLine } from './time-lines.ts';
 
 export interface TimestampsOptions {
@@ -19,6 +19,10 @@ export interface TimestampsOptions {
  * that mesh time was set, and is accepted.
  */
 const ORDER_MS_MAX = 1_000;
+/** A system clock that is this close to mesh time counts as right. */
+const CLOCK_ERROR_MS_MAX = 5_000;
+/** A program's timestamp that is this close to the system clock's time was read from that clock. */
+const RECENT_MS = 120_000;
 
 /**
  * Timestamps readings with mesh time. Until that is known, readings are stored with boot id and monotonic time, and publishing
@@ -51,6 +55,15 @@ export class Timestamps {
     const stamp = byWall(clock.wallMs());
     const moment: Moment = { osBoot, monotonicMs: clock.monotonicMs() };
     return mesh === undefined ? stamp : { ...stamp, moment };
+  }
+
+  /** The timestamp for a time that a local program gave. See `corrected`. */
+  given(tsMs: number): Stamp {
+    const { clock, mesh, osBoot } = this.#options;
+    const wallMs = Math.max(0, Math.round(clock.wallMs()));
+    if (mesh?.isSynchronised) return { tsMs: corrected(tsMs, wallMs, mesh.wallMs()), timeQuality: 'est' };
+    const moment: Moment = { osBoot, monotonicMs: clock.monotonicMs() };
+    return { tsMs: Math.round(tsMs), timeQuality: 'est', ...(mesh && { moment, wallMs }) };
   }
 
   /** The best known time; undefined if the clock is unset. */
@@ -107,6 +120,8 @@ export class Timestamps {
     }
     const found = momentIn(this.#osBoots, moment.osBoot, moment.monotonicMs, !this.#isWaiting);
     if (found === undefined) return this.#canBeFound(moment) ? undefined : withProvisionalTime(record);
+    const given = givenOf(record);
+    if (given !== undefined) return restamped(record, corrected(given.tsMs, given.wallMs, found.ms), 'est');
     this.#publishedMs = inOrder(Math.round(found.ms), this.#publishedMs);
     return restamped(record, this.#publishedMs, found.isSynchronised ? 'sync' : 'est');
   }
@@ -120,6 +135,17 @@ export class Timestamps {
     const isKnown = this.#osBoots.some(({ id }) => id === osBoot);
     return this.#isWaiting && isKnown && this.#options.mesh !== undefined;
   }
+}
+
+/**
+ * Removes the system clock's error from a program's timestamp that evidently came from that clock: a recent one, or one that the
+ * site would refuse as future. Any other may come from a better clock, such as a logger's, and is kept.
+ */
+function corrected(tsMs: number, wallMs: number, meshMs: number): number {
+  const isRecent = Math.abs(tsMs - wallMs) < Math.min(RECENT_MS, Math.abs(tsMs - meshMs));
+  const isFuture = tsMs > meshMs + READING_LIMITS.futureMsMax && wallMs > meshMs;
+  const isClockWrong = Math.abs(wallMs - meshMs) > CLOCK_ERROR_MS_MAX;
+  return isFuture || (isRecent && isClockWrong) ? Math.round(tsMs + meshMs - wallMs) : tsMs;
 }
 
 function inOrder(stampMs: number, lastMs: number): number {

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { FollowedClock } from '../../../../../core/clock-sync/mesh-clock/index.ts';
-import { encodeRecord } from '../../../../../core/device/uplink/time/record.ts';
+import { encodeRecord, lastRecordOf } from '../../../../../core/device/uplink/time/record.ts';
 import { type LastRecord, withCurrentBoot } from '../../../../../core/device/uplink/time/time-lines.ts';
 import { Timestamps } from '../../../../../core/device/uplink/time/timestamps.ts';
+import { decodeState } from '../../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../../core/time/index.ts';
 
@@ -55,6 +56,36 @@ describe('Timestamps', () => {
     machine.advance(2_000);
     expect(stampOf(timestamps.published(early))).toMatchObject({ ts: T + 5_000, tq: 'sync' });
     expect(stampOf(take())).toMatchObject({ ts: T + 7_000, tq: 'sync' });
+  });
+
+  const HOUR_MS = 3_600_000;
+  it.each([
+    ['now, by a clock that is ahead', 3 * HOUR_MS, 3 * HOUR_MS, 0],
+    ['an hour ago, by a clock that is ahead', 3 * HOUR_MS, 2 * HOUR_MS, -HOUR_MS],
+    ['now, by a clock that is a minute ahead', 60_000, 60_000, 0],
+    ['a minute ago, by a clock that is behind', -3 * HOUR_MS, -3 * HOUR_MS - 60_000, -60_000],
+    ['now, by a clock that is nearly right', 900, 900, 900],
+    ["now, by a logger's clock", 60_000, 0, 0],
+    ["yesterday, by a logger's clock", -3 * HOUR_MS, -24 * HOUR_MS, -24 * HOUR_MS],
+    ["now, by a logger's clock on a machine in 1970", -T, 0, 0],
+  ])("stores a program's timestamp alike before and after sync: %s", (_what, errorMs, givenMs, storedMs) => {
+    const { machine, mesh, timestamps } = run({ wallMs: T + errorMs });
+    const take = (): string => encodeRecord({ x: 1 }, timestamps.given(T + givenMs)).toString();
+    const early = take();
+    expect(timestamps.published(early)).toBeUndefined();
+    mesh.start();
+    machine.advance(2_000);
+    for (const record of [early, take()])
+      expect(timestamps.published(record)).toBe(`{"ts":${T + storedMs},"tq":"est","x":1}`);
+  });
+
+  it("keeps a program's timestamp usable after a reboot, and for an older release that only removes `@`", () => {
+    const record = encodeRecord({ x: 1 }, run({ wallMs: T }).timestamps.given(T - HOUR_MS));
+    expect(lastRecordOf(String(record))).toEqual({ kind: 'unstamped', osBoot: LIFE, monotonicMs: 0, wallMs: T });
+    const decoded = (payload: Buffer) =>
+      decodeState({ site: '', device: '' }, payload, { nowMs: T, receivedMs: T, timeZone: 'UTC' });
+    const sent = Buffer.from(String(record).replace(/"@":.*?\],/, ''));
+    expect(decoded(sent)).toEqual(decoded(Buffer.from(`{"ts":${T - HOUR_MS},"tq":"est","x":1}`)));
   });
 
   it('prefers an earlier sync of this boot to the wall clock after a timeout', () => {
