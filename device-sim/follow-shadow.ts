@@ -12,15 +12,17 @@ export function followShadow(
   onProblem: (error: LatticeError) => void,
   updates?: Pick<SimUpdates, 'reported' | 'desire'>,
 ): ShadowClient {
+  const ownMs = device.intervalMs;
   return new ShadowClient({
     state: () => ({ intervalMs: device.intervalMs, ...updates?.reported() }),
-    apply: ({ intervalMs, ...others }) => {
-      const { release, ...unknown } = updates === undefined ? { ...others, release: undefined } : others;
-      const refused = Object.keys(unknown).map((setting) => ({ setting, reason: 'Unknown setting.' }));
+    saved: () => ({ intervalMs: device.intervalMs }),
+    apply: ({ intervalMs = ownMs, ...others }, { release }) => {
+      const unknown = Object.keys(others).filter((setting) => updates === undefined || setting !== 'release');
+      const refused = unknown.map((setting) => ({ setting, reason: 'Unknown setting.' }));
       if (release !== undefined) refused.push(...(updates?.desire(release) ?? []));
-      if (intervalMs === undefined) return refused;
+      if (intervalMs === device.intervalMs) return refused;
       const { min, max } = INTERVAL_MS;
-      if (typeof intervalMs !== 'number' || !(intervalMs >= min && intervalMs <= max)) {
+      if (typeof intervalMs !== 'number' || (intervalMs !== ownMs && (intervalMs < min || intervalMs > max))) {
         return [...refused, { setting: 'intervalMs', reason: `Must be a number from ${min} to ${max}.` }];
       }
       device.setInterval(intervalMs);

@@ -136,11 +136,12 @@ export async function startShim(
       intervalMs: sampling.intervalMs,
       ...updater?.reported(),
     }),
-    apply: async (desired) => {
+    saved: () => settings.saved,
+    apply: async (desired, { release }) => {
       const beforeMs = sampling.intervalMs;
-      const { release, ...others } = desired;
+      const { release: _, ...others } = desired;
       const isForUpdater = updater !== undefined && release !== undefined;
-      const refused = await settings.apply(isForUpdater ? others : desired);
+      const refused = await settings.apply(updater === undefined ? desired : others);
       if (sampling.intervalMs !== beforeMs) sampling.start();
       return isForUpdater ? [...refused, ...updater.desire(release)] : refused;
     },

@@ -52,7 +52,7 @@ export interface DeviceOptions<S extends object = Settings> extends Login {
   methods?: Record<string, (params: Record<string, unknown>) => unknown> | undefined;
   /** What operators can change with `lattice shadow set`, with the defaults. A new value must have its default's type. */
   settings?: S | undefined;
-  /** Called when an operator changes a setting, before it is saved. Throw to refuse the change. */
+  /** Called for each setting of a change, with the whole change applied but not yet saved. Throw to refuse that setting. */
   onSettings?: ((settings: Readonly<S>, changed: string) => unknown) | undefined;
 }
 

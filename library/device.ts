@@ -74,6 +74,7 @@ export async function connect<S extends object = Record<never, never>>(options: 
   });
   const shadow = new ShadowClient({
     state: () => settings.current as Settings,
+    saved: () => settings.saved,
     apply: (desired) => settings.apply(desired),
     publish: (...message) => uplink.link.publish(...message),
     onFault: warn,
@@ -110,7 +111,8 @@ export async function connect<S extends object = Record<never, never>>(options: 
     async record(given: unknown, time?: unknown): Promise<void> {
       if (closing !== undefined)
         throw new LatticeError('USAGE', `${name} is closed.`, { remedy: 'Call connect() again.' });
-      const { values, tsMs } = checkReading(given, time, uplink.timestamps.latestMs());
+      // The recorder corrects a time that is only in the future because this machine's clock is ahead.
+      const { values, tsMs } = checkReading(given, time, Math.max(uplink.timestamps.latestMs(), clock.wallMs()));
       const written = uplink.recorder.record(values, tsMs);
       lastWrite = written.catch(() => {});
       await written;

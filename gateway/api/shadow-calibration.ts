@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import type { ShadowDocument, ShadowRequest } from '../../core/protocol/index.ts';
+import { isSame, mergePatch, type ShadowDocument, type ShadowRequest } from '../../core/protocol/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 
 type State = ShadowRequest['state']['desired'];
@@ -19,9 +19,23 @@ export function assertReadsCalibration(entry: DeviceEntry | undefined, desired: 
   );
 }
 
-/** Adds a warning about a calibration that may have no effect. The device's own firmware may still read it. */
+/** The reported settings that may have been deleted, if the device runs a shim or library that ignores deletions. */
+function keptSettings({ state, version }: ShadowDocument, meta: DeviceEntry['meta']): string[] {
+  const isOld = /^lattice-(shim|mesh) 0\.[0-3]\./.test(`${meta?.manufacturer} ${meta?.software}`);
+  // A deletion is a shadow's second change at the earliest.
+  if (!isOld || version < 2) return [];
+  const { release, update, refused, ...kept } = mergePatch(state.reported ?? {}, state.desired ?? {});
+  return Object.keys(kept).filter((name) => !isSame(kept[name], state.desired?.[name]));
+}
+
+/** Adds a warning about a deletion or a calibration that may have no effect. The device's own firmware may still read it. */
 export function withWarning(document: ShadowDocument, device: string, entry: DeviceEntry | undefined): ShadowDocument {
   const { desired, reported } = document.state;
+  const kept = keptSettings(document, entry?.meta).join(', ');
+  if (kept !== '') {
+    const reason = `${device} runs Lattice ${entry?.meta?.software}, which keeps a deleted setting.`;
+    return { ...document, warning: `${reason} It still uses the reported ${kept}. Set a value, or update the device.` };
+  }
   if (!hasCalibration(desired) || hasCalibration(reported) || entry?.meta?.manufacturer === 'lattice-shim')
     return document;
   const reason = `${device} is not known to run the shim, so calibration has no effect unless its firmware applies it.`;

@@ -78,6 +78,11 @@ describe('a fleet against a real broker', () => {
     expect(JSON.parse(report?.payload ?? '')).toMatchObject({
       state: { reported: { intervalMs: 20, refused: [{ setting: 'colour' }] } },
     });
+    const current = { version: 2, metadata: {}, state: {} };
+    await only.say('mesh/v1/home/slow-001/shadow/update/documents', JSON.stringify({ current }));
+    await eventually(() =>
+      expect(only.received.findLast(({ kind }) => kind === 'shadow/update')?.payload).toContain('"intervalMs":3600000'),
+    );
   });
 
   it('spreads over two brokers and moves to the other when one dies', async () => {

@@ -113,6 +113,17 @@ describe('a shim in this process', () => {
     const before = broker.readings().size;
     await start();
     await eventually(() => expect(broker.readings().size).toBeGreaterThan(before + 2));
+
+    const current = {
+      version: 3,
+      metadata: {},
+      state: { desired: { intervalMs: 100 }, reported: { calibration: both } },
+    };
+    await broker.say('mesh/v1/home/pi/shadow/update/documents', JSON.stringify({ current }));
+    await eventually(() => expect(reported().at(-1)).toEqual({ intervalMs: 100, calibration: null, refused: null }));
+    await eventually(() =>
+      expect(broker.received.findLast(({ kind }) => kind === 'state')?.payload).toContain('"temperature":21.53'),
+    );
   });
 
   it('reports a sensor as unavailable while it is unplugged, and resumes when it is back', async () => {

@@ -2,9 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { systemClock } from '../../core/time/index.ts';
 import type { Device, DeviceOptions, Settings } from '../../library/api.d.ts';
 import { connect, subscribe } from '../../library/index.ts';
 import { eventually } from '../support/eventually.ts';
+import { MqttTimeServer } from '../support/mqtt-time-server.ts';
 import { PlainBroker } from '../support/plain-broker.ts';
 
 let folder: string;
@@ -50,6 +52,24 @@ it('starts offline, says why, and sends the readings in its next run', async () 
     { seq: 2, temperature: 22, ts: time.getTime() },
   ]);
   expect(sent('state')[0]).not.toHaveProperty('pressure');
+});
+
+it.each([3, -3])('stores `new Date()` at its true time with a clock that is %i hours ahead', async (hours) => {
+  const errorMs = hours * 3_600_000;
+  const offsetMs = Date.now() - errorMs - systemClock.monotonicMs();
+  const server = await MqttTimeServer.start(broker.url, (ms) => ({
+    ms: ms + offsetMs,
+    uncertaintyMs: 0,
+    kind: 'relative',
+  }));
+  open.push({ close: () => server.stop() });
+  const device = await start({ time: 'mesh' });
+  const time = new Date();
+  await device.record({ a: 1 }, time);
+  await eventually(() => expect(sent('state')).toHaveLength(1));
+  await device.record({ a: 2 }, time);
+  await eventually(() => expect(sent('state')).toHaveLength(2));
+  for (const { ts } of sent('state')) expect(Math.abs(ts - (time.getTime() - errorMs))).toBeLessThan(5_000);
 });
 
 it('fails over to another broker', async () => {
@@ -98,15 +118,15 @@ it.each([
 
 it('applies, refuses and keeps settings', async () => {
   const settings = { intervalMs: 5_000, mode: 'auto', limits: { min: 1, max: 2 } };
-  const onSettings = ({ mode }: typeof settings): void => {
-    if (mode === 'wild') throw new Error('No such mode.');
+  const onSettings = ({ mode }: typeof settings, changed: string): void => {
+    if (changed === 'mode' && mode === 'wild') throw new Error('No such mode.');
   };
   const device = await start({ settings, onSettings });
   await eventually(() => expect(broker.received.map(({ kind }) => kind)).toContain('shadow/get'));
   const state = { intervalMs: 'soon', mode: 'wild', limits: { max: 9 }, colour: 'red' };
   await broker.say('mesh/v1/home/pi/shadow/update/delta', JSON.stringify({ version: 1, state }));
   const applied = { ...settings, limits: { min: 1, max: 9 } };
-  const refused = [{ setting: 'intervalMs' }, { setting: 'mode', reason: 'No such mode.' }, { setting: 'colour' }];
+  const refused = [{ setting: 'intervalMs' }, { setting: 'colour' }, { setting: 'mode', reason: 'No such mode.' }];
   await eventually(() =>
     expect(sent('shadow/update')).toMatchObject([{ state: { reported: { ...applied, refused } } }]),
   );

@@ -16,7 +16,7 @@ export function addFleetCommands(program: Command): void {
     .addOption(siteOption())
     .details(`
 Values are parsed as JSON, falling back to text. If a site times out or a concurrent change conflicts, nothing
-changes (TRANSACTION_ABORTED).
+changes (TRANSACTION_ABORTED). A warning names each setting that a device refuses, or does not confirm in about 2 s.
 
 Examples:
   $ lattice fleet set pump/mode eco

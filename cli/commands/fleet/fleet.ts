@@ -7,6 +7,7 @@ import { FLEET } from '../../../core/operations/desired-state.ts';
 import type { Settings } from '../../../gateway/devices/desired-config/index.ts';
 import type { FleetStatus, RolledOut } from '../../../gateway/devices/multi-site/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
+import { warnOfRefusals } from '../shadow/refusals.ts';
 
 export interface FleetOptions {
   data: string;
@@ -28,6 +29,9 @@ export async function fleetSet({ data, json, site }: FleetOptions, pairs: string
     ...rolledOut.devices.map((each) => `${each.site}/${each.device}: desired version ${each.version}.`),
     ...pendingSites.map((name) => `${name} has not confirmed yet; it gets the change when it can be reached.`),
   ]);
+  // Each site lists its devices in the order given, but under their present names.
+  const patches = [...devices.values()];
+  await Promise.all(rolledOut.devices.map((one, at) => warnOfRefusals({ data }, one, patches[at % patches.length]!)));
   return EXIT.ok;
 }
 

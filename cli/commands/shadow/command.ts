@@ -25,7 +25,8 @@ Examples:
     .description("change a device's desired state")
     .usage('[options] <device> <setting> <value> [<setting> <value> ...]')
     .details(`
-Values are parsed as JSON, falling back to text. Objects are merged; null deletes a setting.
+Values are parsed as JSON, falling back to text. Objects are merged; null deletes a setting, and the device returns
+to its own value. A warning names each setting that the device refuses, or does not confirm in about 2 s.
 
 Examples:
   $ lattice shadow set pi intervalMs 1000

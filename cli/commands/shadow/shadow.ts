@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
@@ -11,8 +10,7 @@ import { parsedValue } from '../../arguments/value.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
-
-const REFUSALS = z.array(z.object({ setting: z.string(), reason: z.string() }));
+import { REFUSALS, warnOfRefusals } from './refusals.ts';
 
 export interface ShadowOptions {
   data: string;
@@ -35,7 +33,12 @@ export async function shadowSet(options: ShadowOptions, device: string, pairs: s
   for (let at = 0; at < pairs.length; at += 2)
     desired.push([pairs[at] as string, parsedValue(pairs[at + 1] as string)]);
   const body = { state: { desired: Object.fromEntries(desired) } };
-  print(options, await callSite(options, SHADOWS.update, { ...ofDevice(options, device), body }));
+  const { params } = ofDevice(options, device);
+  const document = await callSite(options, SHADOWS.update, { params, body });
+  print(options, document);
+  // A change without a quorum has no version yet, to tell its refusal from an earlier one.
+  const version = document.version + (document.waiting === undefined ? 0 : 1);
+  await warnOfRefusals(options, { ...params, version }, body.state.desired);
   return EXIT.ok;
 }
 
@@ -90,10 +93,10 @@ export function shadowLines({ state, version, waiting = [], conflicts = {} }: Sh
   const stateOf = (setting: string): string => {
     if (conflicts[setting] !== undefined) return 'CONFLICT';
     if (waiting.includes(setting)) return 'waiting for quorum';
-    if (!(setting in delta)) return '';
-    // The refusal may be of an earlier value, if the device has not seen this one yet.
-    const reason = refusals?.find((refusal) => refusal.setting === setting)?.reason;
-    return reason === undefined ? 'not reported yet' : `not applied; last refusal: ${oneLine(reason, 200)}`;
+    // The refusal may be of an earlier value, if the device has not seen this one yet. A refused deletion has no delta.
+    const refusal = refusals?.find((one) => one.setting === setting && (setting in delta || one.version === version));
+    if (refusal !== undefined) return `not applied; last refusal: ${oneLine(refusal.reason, 200)}`;
+    return setting in delta ? 'not reported yet' : '';
   };
   const rows = settings.map((setting) => [setting, told(desired[setting]), told(reported[setting]), stateOf(setting)]);
   return [

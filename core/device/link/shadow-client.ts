@@ -1,9 +1,23 @@
 import { assertNesting, NESTING_MAX } from '../../errors/index.ts';
-import { type ShadowState, shadowDeltaSchema, shadowDocumentSchema, type TopicKind } from '../../protocol/index.ts';
+import {
+  isObject,
+  isSame,
+  mergePatch,
+  type ShadowDocument,
+  type ShadowState,
+  shadowDeltaSchema,
+  shadowDocumentSchema,
+  type TopicKind,
+} from '../../protocol/index.ts';
 import type { Link } from './device-link.ts';
 
 /** The topics that a shadow client subscribes to. */
-export const SHADOW_HEARD: readonly TopicKind[] = ['shadow/update/delta', 'shadow/get/accepted', 'shadow/get/rejected'];
+export const SHADOW_HEARD: readonly TopicKind[] = [
+  'shadow/update/delta',
+  'shadow/update/documents',
+  'shadow/get/accepted',
+  'shadow/get/rejected',
+];
 
 /** A setting that the device rejected. */
 export type Refusal = { setting: string; reason: string };
@@ -11,8 +25,10 @@ export type Refusal = { setting: string; reason: string };
 export interface ShadowClientOptions {
   /** The device's current state. */
   state: () => ShadowState;
-  /** Applies the desired settings durably, and resolves with those it rejected. */
-  apply: (desired: ShadowState) => Promise<Refusal[]> | Refusal[];
+  /** The settings that the shadow set earlier. They stay in force until the whole desired state is known. */
+  saved: () => ShadowState;
+  /** Applies the whole desired state durably, and resolves with the settings it rejected. `delta` is the part not yet reported. */
+  apply: (desired: ShadowState, delta: ShadowState) => Promise<Refusal[]> | Refusal[];
   publish: Link['publish'];
   /** A message could not be parsed or applied. */
   onFault: (error: unknown) => void;
@@ -20,12 +36,16 @@ export interface ShadowClientOptions {
 
 /**
  * The device side of the shadow: fetches it on connect, applies the desired state, and reports the actual state and `refused`
- * settings.
+ * settings. It follows whole documents, because a delta cannot express a deletion.
  */
 export class ShadowClient {
   readonly #options: ShadowClientOptions;
   /** The newest version received on this connection. */
   #version = 0;
+  /** The whole desired state, once this connection has received it. */
+  #desired: ShadowState | undefined;
+  #applied: ShadowState | undefined;
+  #refused: Refusal[] = [];
   /** Serialises message handling. */
   #working: Promise<void> = Promise.resolve();
 
@@ -34,7 +54,10 @@ export class ShadowClient {
   }
 
   linkUp(): void {
-    this.#version = 0;
+    this.#working = this.#working.then(() => {
+      this.#version = 0;
+      this.#desired = undefined;
+    });
     this.#options.publish('shadow/get', '', { qos: 1 });
   }
 
@@ -56,27 +79,47 @@ export class ShadowClient {
   }
 
   async #take(kind: TopicKind, payload: Uint8Array): Promise<void> {
-    const { apply, state, publish } = this.#options;
-    const { version, desired } = desiredIn(kind, payload);
+    const { apply, state, saved, publish } = this.#options;
+    const { version, delta = {}, desired: whole, reported = {} } = parse(kind, payload);
     // Ignore a stale message that arrived out of order.
     if (version < this.#version) return;
     this.#version = version;
-    const refused = await apply(desired);
-    const reported = { ...state(), refused: refused.length === 0 ? null : refused };
-    publish('shadow/update', JSON.stringify({ state: { reported } }), { qos: 1 });
+    // Version 0 deletes nothing that was saved: the gateway may not have loaded the desired state yet.
+    const isWhole = whole !== undefined && version > 0;
+    const desired = isWhole ? whole : mergePatch(this.#desired ?? saved(), whole ?? delta);
+    if (isWhole) this.#desired = whole;
+    // Each report comes back as a document, which must not start another round.
+    const isEcho = kind === 'shadow/update/documents' && isSame(this.#applied, { version, desired });
+    if (!isEcho) this.#refused = (await apply(desired, delta)).map((refusal) => ({ ...refusal, version }));
+    this.#applied = { version, desired };
+    // The updater leaves these out to keep their last values.
+    const { release, update, ...before } = reported;
+    const patch = withDeletions(before, { ...state(), refused: this.#refused.length === 0 ? null : this.#refused });
+    if (isEcho && isSame(mergePatch(reported, patch), reported)) return;
+    publish('shadow/update', JSON.stringify({ state: { reported: patch } }), { qos: 1 });
   }
 }
 
-function desiredIn(kind: TopicKind, payload: Uint8Array): { version: number; desired: ShadowState } {
+/** `after`, with null for each key that only `before` has, at any depth. */
+function withDeletions(before: ShadowState, after: ShadowState): ShadowState {
+  const entries = Object.entries(before).map(([name, old]) => {
+    const value = Object.hasOwn(after, name) ? after[name] : null;
+    return [name, isObject(old) && isObject(value) ? withDeletions(old, value) : value];
+  });
+  return { ...after, ...Object.fromEntries(entries) };
+}
+
+function parse(kind: TopicKind, payload: Uint8Array): { version: number } & ShadowDocument['state'] {
   // No shadow exists yet; the first report creates it.
-  if (kind === 'shadow/get/rejected') return { version: 0, desired: {} };
+  if (kind === 'shadow/get/rejected') return { version: 0 };
   const json: unknown = JSON.parse(Buffer.from(payload).toString('utf8'));
   // Allow twice the usual nesting, because the shadow document wraps values that may already be at the limit.
   assertNesting(json, 'SHADOW_INVALID', 'The shadow', 2 * NESTING_MAX);
-  if (kind === 'shadow/get/accepted') {
-    const { version, state } = shadowDocumentSchema.parse(json);
-    return { version, desired: state.delta ?? {} };
+  if (kind === 'shadow/update/delta') {
+    const { version, state } = shadowDeltaSchema.parse(json);
+    return { version, delta: state };
   }
-  const { version, state } = shadowDeltaSchema.parse(json);
-  return { version, desired: state };
+  const document = kind === 'shadow/get/accepted' ? json : { ...(json as { current: object }).current, timestamp: 0 };
+  const { version, state } = shadowDocumentSchema.parse(document);
+  return { version, desired: {}, ...state };
 }

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { errnoOf, messageOf } from '../../errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
-import { isObject, isSame, mergePatch, type ShadowState } from '../../protocol/index.ts';
+import { isSame, type Json, mergePatch, type ShadowState } from '../../protocol/index.ts';
 import type { Refusal } from '../link/index.ts';
 
 export interface SettingsFileOptions<Settings> {
@@ -9,7 +9,7 @@ export interface SettingsFileOptions<Settings> {
   schemas: Readonly<Record<string, z.ZodType>>;
   /** The values of settings that the shadow has not set. They are not saved. */
   defaults?: Settings;
-  /** Called with each changed setting applied, before it is saved. It refuses the change by throwing. */
+  /** Called for each changed setting, with the whole change applied but not yet saved. It refuses that setting by throwing. */
   accept?: ((settings: Settings, changed: string) => unknown) | undefined;
   onDamaged: (reason: string) => void;
 }
@@ -17,12 +17,14 @@ export interface SettingsFileOptions<Settings> {
 /** Persists the shadow's settings, so that they apply from startup. */
 export class SettingsFile<Settings extends object> {
   readonly #options: SettingsFileOptions<Settings>;
-  #saved: ShadowState = {};
+  /** The desired values that the last change refused; undefined for a deletion. */
+  #refused = new Map<string, Json | undefined>();
+  saved: ShadowState;
   current: Settings;
 
   private constructor(options: SettingsFileOptions<Settings>, saved: ShadowState) {
     this.#options = options;
-    this.#saved = saved;
+    this.saved = saved;
     this.current = this.#withDefaults(saved);
   }
 
@@ -38,34 +40,58 @@ export class SettingsFile<Settings extends object> {
     return new SettingsFile(options, saved);
   }
 
-  /** Applies the valid settings and returns the refused ones. On a disk error it rejects and changes nothing. */
+  /**
+   * Applies the whole desired state: a setting that it lacks returns to its default, and a refused one keeps its value. On a disk
+   * error it rejects and changes nothing.
+   */
   async apply(desired: ShadowState): Promise<Refusal[]> {
-    const refused: Refusal[] = [];
-    let next = this.#saved;
-    for (const [setting, value] of Object.entries(desired)) {
+    const refused = new Map<string, string>();
+    const wanted = new Map<string, Json>();
+    const refuse = (setting: string, error: unknown): void => {
+      refused.set(setting, error instanceof z.ZodError ? z.prettifyError(error) : messageOf(error));
+      if (Object.hasOwn(this.saved, setting)) wanted.set(setting, this.saved[setting] as Json);
+      else wanted.delete(setting);
+    };
+    const { schemas, defaults = {}, path } = this.#options;
+    const merged = mergePatch(defaults, desired);
+    for (const setting of Object.keys(desired)) {
       try {
-        next = await this.#changed(next, setting, value);
+        if (!Object.hasOwn(schemas, setting)) throw new Error('Unknown setting.');
+        wanted.set(setting, schemas[setting]?.parse(merged[setting]) as Json);
       } catch (error) {
-        refused.push({ setting, reason: error instanceof z.ZodError ? z.prettifyError(error) : messageOf(error) });
+        refuse(setting, error);
       }
     }
-    if (!isSame(next, this.#saved)) {
-      await writeProtectedFile(this.#options.path, `${JSON.stringify(next)}\n`);
-      this.#saved = next;
+    for (;;) {
+      const errors = await this.#offer(this.#withDefaults(Object.fromEntries(wanted)));
+      if (errors.length === 0) break;
+      // A refused value stays desired. It is dropped first, so that it does not block later changes.
+      const old = errors.filter(([name]) => this.#refused.has(name) && isSame(this.#refused.get(name), desired[name]));
+      for (const [setting, error] of old.length > 0 ? old : errors) refuse(setting, error);
+    }
+    this.#refused = new Map([...refused.keys()].map((name) => [name, desired[name]]));
+    const next = Object.fromEntries(wanted);
+    if (!isSame(next, this.saved)) {
+      await writeProtectedFile(path, `${JSON.stringify(next)}\n`);
+      this.saved = next;
       this.current = this.#withDefaults(next);
     }
-    return refused;
+    return [...refused].map(([setting, reason]) => ({ setting, reason }));
   }
 
-  async #changed(saved: ShadowState, setting: string, value: ShadowState[string]): Promise<ShadowState> {
-    const { schemas, accept } = this.#options;
-    const schema = Object.hasOwn(schemas, setting) ? schemas[setting] : undefined;
-    if (schema === undefined) throw new Error('Unknown setting.');
-    const before = (this.#withDefaults(saved) as ShadowState)[setting];
-    const wanted = isObject(value) ? mergePatch((before ?? {}) as ShadowState, value) : value;
-    const next = { ...saved, [setting]: schema.parse(wanted) } as ShadowState;
-    if (!isSame(next, saved)) await accept?.(this.#withDefaults(next), setting);
-    return next;
+  /** Calls `accept` for each changed setting, and returns what it threw. */
+  async #offer(settings: Settings): Promise<[string, unknown][]> {
+    const before = this.#withDefaults(this.saved) as ShadowState;
+    const errors: [string, unknown][] = [];
+    for (const [name, value] of Object.entries(settings)) {
+      try {
+        if (!Object.is(value, before[name]) && !isSame(value, before[name]))
+          await this.#options.accept?.(settings, name);
+      } catch (error) {
+        errors.push([name, error]);
+      }
+    }
+    return errors;
   }
 
   #withDefaults(saved: ShadowState): Settings {

@@ -107,3 +107,17 @@ test('points from a calibration in the shadow to metric set, unless the device a
   const shim = { ...entry, meta: { name: 'pi', manufacturer: 'lattice-shim', model: '', source: 'sensor' as const } };
   expect(warningOf({ desired }, shim)).toBeUndefined();
 });
+
+test('warns that an older shim keeps a deleted setting', async () => {
+  const entry = (await site()).metrics.entry('cellar');
+  const calibration = { temperature: { offset: -1, scale: 2 } };
+  const warningOf = (software: string, desired: NonNullable<ShadowDocument['state']['desired']>) => {
+    const meta = { name: 'pi', manufacturer: 'lattice-shim', model: '', source: 'sensor' as const, software };
+    const state = { desired, reported: { calibration, update: { version: 1 } } };
+    return withWarning({ state, metadata: {}, version: 2, timestamp: 0 }, 'pi', { ...entry, meta }).warning;
+  };
+  expect(warningOf('0.3.0', {})).toMatch(/keeps a deleted setting.*reported calibration\./);
+  expect(warningOf('0.3.0', { calibration: { temperature: { scale: 2 } } })).toMatch(/calibration/);
+  expect(warningOf('0.3.0', { calibration })).toBeUndefined();
+  expect(warningOf('0.4.0', {})).toBeUndefined();
+});

@@ -1,6 +1,13 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import mqtt from 'mqtt';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { fleetSet } from '../../../../cli/commands/fleet/fleet.ts';
+import { shadowSet } from '../../../../cli/commands/shadow/shadow.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
+import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
+import { connect } from '../../../../library/index.ts';
 import { cleanup, credentials, SITE, startBroker } from '../../../broker/support/harness.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { gatewayAt, OPERATOR } from '../../lone-gateway.ts';
@@ -38,4 +45,33 @@ test('a device on a real broker gets its delta from a real gateway, and its repo
   device.publish(`${own}/shadow/set`, '{"state":{"desired":{"level":2}}}', { qos: 0 });
   await closed;
   expect(await read()).toMatchObject({ version: 1, state: { desired: { level: 3 } } });
+});
+
+test('the command line names the setting that a library device refuses, and a deletion restores the default', async () => {
+  const { port } = await startBroker();
+  const gateways = [{ id: 'gateway-1', http: (await gatewayAt(port)).url, pid: 0 }];
+  const dataDir = mkdtempSync(join(tmpdir(), 'lattice-settings-'));
+  cleanup(() => rmSync(dataDir, { recursive: true }));
+  const unused = { brokers: [], store: { url: '', db: '', pid: 0 }, console: '' };
+  await saveEndpoints(dataDir, { ...unused, ...OPERATOR, ready: true, dataDir, site: SITE, gateways });
+  const { username, password } = credentials('device', 'gh');
+  const login = { url: `mqtt://127.0.0.1:${port}`, username, password, site: SITE, device: 'gh' };
+  const device = await connect({ ...login, dataDir, time: 'system', settings: { min: 10, max: 20 } });
+  cleanup(() => device.close());
+  vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  const warned = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  cleanup(() => vi.restoreAllMocks());
+  const options = { data: dataDir, json: false };
+
+  await eventually(async () => {
+    warned.mockClear();
+    expect(await fleetSet(options, ['gh/min', '3', 'gh/max', 'oops'])).toBe(0);
+    expect(warned.mock.calls).toEqual([[expect.stringMatching(/gh refused max: .*expected number/)]]);
+  });
+  expect(device.settings).toEqual({ min: 3, max: 20 });
+  warned.mockClear();
+  await shadowSet(options, 'gh', ['max', '30']);
+  expect(warned.mock.calls.join()).not.toContain('refused');
+  await shadowSet(options, 'gh', ['min', 'null']);
+  await eventually(() => expect(device.settings).toEqual({ min: 10, max: 30 }));
 });

@@ -1,0 +1,41 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { z } from 'zod';
+import { oneLine } from '../../../core/command/output.ts';
+import { SHADOWS } from '../../../core/operations/desired-state.ts';
+import { isSame, mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+
+/** A device's reported `refused`. Devices before 0.4.0 omit the version of the shadow that they refused. */
+export const REFUSALS = z.array(z.object({ setting: z.string(), reason: z.string(), version: z.int().optional() }));
+
+const POLL_MS = 100;
+const POLLS_MAX = 20;
+/** A deletion leaves no delta to wait for, so the device gets this long to refuse it. */
+const DELETION_POLLS = 7;
+
+/** Waits briefly for a device to report on a change, and warns of each setting that it refused or has not confirmed. */
+export async function warnOfRefusals(
+  options: { data: string },
+  { site, device, version }: { site: string; device: string; version: number },
+  patch: ShadowState,
+): Promise<void> {
+  const warn = (text: string): unknown => process.stderr.write(`Warning: ${site}/${device} ${oneLine(text, 400)}\n`);
+  const pollsMin = isSame(patch, mergePatch({}, patch)) ? 0 : DELETION_POLLS;
+  for (let polls = 0; ; polls++, await sleep(POLL_MS)) {
+    // The change is already made, so a failed read must not fail the command.
+    const shadow = await callSite(options, SHADOWS.get, { params: { site, device } }).catch(() => undefined);
+    if (shadow?.state.reported === undefined) return;
+    const { reported, delta = {} } = shadow.state;
+    const isLast = polls === POLLS_MAX;
+    const refused = (REFUSALS.safeParse(reported['refused']).data ?? []).filter((one) =>
+      one.version === undefined ? isLast && one.setting in delta : one.version >= version,
+    );
+    const open = Object.keys(patch).filter(
+      (name) => (shadow.version < version || name in delta) && !refused.some(({ setting }) => setting === name),
+    );
+    if (!isLast && (open.length > 0 || polls < pollsMin)) continue;
+    for (const { setting, reason } of refused) warn(`refused ${setting}: ${reason}`);
+    if (open.length > 0) warn(`has not confirmed ${open.join(', ')} yet. Check with \`lattice shadow get ${device}\`.`);
+    return;
+  }
+}
