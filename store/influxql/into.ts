@@ -55,10 +55,9 @@ export function selectInto(
   });
 }
 
-/** Ignores subqueries, which are fully read before anything is written. */
 function readsTarget({ sources }: SelectStatement, target: Target, context: QueryContext): boolean {
   return sources.some((source) => {
-    if (source.type === 'subquery') return false;
+    if (source.type === 'subquery') return readsTarget(source.statement, target, context);
     const database = databaseOf(context, source.database);
     if (database.name !== target.database || policyOf(context, database, source.policy).name !== target.policy)
       return false;

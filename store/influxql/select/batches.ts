@@ -1,87 +1,152 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
-import type { Expr, SelectStatement } from '../ast.ts';
+import type { Expr, MeasurementSource, SelectStatement } from '../ast.ts';
 import { isTransform } from '../functions/index.ts';
 import { TIME_MIN_NS } from '../plan/index.ts';
 import { asRemote } from '../remote.ts';
 import { BYTES } from '../sizes.ts';
-import { measurementsOf } from '../sources.ts';
 import { FieldReader } from './field-reader.ts';
 import { pageFilter } from './limit.ts';
-import { groupsOf } from './measurement.ts';
-import type { Options, Run } from './options.ts';
+import { groupsOf, measurementsIn } from './measurement.ts';
+import { type Batch, type Options, optionsWithin, type Run } from './options.ts';
 import { pointBytes } from './points.ts';
-import type { RowBuilder } from './rows.ts';
+import { RowBuilder } from './rows.ts';
 import { scanPoints } from './scan-points.ts';
-import type { Row } from './table.ts';
+import type { Row, Table } from './table.ts';
+import { subsetOf } from './tags.ts';
 
 /** Memory target for one batch of groups. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 const ROWS_BYTES = 1024 * 1024;
 /** Batch size for remote groups of unknown size, since each batch costs a request. */
 const REMOTE_GROUPS = 16;
-const ALL = { limit: 0, offset: 0 };
 
-/**
- * Yields a SELECT's rows in batches. Raw rows are streamed, functions are computed a few groups at a time, and subqueries all at
- * once. The caller reserves memory for the rows that it keeps.
- */
-export async function* rowBatches(
-  statement: SelectStatement,
-  builder: RowBuilder,
-  options: Options,
-  run: Run,
-): AsyncGenerator<Row[]> {
-  const { reader } = run;
-  const measurements = separateMeasurements(statement, options, run);
-  if (measurements === undefined) {
-    yield await reader.step(() => builder.compute(statement.sources, options, run));
-    return;
-  }
-  const source = statement.sources.slice(0, 1);
-  for (const measurement of measurements) {
-    if (builder.calls.length === 0) {
-      // How much larger a result row is than the point read, since one field can appear in many columns.
-      const growth = Math.max(1, builder.columns.length / builder.beside.length);
-      const isInPage = pageFilter(options.rows);
-      for await (const points of scanPoints(measurement, undefined, { ...options, beside: builder.beside }, run)) {
-        const wanted = points.filter(isInPage);
-        const size = Math.ceil(
-          ROWS_BYTES / (wanted.reduce((most, one) => Math.max(most, pointBytes(one)), 1) * growth),
-        );
-        for (let at = 0; at < wanted.length; at += size) {
-          yield await reader.step(() => builder.rowsOf(wanted.slice(at, at + size), options, run));
-        }
-      }
-      continue;
-    }
-    const size = groupsPerBatch(measurement, builder.calls, options);
-    if (options.dimensions.length === 0 || measurement.series().length <= size) {
-      yield await reader.step(() => builder.compute(source, options, { ...run, only: { measurement } }));
-      continue;
-    }
-    const ascending = { ...options, isDescending: false };
-    const groups = await groupsOf(measurement, ascending, new FieldReader(measurement), run);
-    if (options.isDescending) groups.reverse();
-    for (let at = 0; at < groups.length; at += size) {
-      const series = groups.slice(at, at + size).flatMap((group) => group.series.map((one): Series => one.series));
-      const only = { measurement, series };
-      yield await reader.step(() => builder.compute(source, { ...options, series: ALL }, { ...run, only }));
-    }
-  }
+/** A measurement that a statement reads, directly or through subqueries. */
+interface Leaf {
+  source: MeasurementSource;
+  measurement: Measurement;
+  options: Options;
+  run: Run;
+  /** The smallest batch size of the statements above it. */
+  groupsMax: number;
+  /** Whether one of those statements has a limit or an offset. */
+  isPaged: boolean;
+  /** Whether its points are merged by time, rather than aggregated series by series. */
+  isMerged: boolean;
 }
 
-/** The measurements in result order. Undefined for a subquery, or if two sources feed one result series. */
-function separateMeasurements({ sources }: SelectStatement, options: Options, run: Run): Measurement[] | undefined {
-  if (sources.some(({ type }) => type === 'subquery')) return undefined;
-  const all = sources.flatMap((source) => (source.type === 'subquery' ? [] : measurementsOf(run.context, source)));
-  if (new Set(all.map(({ name }) => name)).size < all.length) return undefined;
-  return all.sort((a, b) => (options.isDescending ? -1 : 1) * compareBytes(a.name, b.name));
+/**
+ * A SELECT's rows, in batches. Raw rows are streamed, and anything else is computed a few groups at a time. That includes
+ * subqueries: they inherit the GROUP BY tags, so a group depends only on its own series at every level. The caller reserves memory
+ * for the rows that it keeps.
+ */
+export function tableOf(statement: SelectStatement, options: Options, run: Run, isOrdered: boolean): Table {
+  const builder = new RowBuilder(statement);
+  const { sources } = statement;
+  const sign = options.isDescending ? -1 : 1;
+  async function* batches(): AsyncGenerator<Row[]> {
+    const byName = Map.groupBy(leavesOf(statement, options, run, builder), ({ measurement }) => measurement.name);
+    for (const [, leaves] of [...byName].sort(([a], [b]) => sign * compareBytes(a, b))) {
+      const [first] = leaves as [Leaf];
+      const isFiner = options.groupBy.length > options.dimensions.length;
+      const isRaw = builder.calls.length === 0 && leaves.length === 1 && sources.includes(first.source);
+      if (isRaw && !(isFiner && first.isPaged)) {
+        yield* rawBatches(first, builder);
+        continue;
+      }
+      const isSplit = isFiner && !isOrdered && !fitsOneBatch(leaves) && leaves.every(isSeparable);
+      const own = isSplit ? { ...options, dimensions: options.groupBy } : options;
+      for (const only of await split(leaves, own.dimensions, sign)) {
+        yield await run.reader.step(() => builder.compute(sources, own, { ...run, only }));
+      }
+    }
+  }
+  return { columns: builder.columns, batches: batches() };
+}
+
+function leavesOf(
+  statement: SelectStatement,
+  options: Options,
+  run: Run,
+  { calls } = new RowBuilder(statement),
+): Leaf[] {
+  const isPaged = [options.rows, options.series].some(({ limit, offset }) => limit + offset > 0);
+  const own = {
+    options,
+    isPaged,
+    isMerged: calls.length === 0 || calls.some(keepsPoints),
+    groupsMax: Number.POSITIVE_INFINITY,
+  };
+  const leaves = statement.sources.flatMap((source): Leaf[] =>
+    source.type === 'subquery'
+      ? leavesOf(source.statement, optionsWithin(source.statement, options, run.context), run)
+      : measurementsIn(source, run).map(([measurement, run]) => ({ source, measurement, run, ...own })),
+  );
+  for (const leaf of leaves) {
+    leaf.isPaged ||= isPaged;
+    // Without functions, a statement has no more rows than its subquery.
+    if (calls.length === 0 && leaf.options !== options) continue;
+    leaf.groupsMax = Math.min(leaf.groupsMax, groupsPerBatch(leaf.measurement, calls, options));
+  }
+  return leaves;
+}
+
+function fitsOneBatch(leaves: readonly Leaf[]): boolean {
+  return leaves.every(({ run, measurement, groupsMax }) => (run.series ?? measurement.series()).length <= groupsMax);
+}
+
+/** Whether a subquery's own groups are independent. As in influxd, limits and the order of equal timestamps span all of them. */
+function isSeparable({ measurement, options, run, isPaged, isMerged }: Leaf): boolean {
+  if (isPaged || !isMerged) return !isPaged;
+  const ids = (run.series ?? measurement.series()).map((series) => groupId(series, options.groupBy));
+  return new Set(ids).size === ids.length;
+}
+
+const groupId = ({ tags }: Series, keys: readonly string[]): string => subsetOf((key) => tags.get(key), keys).id;
+
+/** Splits the leaves' series into batches of whole groups, by the tags `keys`. */
+async function split(leaves: readonly Leaf[], keys: readonly string[], sign: number): Promise<Batch[]> {
+  const size = Math.min(...leaves.map(({ groupsMax }) => groupsMax));
+  if (keys.length === 0 || fitsOneBatch(leaves)) {
+    return [new Map(leaves.map(({ source, measurement, run }) => [source, { measurement, series: run.series }]))];
+  }
+  const groups = new Map<string, [Leaf, Series][]>();
+  for (const leaf of leaves) {
+    const { measurement, options, run } = leaf;
+    const found = await groupsOf(measurement, { ...options, isDescending: false }, new FieldReader(measurement), run);
+    for (const { series } of found.flatMap((group) => group.series)) {
+      run.reader.hold(BYTES.value);
+      getOrCreate(groups, groupId(series, keys), () => []).push([leaf, series]);
+    }
+    await run.reader.passed(0);
+  }
+  const batches: Batch[] = [];
+  for (const [at, [, members]] of [...groups].sort(([a], [b]) => sign * compareBytes(a, b)).entries()) {
+    if (at % size === 0) batches.push(new Map());
+    for (const [{ source, measurement }, series] of members) {
+      getOrCreate(batches.at(-1) as Batch, source, () => ({ measurement, series: [] })).series?.push(series);
+    }
+  }
+  return batches;
+}
+
+async function* rawBatches({ measurement, options, run }: Leaf, builder: RowBuilder): AsyncGenerator<Row[]> {
+  // How much larger a result row is than the point read, since one field can appear in many columns.
+  const growth = Math.max(1, builder.columns.length / builder.beside.length);
+  const isInPage = pageFilter(options.rows);
+  for await (const points of scanPoints(measurement, undefined, { ...options, beside: builder.beside }, run)) {
+    const wanted = points.filter(isInPage);
+    const size = Math.ceil(ROWS_BYTES / (wanted.reduce((most, one) => Math.max(most, pointBytes(one)), 1) * growth));
+    for (let at = 0; at < wanted.length; at += size) {
+      yield await run.reader.step(() => builder.rowsOf(wanted.slice(at, at + size), options, run));
+    }
+  }
 }
 
 function groupsPerBatch(measurement: Measurement, calls: readonly Expr[], options: Options): number {
   const { interval, fromNs, toNs } = options;
-  if (calls.some(keepsPoints) || (interval !== undefined && fromNs === TIME_MIN_NS)) {
+  if (calls.length === 0 || calls.some(keepsPoints) || (interval !== undefined && fromNs === TIME_MIN_NS)) {
     return asRemote(measurement) === undefined ? 1 : REMOTE_GROUPS;
   }
   const windows = interval === undefined ? 1 : Math.max(0, Number((toNs - fromNs) / interval.lengthNs)) + 1;

@@ -135,7 +135,6 @@ function pointOf({ place: { name, tags }, startNs }: Cell, { value, timeNs, besi
 }
 
 const NOTHING: readonly never[] = [];
-const POINT_ORIGIN: Origin = { besideOf: (point) => (point as Point).beside };
 
 export function foldPoints(
   points: readonly Point[],
@@ -148,18 +147,22 @@ export function foldPoints(
   return fold.finish();
 }
 
-export function feed(fold: Fold, points: readonly Point[], options: Options): void {
+/** With `column`, aggregates that auxiliary value of each point, which follows those of `options.beside`. */
+export function feed(fold: Fold, points: readonly Point[], options: Options, column?: number): void {
+  const width = column === undefined ? undefined : options.beside.length;
+  const origin: Origin = { besideOf: (point) => (point as Point | undefined)?.beside.slice(0, width) ?? NOTHING };
   let previous: Point | undefined;
   let sink: Sink | undefined;
   for (const point of points) {
-    if (point.value === null) continue;
+    const value = column === undefined ? point.value : (point.beside[column] ?? null);
+    if (value === null) continue;
     if (sink === undefined || previous?.name !== point.name || previous.tags !== point.tags) {
       const tagOf = (key: string): string | undefined => point.tags.values[key];
       const dimensions = subsetOf(tagOf, options.dimensions);
       const tags = subsetOf(tagOf, options.groupBy.length > 0 ? options.groupBy : options.dimensions);
-      sink = fold.sink(placeOf(point.name, dimensions, tags), POINT_ORIGIN);
+      sink = fold.sink(placeOf(point.name, dimensions, tags), origin);
     }
     previous = point;
-    sink(point.value, point.timeNs, point);
+    sink(value, point.timeNs, width === 0 ? undefined : point);
   }
 }

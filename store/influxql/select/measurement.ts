@@ -1,9 +1,10 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { Field, Measurement, ScanRange, Series } from '../../engine/index.ts';
-import type { Page } from '../ast.ts';
+import type { MeasurementSource, Page } from '../ast.ts';
 import { refsOf } from '../expression.ts';
 import { BYTES } from '../sizes.ts';
+import { measurementsOf } from '../sources.ts';
 import { type BoundCondition, bindCondition } from './condition.ts';
 import type { FieldReader } from './field-reader.ts';
 import type { Options, Run } from './options.ts';
@@ -23,6 +24,13 @@ export interface SeriesGroup {
   series: BoundSeries[];
 }
 
+/** A source's measurements, each with a run that is restricted to its series in the current batch. */
+export function measurementsIn(source: MeasurementSource, run: Run): [Measurement, Run][] {
+  if (run.only === undefined) return measurementsOf(run.context, source).map((measurement) => [measurement, run]);
+  const part = run.only.get(source);
+  return part === undefined ? [] : [[part.measurement, { ...run, series: part.series }]];
+}
+
 /** With more names than this in a WHERE, the series loop yields and checks the timeout, since it can take seconds. */
 const LONG_CONDITION_REFS = 100;
 
@@ -37,7 +45,7 @@ export async function groupsOf(
   const refs = refsOf(options.condition);
   for (const ref of refs) fields.columnOf(ref);
   let selected = 0;
-  for (const series of run.only?.series ?? candidatesOf(measurement, options.condition, fields)) {
+  for (const series of run.series ?? candidatesOf(measurement, options.condition, fields)) {
     if (refs.length > LONG_CONDITION_REFS) await run.reader.passed(0);
     const condition = bindCondition(options.condition, series, fields);
     if (condition === false) continue;
@@ -49,7 +57,8 @@ export async function groupsOf(
     selected++;
     run.reader.holdSeries(selected * BYTES.series + (isFiner ? selected : groups.size) * BYTES.group);
   }
-  const page = pageOf([...groups.values()], options.series);
+  // A batch's series have passed SLIMIT and SOFFSET already.
+  const page = run.series === undefined ? pageOf([...groups.values()], options.series) : [...groups.values()];
   page.sort((a, b) => compareBytes(a.dimensions.id, b.dimensions.id));
   if (!options.isDescending) return page;
   for (const group of page) group.series.reverse();

@@ -1,5 +1,5 @@
 import type { Measurement, Series } from '../../engine/index.ts';
-import type { Expr, Fill, Page, RefExpr, SelectStatement } from '../ast.ts';
+import type { Expr, Fill, MeasurementSource, Page, RefExpr, SelectStatement } from '../ast.ts';
 import type { QueryContext } from '../context.ts';
 import { isTransform } from '../functions/index.ts';
 import { splitTime, TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
@@ -27,15 +27,20 @@ export interface Options {
   beside: readonly RefExpr[];
 }
 
+export type Batch = Map<MeasurementSource, { measurement: Measurement; series?: Series[] | undefined }>;
+
 export interface Run {
   context: QueryContext;
   reader: Reader;
-  computeRows(statement: SelectStatement, options: Options, run: Run): Promise<Table>;
+  /** A subquery's rows. Unless `isOrdered`, the groups within one result series may follow each other instead of interleaving. */
+  subquery(statement: SelectStatement, options: Options, run: Run, isOrdered: boolean): Table;
   /** Hard limits on the time range read, even for a subquery's look-back. */
   fromNs: bigint;
   toNs: bigint;
-  /** Overrides the statement's source when it is computed in batches. */
-  only?: { measurement: Measurement; series?: readonly Series[] };
+  /** The current batch, if the statement is computed in batches. A source without an entry has no series in it. */
+  only?: Batch;
+  /** The batch's series of the measurement that is being read. */
+  series?: readonly Series[] | undefined;
 }
 
 /** The statement's time range, extended by the windows that its functions look back over. */

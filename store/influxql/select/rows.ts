@@ -25,11 +25,6 @@ type Values = ResultValue[];
 /** Values assembled between time slice checks. */
 const TURN_VALUES = 16_384;
 
-export async function computeRows(statement: SelectStatement, options: Options, run: Run): Promise<Table> {
-  const builder = new RowBuilder(statement);
-  return { columns: builder.columns, rows: await builder.compute(statement.sources, options, run) };
-}
-
 /** Assembles the points of a statement's names and functions into rows, at once or in batches. */
 export class RowBuilder {
   readonly columns: Table['columns'];

@@ -4,10 +4,9 @@ import { planSelect } from '../plan/index.ts';
 import { Reader } from '../reader.ts';
 import type { ResultSeries, StatementResult } from '../result.ts';
 import { BYTES, rowBytes } from '../sizes.ts';
-import { rowBatches } from './batches.ts';
+import { tableOf } from './batches.ts';
 import { checkBuckets } from './fill.ts';
 import { optionsOf, type Run, readingRange } from './options.ts';
-import { computeRows, RowBuilder } from './rows.ts';
 import type { Row, Table } from './table.ts';
 import { warningsOf } from './warnings.ts';
 
@@ -64,11 +63,9 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
   });
 }
 
-export interface Selection {
-  columns: Table['columns'];
+export interface Selection extends Table {
   timeName: string;
   isGrouped: boolean;
-  batches: AsyncIterable<Row[]>;
   reader: Reader;
   /** Warnings about the data read so far. */
   messages(): Pick<StatementResult, 'messages'>;
@@ -86,13 +83,11 @@ export async function withSelection<T>(
     const options = optionsOf(plan.statement, context);
     checkBuckets(options, context.limits);
     reader.columns = columnsOf(plan.statement);
-    const run: Run = { context, reader, computeRows, ...readingRange(plan.statement, options) };
-    const builder = new RowBuilder(plan.statement);
+    const run: Run = { context, reader, subquery: tableOf, ...readingRange(plan.statement, options) };
     return await use({
-      columns: builder.columns,
+      ...tableOf(plan.statement, options, run, true),
       timeName: plan.timeName,
       isGrouped: options.dimensions.length > 0,
-      batches: rowBatches(plan.statement, builder, options, run),
       reader,
       messages() {
         const texts = [...new Set(warningsOf(plan.statement, options, run))];

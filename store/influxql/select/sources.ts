@@ -1,17 +1,15 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Measurement, ScanRow } from '../../engine/index.ts';
-import type { MeasurementSource, RefExpr, Source } from '../ast.ts';
+import type { RefExpr, Source } from '../ast.ts';
 import { type Accumulator, takesKind } from '../functions/index.ts';
 import { kindOfRef } from '../plan/index.ts';
 import type { ResultValue } from '../result.ts';
-import { BYTES } from '../sizes.ts';
-import { measurementsOf } from '../sources.ts';
 import { endPoints } from './end-point.ts';
 import { FieldReader } from './field-reader.ts';
 import { Fold, feed, placeOf } from './fold.ts';
 import { foldColumns } from './fold-columns.ts';
 import { limitPoints } from './limit.ts';
-import { groupsOf, prefetched } from './measurement.ts';
+import { groupsOf, measurementsIn, prefetched } from './measurement.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
 import { compareSeries, type Point, pointBytes } from './points.ts';
 import { scanPoints } from './scan-points.ts';
@@ -26,11 +24,14 @@ export async function readSources(
 ): Promise<Point[]> {
   const parts: Point[][] = [];
   for (const source of sources) {
-    if (source.type === 'subquery') parts.push(await readSubquery(source.statement, ref, options, run));
-    else {
+    if (source.type === 'subquery') {
+      const all: Point[] = [];
+      for await (const points of readSubquery(source.statement, ref, options, run, true)) keep(points, all, run);
+      parts.push(all);
+    } else {
       const measurements = measurementsIn(source, run);
       if (options.isDescending) measurements.reverse();
-      for (const measurement of measurements) parts.push(await readPoints(measurement, ref, options, run));
+      for (const [measurement, part] of measurements) parts.push(await readPoints(measurement, ref, options, part));
     }
   }
   const filled = parts.filter((part) => part.length > 0);
@@ -41,8 +42,11 @@ export async function readSources(
     .sort((a, b) => compareSeries(a, b, options.isDescending) || Number(sign * (a.timeNs - b.timeNs)));
 }
 
-function measurementsIn(source: MeasurementSource, { context, only }: Run): Measurement[] {
-  return only === undefined ? measurementsOf(context, source) : [only.measurement];
+function keep(points: readonly Point[], all: Point[], { reader }: Run): void {
+  for (const point of points) {
+    reader.hold(pointBytes(point), 1);
+    all.push(point);
+  }
 }
 
 async function readPoints(
@@ -53,12 +57,7 @@ async function readPoints(
 ): Promise<Point[]> {
   const isFiner = options.dimensions.length !== options.groupBy.length;
   const all: Point[] = [];
-  for await (const points of scanPoints(measurement, ref, options, run)) {
-    for (const point of points) {
-      run.reader.hold(pointBytes(point), 1);
-      all.push(point);
-    }
-  }
+  for await (const points of scanPoints(measurement, ref, options, run)) keep(points, all, run);
   return isFiner ? limitPoints(all, options.rows) : all;
 }
 
@@ -77,28 +76,27 @@ export async function foldSources(
   options: Options,
   run: Run,
 ): Promise<Point[][]> {
+  if (requests.length === 0) return [];
   const folds = requests.map(({ create }) => new Fold(create, options, run.reader));
   for (const source of sources) {
     if (source.type === 'measurement') {
-      for (const measurement of measurementsIn(source, run)) {
-        await foldMeasurement(measurement, requests, folds, options, run, sources.length === 1);
+      for (const [measurement, part] of measurementsIn(source, run)) {
+        await foldMeasurement(measurement, requests, folds, options, part, sources.length === 1);
       }
       continue;
     }
     // The subquery runs once for all aggregates.
     const beside = [...options.beside, ...requests.map(({ ref }) => ref)];
-    const rows =
-      requests.length === 0 ? [] : await readSubquery(source.statement, undefined, { ...options, beside }, run);
-    run.reader.hold(rows.length * BYTES.point);
-    for (const [at, request] of requests.entries()) {
-      if (rows.length > 0) checkKind(request);
-      const column = options.beside.length + at;
-      const points = rows.map((row) => ({
-        ...row,
-        value: row.beside[column] ?? null,
-        beside: row.beside.slice(0, options.beside.length),
-      }));
-      feed(folds[at] as Fold, points, options);
+    // Only these results depend on the order in which points of the same time arrive.
+    const isOrdered =
+      requests.some(({ name }) => name === 'distinct' || name === 'mode') ||
+      (options.isDescending && options.beside.length > 0);
+    for await (const points of readSubquery(source.statement, undefined, { ...options, beside }, run, isOrdered)) {
+      for (const [at, request] of requests.entries()) {
+        if (points.length > 0) checkKind(request);
+        feed(folds[at] as Fold, points, options, options.beside.length + at);
+        run.reader.assertRoom((folds[at] as Fold).held);
+      }
     }
   }
   return folds.map((fold) => fold.finish());

@@ -1,48 +1,45 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import type { Expr, RefExpr, SelectStatement } from '../ast.ts';
 import { compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';
 import { extraColumns, fieldName, kindOfRef } from '../plan/index.ts';
 import type { ResultValue } from '../result.ts';
-import { BYTES, rowBytes } from '../sizes.ts';
 import { type Options, optionsWithin, type Run } from './options.ts';
-import { type Point, pointBytes } from './points.ts';
+import type { Point } from './points.ts';
 import type { Row, Table } from './table.ts';
-import { subsetOf } from './tags.ts';
+import { subsetOf, type Tags } from './tags.ts';
 
 type Read = (row: Row) => ResultValue;
 
-/** Runs a subquery and returns its rows as points, with column `ref` as the value and others as auxiliary values. */
-export async function readSubquery(
+/** Runs a subquery and yields its rows as batches of points, with column `ref` as the value and others as auxiliary values. */
+export async function* readSubquery(
   statement: SelectStatement,
   ref: RefExpr | undefined,
   options: Options,
   run: Run,
-): Promise<Point[]> {
+  isOrdered: boolean,
+): AsyncGenerator<Point[]> {
   const value = ref === undefined ? undefined : columnReader(statement, ref);
-  if (ref !== undefined && (value === undefined || kindOfRef(ref) === undefined)) return [];
+  if (ref !== undefined && (value === undefined || kindOfRef(ref) === undefined)) return;
   const beside = options.beside.map((one) => columnReader(statement, one) ?? (() => null));
   const inner = optionsWithin(statement, options, run.context);
-  const table = await run.reader.step(() => run.computeRows(statement, inner, run));
-  const tableBytes = table.rows.reduce((sum, row) => sum + rowBytes(row.values), 0);
-  run.reader.hold(tableBytes, table.rows.length);
+  const table = run.subquery(statement, inner, run, isOrdered);
   const passes = filterOf(options.condition, table);
   const keys = options.groupBy.length > 0 ? options.groupBy : options.dimensions;
   const isNarrower = keys.length !== inner.groupBy.length;
-  const points: Point[] = [];
-  for (const row of table.rows) {
-    if (!passes(row)) continue;
-    const point = {
+  for await (const rows of table.batches) {
+    const narrowed = new Map<Tags, Tags>();
+    const narrow = (tags: Tags): Tags => getOrCreate(narrowed, tags, () => subsetOf((key) => tags.values[key], keys));
+    const points = rows.filter(passes).map((row) => ({
       name: row.name,
-      tags: isNarrower ? subsetOf((key) => row.tags.values[key], keys) : row.tags,
+      tags: isNarrower ? narrow(row.tags) : row.tags,
       timeNs: row.timeNs,
       value: value === undefined ? null : value(row),
       beside: beside.map((read) => read(row)),
-    };
-    run.reader.hold(pointBytes(point) + (isNarrower && keys.length > 0 ? BYTES.group : 0));
-    points.push(point);
+    }));
+    rows.length = 0;
+    yield points;
   }
-  run.reader.hold(-tableBytes);
-  return points;
 }
 
 /** Reads the named column, or else the subquery's GROUP BY tag of that name. */

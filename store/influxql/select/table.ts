@@ -12,5 +12,5 @@ export interface Row {
 
 export interface Table {
   columns: { name: string; kind: Kind }[];
-  rows: Row[];
+  batches: AsyncIterable<Row[]>;
 }

@@ -75,6 +75,17 @@ describe.each(['one store', 'a group'])('results that do not fit into memory, fr
     expect(series.map(last)).toEqual(DEVICES.slice(1).map((device) => differences(timesOf(device)).join()));
   });
 
+  test.each([
+    ['SELECT count(v) FROM (SELECT * FROM m)', 90_000],
+    ["SELECT count(d) FROM (SELECT difference(v) AS d FROM m WHERE device != 'dense' GROUP BY device)", 60_000 - 200],
+    [
+      'SELECT sum(n) FROM (SELECT count(v) AS n FROM m WHERE time >= 0 AND time <= 90000 GROUP BY time(180ns), device)',
+      90_000,
+    ],
+  ])('%s', async (q, expected) => {
+    expect((await seriesOf(q)).map(last)).toEqual([String(expected)]);
+  });
+
   test('INTO another measurement, and into its own source', async () => {
     expect((await seriesOf('SELECT v INTO copy FROM m GROUP BY *')).map(last)).toEqual(['90000']);
     expect((await seriesOf('SELECT v + 1 AS v INTO copy FROM copy GROUP BY *')).map(last)).toEqual(['90000']);
