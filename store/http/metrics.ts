@@ -33,6 +33,7 @@ export function fillMetrics(registry: Registry, stats: EngineStats, queries: Que
     'Queries ended by a memory, row or time limit, or because the client stalled.',
     queries.refused,
   );
+  counter('queries_queued', 'Statements that waited for the memory of other queries.', queries.queued);
   counter('points_written', 'Points written.', stats.pointsWritten);
   counter('points_dropped', 'Points rejected, including malformed lines.', stats.pointsDropped);
   counter('points_quarantined', 'Points rejected because of a series limit.', stats.pointsQuarantined);

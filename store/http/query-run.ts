@@ -3,6 +3,7 @@ import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
   executeStatement,
   INTERRUPTED,
+  isReadOnly,
   type QueryContext,
   type ResultSeries,
   rowBytes,
@@ -55,7 +56,10 @@ export class QueryRun {
         continue;
       }
       try {
-        const { messages } = await this.#execute(statementId, statement);
+        await response.flush();
+        const { messages } = await running.run(query, this.#deps.clock, (commit) =>
+          this.#execute(statementId, statement, commit),
+        );
         const rest = encoder.hasMessages ? messages : messages?.filter(({ text }) => !this.#warnings.has(text));
         response.add(encoder.end(statementId, rest === undefined ? {} : { messages: rest }));
       } catch (error) {
@@ -74,7 +78,7 @@ export class QueryRun {
     await response.end({ 'x-lattice-rows-read': rowsRead.join(', ') }, hasFailed && !encoder.hasMessages);
   }
 
-  async #execute(statementId: number, statement: Statement): Promise<StatementResult> {
+  async #execute(statementId: number, statement: Statement, commit: () => void): Promise<StatementResult> {
     const { clock, engine, limits, authenticator, shared } = this.#deps;
     const { database, policy, running, query, pause, isOwn, allowsParts } = this.#request;
     let hasSent = false;
@@ -94,19 +98,21 @@ export class QueryRun {
           if (hasSent) throw new LatticeError('STORE_MEMBER_AWAY', 'a store failed during the query; run it again');
         },
         send: (part) => {
+          commit();
           hasSent = true;
           return this.#send(statementId, part, context);
         },
       },
     };
-    await this.#response.flush();
     await yieldTurn(context);
+    if (!isReadOnly(statement)) commit();
     const result = await (shared === undefined || isOwn
       ? executeStatement(statement, context)
       : shared.group.execute(statement, context, allowsParts));
     let bytes = 0;
     for (const { values } of result.series ?? []) for (const row of values) bytes += rowBytes(row);
     running.hold(query, bytes);
+    if (isReadOnly(statement)) commit();
     await this.#send(statementId, result, context);
     running.hold(query, -bytes);
     return result;

@@ -1,5 +1,6 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { RollupLevel } from '../../core/protocol/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
 
 export interface RunningQuery {
   readonly id: number;
@@ -9,9 +10,13 @@ export interface RunningQuery {
   /** Set for the site's own queries, such as those of the rollup job. */
   readonly hasPriority: boolean;
   stopped: LatticeError | undefined;
-  /** Set while the query waits for its client to read; calling it ends the wait. */
+  /** Set while the query waits for memory, or for its client to read; calling it ends the wait. */
   wake: (() => void) | undefined;
+  usedBytes: number;
+  /** The reservation: the statement's peak use, so that a streamed result keeps the room for its next batch. */
   heldBytes: number;
+  /** Set while the statement can be run again: the memory in use before it. */
+  restartBytes: number | undefined;
   /** End of the current time slice. */
   turnEndMs: number;
   /** Rows read per source, which shows whether rollups were used. */
@@ -23,33 +28,45 @@ export interface QueryStats {
   heldBytes: number;
   /** Queries ended by a limit since startup. */
   refused: number;
+  /** Statements that have waited for memory since startup. */
+  queued: number;
 }
 
 export const INTERRUPTED = 'query interrupted';
 
 const ENDED = new LatticeError('QUERY_LIMIT', INTERRUPTED);
 
+const BUSY = 'concurrent queries have used up';
+
 /** Large queries may fill LARGE_SHARE of the memory budget; a query that needs at most SMALL_SHARE counts as small. */
 const LARGE_SHARE = 3 / 4;
-const SMALL_SHARE = 1 / 16;
+const SMALL_SHARE = 1 / 64;
+/** The limit of the queue: the share of the budget that waiting requests may occupy. */
+const QUEUE_SHARE = 1 / 8;
+export const QUEUE_MS_MAX = 30_000;
+const MEMBER_RETRY_MS = 250;
 
 /**
- * Running queries and their shared memory budget. Large queries are refused once it is three quarters full. Small and priority
- * queries may use the rest, and then evict others.
+ * Running queries and their shared memory budget. A statement that lacks room releases its memory, waits in a FIFO queue, and runs
+ * again with a larger reservation. Waiting statements hold only their requests, so they cannot deadlock. The last quarter of the
+ * budget is for small and priority queries, and for statements that cannot run again.
  */
 export class RunningQueries {
   readonly #queries = new Map<number, RunningQuery>();
+  /** Waiting queries, with the bytes to reserve for each. */
+  readonly #queue = new Map<RunningQuery, number>();
   readonly #bytesMax: number;
   #nextId = 1;
   #heldBytes = 0;
   #refused = 0;
+  #queued = 0;
 
   constructor(bytesMax = Number.POSITIVE_INFINITY) {
     this.#bytesMax = bytesMax;
   }
 
   stats(): QueryStats {
-    return { running: this.#queries.size, heldBytes: this.#heldBytes, refused: this.#refused };
+    return { running: this.#queries.size, heldBytes: this.#heldBytes, refused: this.#refused, queued: this.#queued };
   }
 
   start(text: string, database: string, startMs: number, hasPriority = false): RunningQuery {
@@ -61,7 +78,9 @@ export class RunningQueries {
       hasPriority,
       stopped: undefined,
       wake: undefined,
+      usedBytes: 0,
       heldBytes: 0,
+      restartBytes: undefined,
       turnEndMs: startMs,
       rowsRead: { readings: 0, '1m': 0, '1h': 0 },
     };
@@ -87,16 +106,44 @@ export class RunningQueries {
       if (bytes > 0) throw query.stopped;
       return;
     }
-    if (bytes > 0 && this.#heldBytes + bytes > LARGE_SHARE * this.#bytesMax) this.#makeRoom(query, bytes);
-    query.heldBytes += bytes;
-    this.#heldBytes += bytes;
+    query.usedBytes += bytes;
+    if (query.usedBytes <= query.heldBytes) return;
+    this.#makeRoom(query);
+    this.#reserve(query, query.usedBytes);
+  }
+
+  /**
+   * Runs a statement, and runs it again in its turn if other queries leave no room. `work` calls `commit` before its first effect,
+   * such as sending rows. Throws STORE_BUSY after that, if the queue is full, or after QUEUE_MS_MAX.
+   */
+  async run<T>(query: RunningQuery, clock: Clock, work: (commit: () => void) => Promise<T>): Promise<T> {
+    const commit = (): void => {
+      if (query.stopped !== undefined) throw query.stopped;
+      query.restartBytes = undefined;
+    };
+    commit();
+    query.restartBytes = query.usedBytes;
+    this.#reserve(query, query.usedBytes);
+    this.#admit();
+    for (let deadlineMs: number | undefined; ; ) {
+      try {
+        return await work(commit);
+      } catch (error) {
+        // Matches the text, since another member of the group reports its lack of room as QUERY_LIMIT.
+        if (query.restartBytes === undefined || !messageOf(error).includes(BUSY)) throw error;
+        if (deadlineMs === undefined) this.#queued++;
+        deadlineMs ??= clock.monotonicMs() + QUEUE_MS_MAX;
+        if (codeOf(error) !== 'STORE_BUSY') await delay(clock, MEMBER_RETRY_MS);
+        await this.#wait(query, clock, deadlineMs - clock.monotonicMs());
+      }
+    }
   }
 
   /** Stops a query. Its memory counts as free at once, since it ends at its next step. */
   stop(query: RunningQuery, reason = ENDED): void {
-    this.hold(query, -query.heldBytes);
-    query.stopped ??= reason;
-    query.wake?.();
+    query.restartBytes = undefined;
+    this.#evict(query, reason);
+    this.#admit();
   }
 
   list(): RunningQuery[] {
@@ -110,32 +157,100 @@ export class RunningQueries {
     this.stop(query);
   }
 
-  #makeRoom(query: RunningQuery, bytes: number): void {
-    const wanted = query.heldBytes + bytes;
-    if (wanted > LARGE_SHARE * this.#bytesMax) {
-      const advice = 'use a shorter time range, a longer GROUP BY interval or fewer series';
-      throw new LatticeError('QUERY_LIMIT', `the query needs more memory than ${this.#limit} allows; ${advice}`);
-    }
-    if (!query.hasPriority && wanted > SMALL_SHARE * this.#bytesMax) throw this.#busy();
-    while (this.#heldBytes + bytes > this.#bytesMax) {
-      const victim = this.#victimFor(query, wanted);
-      if (victim === undefined) throw this.#busy();
-      this.stop(victim, this.#busy());
+  #reserve(query: RunningQuery, bytes: number): void {
+    this.#heldBytes += bytes - query.heldBytes;
+    query.heldBytes = bytes;
+  }
+
+  #evict(query: RunningQuery, reason = this.#busy()): LatticeError {
+    this.#reserve(query, query.restartBytes ?? 0);
+    this.#queue.delete(query);
+    query.stopped ??= reason;
+    query.wake?.();
+    return reason;
+  }
+
+  async #wait(query: RunningQuery, clock: Clock, leftMs: number): Promise<void> {
+    const { usedBytes, restartBytes } = query;
+    const busy = this.#evict(query);
+    const queueBytes = this.#queue.keys().reduce((sum, { heldBytes }) => sum + heldBytes, query.heldBytes);
+    if (restartBytes === undefined || leftMs <= 0 || queueBytes > QUEUE_SHARE * this.#bytesMax) throw busy;
+    query.stopped = undefined;
+    query.usedBytes = restartBytes;
+    // Doubling the reservation keeps the attempts few.
+    this.#queue.set(query, Math.min(2 * usedBytes, Math.floor((usedBytes + LARGE_SHARE * this.#bytesMax) / 2)));
+    const timer = clock.setTimer(leftMs, () => this.stop(query, busy));
+    await new Promise<void>((resolve) => {
+      query.wake = resolve;
+      this.#admit();
+    });
+    timer.cancel();
+    query.wake = undefined;
+    if (query.stopped !== undefined) throw query.stopped;
+  }
+
+  #admit(): void {
+    for (const [query, bytes] of this.#queue) {
+      if (this.#exceeds(query, bytes, 1) || this.#isCrowded(query, bytes)) return;
+      this.#queue.delete(query);
+      this.#reserve(query, bytes);
+      query.wake?.();
     }
   }
 
-  /** Picks a query to stop for its memory: the largest that is waiting for its client, or else the largest overall. */
-  #victimFor(query: RunningQuery, wanted: number): RunningQuery | undefined {
-    const others = this.list().filter((other) => other !== query && !other.hasPriority && other.heldBytes > 0);
+  #exceeds(query: RunningQuery, bytes: number, share: number): boolean {
+    return this.#heldBytes - query.heldBytes + bytes > share * this.#bytesMax;
+  }
+
+  /** Whether the share for large queries is full. A single one always fits, or small queries could starve it. */
+  #isCrowded(query: RunningQuery, bytes: number): boolean {
+    return this.#exceeds(query, bytes, LARGE_SHARE) && this.#others(query).some((one) => this.#isLarge(one.heldBytes));
+  }
+
+  #isLarge(bytes: number): boolean {
+    return bytes > SMALL_SHARE * this.#bytesMax;
+  }
+
+  #others(query: RunningQuery): RunningQuery[] {
+    return this.list().filter((other) => other !== query && other.stopped === undefined && !this.#queue.has(other));
+  }
+
+  #makeRoom(query: RunningQuery): void {
+    const { usedBytes, heldBytes, hasPriority, restartBytes } = query;
+    if (usedBytes > LARGE_SHARE * this.#bytesMax) {
+      const advice = 'use a shorter time range, a longer GROUP BY interval or fewer series';
+      throw new LatticeError('QUERY_LIMIT', `the query needs more memory than ${this.#limit} allows; ${advice}`);
+    }
+    if (restartBytes !== undefined && !hasPriority && this.#isLarge(usedBytes)) {
+      const overtakes = this.#queue.size > 0 && !this.#isLarge(heldBytes);
+      if (overtakes || this.#isCrowded(query, usedBytes)) throw this.#evict(query);
+    }
+    while (this.#exceeds(query, usedBytes, 1)) {
+      const victim = this.#victimFor(query);
+      if (victim === undefined) throw this.#evict(query);
+      this.#evict(victim);
+    }
+  }
+
+  /**
+   * Picks a query to stop for its memory: the newest that can run again. If there is none, a small or priority query picks the
+   * largest that is waiting for its client, or else the largest overall.
+   */
+  #victimFor(query: RunningQuery): RunningQuery | undefined {
+    const { id, hasPriority, usedBytes, restartBytes } = query;
+    const others = this.#others(query).filter((other) => !other.hasPriority);
+    const newest = others.findLast((other) => other.heldBytes > (other.restartBytes ?? other.heldBytes));
+    if (newest !== undefined) return hasPriority || restartBytes === undefined || newest.id > id ? newest : undefined;
+    if (!hasPriority && this.#isLarge(usedBytes)) return undefined;
     others.sort((a, b) => b.heldBytes - a.heldBytes);
     return (
       others.find(({ wake }) => wake !== undefined) ??
-      others.find(({ heldBytes }) => query.hasPriority || heldBytes > wanted)
+      others.find(({ heldBytes }) => hasPriority || heldBytes > usedBytes)
     );
   }
 
   #busy(): LatticeError {
-    return new LatticeError('STORE_BUSY', `concurrent queries have used up ${this.#limit}; try again`);
+    return new LatticeError('STORE_BUSY', `${BUSY} ${this.#limit}; try again`);
   }
 
   get #limit(): string {

@@ -65,15 +65,18 @@ test('four readers get all 950,000 points at once, in every format, beside write
   }
 });
 
-test('a query beyond the budget is refused in JSON and in CSV, and status counts both', async () => {
-  const q = 'SELECT mean(n) FROM (SELECT * FROM sample)';
+test('a query beyond the budget is refused in JSON and in CSV, one beside another waits, and status counts them', async () => {
+  const q = 'SELECT difference(n) FROM (SELECT * FROM sample)';
   expect(await resultOf(q)).toEqual({ statement_id: 0, error: expect.stringContaining('limits.queryMemoryBytesMax') });
   const csv = await query(q, {}, CSV);
   expect([csv.status, await csv.text()]).toEqual([400, expect.stringContaining('limits.queryMemoryBytesMax')]);
+  const large = 'SELECT mode(n) FROM sample WHERE time < 450000s';
+  for (const { series } of await Promise.all([large, large].map(resultOf))) expect(series).toHaveLength(1);
   await eventually(async () => {
     const status = await fullStatus(node.dataDir);
-    expect(status).toMatchObject({ closed: true, queriesRefused: 2 });
+    expect(status).toMatchObject({ closed: true, queriesRefused: 2, queriesQueued: 1 });
     expect(statusText(status)).toContain('refused 2 queries');
+    expect(statusText(status)).toContain('waited for memory');
   });
 });
 

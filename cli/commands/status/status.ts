@@ -25,7 +25,7 @@ import { floatingFault } from '../../clients/floating-address.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
-import { refusedQueries } from '../../clients/refused-queries.ts';
+import { limitedQueries } from '../../clients/limited-queries.ts';
 import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
@@ -78,6 +78,8 @@ export interface MeshStatus {
   storeProblems?: string[];
   /** Queries that the embedded stores aborted at a limit since they started. Absent if none. */
   queriesRefused?: number;
+  /** Queries that waited for memory there. Absent if none. */
+  queriesQueued?: number;
   /** Topics that devices publish to but no input decodes. Absent if there are none. They do not affect `closed`. */
   inputs?: Unread;
   /** Present if the site has a floating address without exactly one holder. */
@@ -123,9 +125,10 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
     // Queries the store after the gateways, so that it holds at least the readings that they count as stored.
     const answer = await (isEmbedded ? askStore(endpoints) : askExternalStore(endpoints, parts));
     // Checks for damage after the count, since the count's scan may have discovered some.
-    const [problems, queriesRefused] = await Promise.all([storeDamage(endpoints), refusedQueries(endpoints)]);
+    const [problems, { refused, queued }] = await Promise.all([storeDamage(endpoints), limitedQueries(endpoints)]);
     parts.storeProblems = problems;
-    if (queriesRefused > 0) parts.queriesRefused = queriesRefused;
+    if (refused > 0) parts.queriesRefused = refused;
+    if (queued > 0) parts.queriesQueued = queued;
     parts.closed &&= parts.storeProblems.length === 0;
     const mesh = withStore(parts, { ...answer, storeLacksAcknowledged });
     if ((mesh.storeLacks ?? 0) <= storeLacksAcknowledged || systemClock.monotonicMs() >= deadlineMs) return mesh;
@@ -325,6 +328,7 @@ export function statusText(mesh: MeshStatus): string {
     ...(mesh.queriesRefused
       ? [`Store    refused ${count(mesh.queriesRefused)} queries at a memory, row or time limit`]
       : []),
+    ...(mesh.queriesQueued ? [`Store    ${count(mesh.queriesQueued)} queries waited for memory`] : []),
     ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
     ...(mesh.inputs ? unreadLines(mesh.inputs) : []),
     ...alertLines(mesh.gateways),

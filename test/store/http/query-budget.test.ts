@@ -51,7 +51,7 @@ async function open(q: string, headers = {}): Promise<IncomingMessage> {
 }
 
 test.each([
-  ['a subquery', 'SELECT mean(v) FROM (SELECT v FROM m1)'],
+  ['a subquery', 'SELECT derivative(v) FROM (SELECT v FROM m1)'],
   ['a transformation', 'SELECT derivative(v) FROM m1'],
   ['functions that keep their points', 'SELECT mode(v), percentile(v, 9), median(v) FROM m1'],
   ['percentiles', `SELECT ${Array.from({ length: 20 }, (_, n) => `percentile(v, ${n + 1})`).join()} FROM m1`],
@@ -111,21 +111,23 @@ test('a client that disconnects releases the budget, and is no refusal', async (
   const response = await open(ENDLESS);
   expect((await stats()).heldBytes).toBeGreaterThan(MIB);
   response.destroy();
-  await eventually(async () => expect(await stats()).toEqual({ running: 0, heldBytes: 0, refused }));
+  await eventually(async () => expect(await stats()).toMatchObject({ running: 0, heldBytes: 0, refused }));
 });
 
 test('stalled clients leave room for small queries and writes, and lose their queries', async () => {
   const { refused } = await stats();
-  const stalled: IncomingMessage[] = [];
-  for (let n = 0; n < 6; n++) stalled.push(await open(ENDLESS, CSV));
-  expect(new Set(stalled.map(({ statusCode }) => statusCode))).toEqual(new Set([200, 503]));
+  const stalled = Array.from({ length: 6 }, () => open(ENDLESS, CSV));
+  await Promise.race(stalled);
+  await eventually(async () => expect((await stats()).running).toBe(6));
   expect((await ask(url, { q: 'SELECT count(v) FROM m1', db })).text).toContain('60000');
   expect((await sendLines(url, db, 'other v=1')).status).toBe(204);
   await eventually(async () => {
     clock.advance(STALL_MS);
-    expect(await stats()).toEqual({ running: 0, heldBytes: 0, refused: refused + 6 });
+    expect(await stats()).toMatchObject({ running: 0, heldBytes: 0, refused: refused + 6 });
   });
-  for (const response of stalled) response.destroy();
+  const responses = await Promise.all(stalled);
+  expect(new Set(responses.map(({ statusCode }) => statusCode))).toEqual(new Set([200, 503]));
+  for (const response of responses) response.destroy();
 });
 
 test('the stores of a group keep to their budgets, and release them', async () => {
@@ -136,8 +138,13 @@ test('the stores of a group keep to their budgets, and release them', async () =
       const { text } = await ask(member, { q: 'SELECT mean(v) FROM m GROUP BY time(1ns) fill(none)', db });
       expect(text).toContain('queryMemoryBytesMax');
       expect((await ask(member, { q: 'SELECT v FROM m LIMIT 1 OFFSET 999', db })).text).toContain(',999]');
-      await eventually(async () => expect(await stats(member)).toEqual({ running: 0, heldBytes: 0, refused: 1 }));
+      await eventually(async () =>
+        expect(await stats(member)).toEqual({ running: 0, heldBytes: 0, refused: 1, queued: 0 }),
+      );
     }
+    const q = 'SELECT median(v) FROM m';
+    const together = group.urls.flatMap((member) => Array.from({ length: 8 }, () => ask(member, { q, db })));
+    for (const { text } of await Promise.all(together)) expect(text).toContain(',9999.5]');
     const invalid = new Uint8Array(Buffer.from('n,device=K\xFCche v=1\nn,device=K\xF6che v=2', 'latin1'));
     for (const member of group.urls) {
       expect(await sendLines(member, db, invalid)).toEqual({
@@ -149,24 +156,6 @@ test('the stores of a group keep to their budgets, and release them', async () =
   } finally {
     await group.stop();
   }
-});
-
-test('a small query, or one with priority, evicts a larger one from a full budget', () => {
-  const running = new RunningQueries(1_600);
-  const holding = (bytes: number, hasPriority = false) => {
-    const query = running.start('', '', 0, hasPriority);
-    running.hold(query, bytes);
-    return query;
-  };
-  const large = holding(1_200);
-  expect(() => holding(101)).toThrow(/concurrent queries/);
-  const small = Array.from({ length: 4 }, () => holding(100));
-  expect(large.stopped).toBeUndefined();
-  holding(100);
-  expect(() => running.hold(large, 1)).toThrow(/concurrent queries/);
-  holding(1_200, true);
-  expect(small.filter(({ stopped }) => stopped !== undefined)).toHaveLength(1);
-  expect(running.stats().heldBytes).toBe(1_600);
 });
 
 test('queries run one per iteration of the event loop, and a new one does not wait for all others', async () => {
