@@ -36,7 +36,7 @@ export interface ExportSite {
   calibrations?(device: string, metric: string): Calibration[];
 }
 
-interface Column {
+export interface Column {
   field: string;
   metric: string;
   unit: string;
@@ -104,7 +104,8 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   yield { type: 'end', warnings: [...warnings, ...unmatched(kind, patterns, [...found], [...known].sort())] };
 }
 
-function widened({ fromMs, toMs }: TimeRange, periods: Periods | undefined): TimeRange {
+/** Widens a range to whole periods. */
+export function widened({ fromMs, toMs }: TimeRange, periods: Periods | undefined): TimeRange {
   return {
     fromMs: periods && fromMs > ALL_TIME.fromMs ? Math.max(ALL_TIME.fromMs, periods.at(fromMs).fromMs) : fromMs,
     toMs: periods && toMs < ALL_TIME.toMs ? Math.min(ALL_TIME.toMs, periods.at(toMs - 1).toMs) : toMs,
@@ -127,7 +128,17 @@ function unmatched(kind: string, patterns: readonly string[] = [], found: string
   return [text + advice];
 }
 
-function columnsOf(request: ExportRequest, site: ExportSite, device: string, fields: Map<string, boolean>): Column[] {
+/** A numeric field's unit and kind, if `data consumption` takes it for a counter. */
+export function counterOf(site: Pick<ExportSite, 'describe'>, device: string, field: string): Column | undefined {
+  return columnsOf({ every: '1d', onlyCounters: true }, site, device, new Map([[field, true]]))[0];
+}
+
+function columnsOf(
+  request: ExportRequest,
+  site: Pick<ExportSite, 'describe'>,
+  device: string,
+  fields: Map<string, boolean>,
+): Column[] {
   return [...fields.keys()].sort().flatMap((field): Column[] => {
     const isNumeric = fields.get(field) === true;
     const name = isNumeric ? field : field.replace(/_text$/, '');

@@ -1,32 +1,70 @@
 import { messageOf } from '../errors/index.ts';
 import { quoteIdentifier, type Series } from '../store-client/index.ts';
 import { bucketStart } from '../time/index.ts';
-import { type FieldRow, PAGE_VALUES, READING, type Scan, type Source } from './source.ts';
+import { type FieldRow, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 
 /** Steps per query. Even at several readings a second, this many hours stay below the store's `queryPointsMax`. */
 const STEPS_MAX = 1_000;
+const DAYS_MAX = 40;
+const DAY_MS = 86_400_000;
 
 const quoted = (text: string): string => `'${text.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
 
 /** Reads the embedded store or InfluxDB in short queries, so that a slow client holds nothing in the store. */
-export function influxQlSource(query: (text: string) => Promise<Series[]>, site: string, hasRollups: boolean): Source {
-  const run = async (statement: string): Promise<Series | undefined> => {
-    // The policies of rollups do not exist until rollups have run.
-    const orNone = (error: unknown) =>
-      /retention policy not found/.test(messageOf(error)) ? [] : Promise.reject(error);
-    return (await query(statement).catch(orNone))[0];
-  };
+export function influxQlSource(
+  query: (text: string) => Promise<Series[]>,
+  site: string,
+  hasRollups: boolean,
+): SurveySource {
+  // The policies of rollups do not exist until rollups have run.
+  const all = (statement: string): Promise<Series[]> =>
+    query(statement).catch((error) =>
+      /retention policy not found/.test(messageOf(error)) ? [] : Promise.reject(error),
+    );
+  const run = async (statement: string): Promise<Series | undefined> => (await all(statement))[0];
+  const levels = hasRollups ? (['1h', undefined] as const) : [undefined];
+  const table = (level: Scan['level']): string => `FROM ${level ? `"${level}".` : ''}"${READING}"`;
   const from = ({ device, level }: Pick<Scan, 'device' | 'level'>): string =>
-    `FROM ${level ? `"${level}".` : ''}"${READING}" WHERE "site" = ${quoted(site)} AND "device" = ${quoted(device)}`;
+    `${table(level)} WHERE "site" = ${quoted(site)} AND "device" = ${quoted(device)}`;
   const select = async (scan: Scan, rest: string, columns = scan.fields.map(quoteIdentifier)): Promise<FieldRow[]> => {
     if (scan.fromMs >= scan.toMs || columns.length === 0) return [];
     const times = `time >= ${BigInt(scan.fromMs) * 1_000_000n} AND time < ${BigInt(scan.toMs) * 1_000_000n}`;
     return ((await run(`SELECT ${columns.join(',')} ${from(scan)} AND ${times} ${rest}`))?.values ?? []) as FieldRow[];
   };
   const firstMs = async (scan: Scan): Promise<number | undefined> => (await select(scan, 'LIMIT 1'))[0]?.[0];
+  async function* steps(scan: Scan, stepMs: number, stepsMax = STEPS_MAX): AsyncGenerator<FieldRow[]> {
+    const columns = ['min', 'max', 'sum', scan.level ? 'sum' : 'count', 'last'].map(
+      (part, at) => `${part}(${quoteIdentifier(scan.fields[scan.level ? at : 0] ?? '')})`,
+    );
+    for (let fromMs = await firstMs(scan); fromMs !== undefined; ) {
+      const toMs = Math.min(scan.toMs, bucketStart(fromMs, stepMs) + stepsMax * stepMs);
+      const rows = await select({ ...scan, fromMs, toMs }, `GROUP BY time(${stepMs}ms) fill(none)`, columns);
+      yield rows.filter((row) => row[4]);
+      fromMs = await firstMs({ ...scan, fromMs: toMs });
+    }
+  }
   return {
     hasRollups,
     firstMs,
+    steps,
+    days: (scan) => steps(scan, DAY_MS, DAYS_MAX),
+    async fieldNames() {
+      const names = new Set<string>();
+      for (const level of levels) {
+        for (const [key] of (await run(`SHOW FIELD KEYS ${table(level)}`))?.values ?? [])
+          names.add(level ? String(key).replace(/_[a-z]+$/, '') : String(key));
+      }
+      return [...names];
+    },
+    async devicesWith(field) {
+      const devices = new Set<string>();
+      for (const level of levels) {
+        const last = `SELECT last(${quoteIdentifier(level ? `${field}_last` : field)}) ${table(level)}`;
+        for (const { tags, values } of await all(`${last} WHERE "site" = ${quoted(site)} GROUP BY "device"`))
+          if (tags?.['device'] && typeof values[0]?.[1] === 'number') devices.add(tags['device']);
+      }
+      return [...devices];
+    },
     async devices() {
       // Without a time condition, InfluxDB 3 lists only the devices of the last day.
       const where = `WHERE "site" = ${quoted(site)} AND time > 0`;
@@ -35,7 +73,7 @@ export function influxQlSource(query: (text: string) => Promise<Series[]>, site:
     },
     async fields(device) {
       const fields = new Map<string, boolean>();
-      for (const level of hasRollups ? (['1h', undefined] as const) : [undefined]) {
+      for (const level of levels) {
         const last = await run(`SELECT last(${level ? '/_last$/' : '*'}) ${from({ device, level })}`);
         for (const [at, value] of (last?.values[0] ?? []).entries()) {
           const name = last?.columns[at]?.slice('last_'.length, level && -'_last'.length);
@@ -59,17 +97,6 @@ export function influxQlSource(query: (text: string) => Promise<Series[]>, site:
       return (
         await select(scan, `AND ${quoteIdentifier(scan.fields[0] ?? '')} > 0 ORDER BY time DESC LIMIT 1`)
       )[0]?.[0];
-    },
-    async *steps(scan, stepMs) {
-      const columns = ['min', 'max', 'sum', 'count', 'last'].map(
-        (part) => `${part}(${quoteIdentifier(scan.fields[0] ?? '')})`,
-      );
-      for (let fromMs = await firstMs(scan); fromMs !== undefined; ) {
-        const toMs = Math.min(scan.toMs, bucketStart(fromMs, stepMs) + STEPS_MAX * stepMs);
-        const rows = await select({ ...scan, fromMs, toMs }, `GROUP BY time(${stepMs}ms) fill(none)`, columns);
-        yield rows.filter((row) => row[4]);
-        fromMs = await firstMs({ ...scan, fromMs: toMs });
-      }
     },
   };
 }

@@ -1,21 +1,31 @@
 import type { MetricsQlReader } from '../store-client/index.ts';
-import { type FieldRow, PAGE_VALUES, READING, type Scan, type Source } from './source.ts';
+import { type FieldRow, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 
-const WINDOW_MS = { min: 1_000, first: 3_600_000, max: 7 * 86_400_000 };
+const DAY_MS = 86_400_000;
+const WINDOW_MS = { min: 1_000, first: 3_600_000, max: 7 * DAY_MS };
 const PREFIX = `${READING}_`;
 
 /** Reads VictoriaMetrics, which has no LIMIT, in time windows that adapt to the rate of readings. */
-export function metricsQlSource(reader: MetricsQlReader, site: string): Source {
+export function metricsQlSource(reader: MetricsQlReader, site: string): SurveySource {
   const seriesOf = ({ device, fields }: Scan) => ({ measurement: READING, tags: { site, device }, fields });
   const firstMs = (scan: Scan) => reader.edgeMs('first', seriesOf(scan), scan.fromMs, scan.toMs - 1);
+  const lastMs = (scan: Scan) => reader.edgeMs('last', seriesOf(scan), scan.fromMs, scan.toMs - 1);
+  const fieldsOf = async (tags: Record<string, string>): Promise<string[]> =>
+    (await reader.labelValues('__name__', READING, tags)).map((name) => name.slice(PREFIX.length));
   return {
     hasRollups: false,
     firstMs,
-    lastPositiveMs: (scan) => reader.edgeMs('last', seriesOf(scan), scan.fromMs, scan.toMs - 1),
+    lastPositiveMs: lastMs,
     devices: () => reader.labelValues('device', READING, { site }),
-    async fields(device) {
-      const names = await reader.labelValues('__name__', READING, { site, device });
-      return new Map(names.map((name) => [name.slice(PREFIX.length), true]));
+    fields: async (device) => new Map((await fieldsOf({ site, device })).map((name) => [name, true])),
+    fieldNames: () => fieldsOf({ site }),
+    devicesWith: async (field) => (await reader.series(PREFIX + field, { site })).flatMap(({ device }) => device ?? []),
+    async *days(scan) {
+      const [fromMs, toMs] = [await firstMs(scan), await lastMs(scan)];
+      if (fromMs === undefined || toMs === undefined) return;
+      const range = { measurement: READING, site, device: scan.device, metric: scan.fields[0] ?? '', fromMs, toMs };
+      const days = await reader.buckets(range, DAY_MS);
+      yield days.map(({ startMs, min, max, mean, count, last }) => [startMs, min, max, mean * count, count, last]);
     },
     async *rows(scan) {
       let windowMs = WINDOW_MS.first;

@@ -29,3 +29,13 @@ export interface Source {
   /** Pages of minimum, maximum, sum, count and last value for each step, if the store can compute them. */
   steps?(scan: Scan, stepMs: number): AsyncGenerator<FieldRow[]>;
 }
+
+/** A source that can also be searched for counters, and for the days on which their readings changed. */
+export interface SurveySource extends Source {
+  /** The fields of all devices; it may include those of other sites. */
+  fieldNames(): Promise<string[]>;
+  /** The devices that have numbers in a field. */
+  devicesWith(field: string): Promise<string[]>;
+  /** As `steps`, for each UTC day. */
+  days(scan: Scan): AsyncGenerator<FieldRow[]>;
+}

@@ -2,7 +2,7 @@ import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel, rollupField } from '
 import { bucketStart } from '../time/index.ts';
 import type { Summary } from './aggregate.ts';
 import { ALL_TIME, type TimeRange } from './selection.ts';
-import type { Scan, Source } from './source.ts';
+import type { FieldRow, Scan, Source, SurveySource } from './source.ts';
 
 export interface FieldRange extends TimeRange {
   device: string;
@@ -25,6 +25,16 @@ export async function* summariesOf(source: Source, range: FieldRange, stepMs?: n
     const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
     yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
   }
+}
+
+/** A field's whole history by UTC day. `widthMs` is that of the rollups that are left; a day with several widths has a summary for each. */
+export async function daysOf(source: SurveySource, device: string, field: string): Promise<Summary[]> {
+  const days: Summary[] = [];
+  for (const tier of await tiersOf(source, { device, field, ...ALL_TIME })) {
+    for await (const rows of source.days(scanOf(tier)))
+      days.push(...summariesIn(rows, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 0));
+  }
+  return days;
 }
 
 /** Whether readings in the range are left only as rollups. */
@@ -69,17 +79,11 @@ async function countIn(source: Source, tiers: Tier[], { fromMs, toMs }: TimeRang
 async function* read(source: Source, tier: Tier, stepMs?: number): AsyncGenerator<Summary[]> {
   const steps = !tier.level && stepMs !== undefined ? source.steps?.(scanOf(tier), stepMs) : undefined;
   const widthMs = tier.level ? ROLLUP_BUCKET_MS[tier.level] : ((steps && stepMs) ?? 0);
-  for await (const rows of steps ?? source.rows(scanOf(tier))) {
-    yield (rows as [number, number, ...number[]][]).map(
-      ([timeMs, min, max = min, sum = min, count = 1, last = max]) => ({
-        timeMs,
-        widthMs,
-        min,
-        max,
-        sum,
-        count,
-        last,
-      }),
-    );
-  }
+  for await (const rows of steps ?? source.rows(scanOf(tier))) yield summariesIn(rows, widthMs);
+}
+
+function summariesIn(rows: FieldRow[], widthMs: number): Summary[] {
+  return (rows as [number, number, ...number[]][]).map(([timeMs, min, max = min, sum = min, count = 1, last = max]) => {
+    return { timeMs, widthMs, min, max, sum, count, last };
+  });
 }

@@ -190,6 +190,7 @@ export {
 export { type Converter, converterOf, convertUnit, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
 export {
+  isDerived,
   isRawField,
   MEASUREMENTS,
   type Point,

@@ -26,14 +26,18 @@ export const MEASUREMENTS = {
   /** Devices' labels and locations, for Grafana. */
   label: 'device_label',
   /** Each counter's consumption by quarter hour, for Grafana. */
-  consumption: 'consumption',
+  consumption: 'lattice_consumption',
   /** For each counter and day, a checksum of the readings and settings that its consumption was computed from. */
-  consumptionInput: 'consumption_input',
+  consumptionInput: 'lattice_consumption_input',
   /** Marks the readings that were deleted on purpose, and those that an unfinished deletion must keep. */
   deletion: 'deletion',
   /** Probe readings, kept separate from the fleet's. */
   probe: 'probe',
 } as const;
+
+/** Whether a measurement is computed for each store from that store's readings, and so must not be copied between stores. */
+export const isDerived = (measurement: string): boolean =>
+  measurement === MEASUREMENTS.consumption || measurement === MEASUREMENTS.consumptionInput;
 
 export interface Point {
   measurement: string;

@@ -116,12 +116,13 @@ export class MetricsQlReader implements EngineReader {
   }
 
   /** The values that a label has ever had in the series of a measurement with these tags. */
-  async labelValues(label: string, measurement: string, tags: Record<string, string>): Promise<string[]> {
-    const form = { 'match[]': this.#selector([`${measurement}_`], tags, '.+'), start: seconds(DAY_MS) };
-    const body = await this.#post(`/api/v1/label/${label}/values`, form);
-    const values = tryParseJson(body, z.object({ data: z.array(z.string()) }))?.data;
-    if (values === undefined) throw this.#notVictoria('its response has another format');
-    return values;
+  labelValues(label: string, measurement: string, tags: Record<string, string>): Promise<string[]> {
+    return this.#list(`/api/v1/label/${label}/values`, this.#selector([`${measurement}_`], tags, '.+'), z.string());
+  }
+
+  /** The labels of each series that a metric has ever had with these tags. */
+  series(metric: string, tags: Record<string, string>): Promise<Record<string, string>[]> {
+    return this.#list('/api/v1/series', this.#selector([metric], tags), exportedSchema.shape.metric);
   }
 
   async countReadings(): Promise<ReadingCount> {
@@ -199,6 +200,13 @@ export class MetricsQlReader implements EngineReader {
     );
     const second = Math.floor(this.#clock.wallMs() / 1_000);
     return `{__name__=~${JSON.stringify(pattern + suffixPattern)},${filters.join(',')},lattice_at!="${second}"}`;
+  }
+
+  async #list<T>(path: string, selector: string, item: z.ZodType<T>): Promise<T[]> {
+    const body = await this.#post(path, { 'match[]': selector, start: seconds(DAY_MS) });
+    const items = tryParseJson(body, z.object({ data: z.array(item) }))?.data;
+    if (items === undefined) throw this.#notVictoria('its response has another format');
+    return items;
   }
 
   async #query(path: string, parameters: Record<string, string>) {

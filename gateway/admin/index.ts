@@ -11,7 +11,7 @@ export { httpSettings } from './http-settings.ts';
 export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
 export { LabelMirror } from './label-mirror.ts';
-export { writeLabelPoints } from './label-points.ts';
+export { tagOf, writeLabelPoints } from './label-points.ts';
 export { SiteFormulas } from './site-formulas.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';
 export { SiteMetrics } from './site-metrics.ts';

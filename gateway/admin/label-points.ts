@@ -72,6 +72,6 @@ export async function writeLabelPoints(options: LabelPointsOptions, signal: Abor
 }
 
 /** In line protocol, a tag can neither hold a line break nor end in a backslash. */
-function tagOf(text = ''): string {
+export function tagOf(text = ''): string {
   return oneLine(text).replace(/\\$/, '\uff3c');
 }

@@ -162,6 +162,10 @@ class Edits implements Running {
           deviceKey(config.site, edit.to),
           edit.atMs,
         );
+      if (edit !== undefined && passes !== seen.passes) {
+        for (const each of this.#site.features.with('onHistoryEdited'))
+          each.onHistoryEdited(edit.kind === 'delete' ? edit.devices : [edit.from, edit.to]);
+      }
       seen.passes = passes;
       if (edit === undefined || state === 'done') this.#seen.delete(id);
     }

@@ -2,6 +2,7 @@ import type { Feature } from '../wiring/index.ts';
 import { alerts } from './alerts.ts';
 import { automations } from './automations.ts';
 import { boards } from './boards.ts';
+import { consumption } from './consumption.ts';
 import { devices } from './devices.ts';
 import { edits } from './edits.ts';
 import { dataExport } from './export.ts';
@@ -21,6 +22,7 @@ export const FEATURES: readonly Feature[] = [
   boards,
   prometheus,
   dataExport,
+  consumption,
   edits,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.

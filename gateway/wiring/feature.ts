@@ -4,6 +4,7 @@ import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { IsDeleted, Move } from '../edits/index.ts';
+import type { Job } from '../jobs/scheduler/index.ts';
 import type { ReadingBatch, Stage } from '../series/index.ts';
 import type { Site } from './site.ts';
 
@@ -42,6 +43,10 @@ export interface Running {
   onMoved?(move: Move): void;
   /** Called on every gateway, at least once, for each device that a deletion selects. `entry` has the values that are left. */
   onDeleted?(entry: DeviceEntry, isDeleted: IsDeleted): void;
+  /** Called on every gateway after an edit was applied to the stores, with the names or patterns of its devices. */
+  onHistoryEdited?(devices: readonly string[]): void;
+  /** Work that the site's leader runs on a schedule. */
+  job?: Job;
   findings?(): Finding[];
   /** The feature's own sections of `GET /status`. */
   status?(): Partial<GatewayStatus>;

@@ -118,10 +118,15 @@ export class LeaderTasks {
   start(): void {
     this.#enrolling = enrolInBackground(this.#options, this.#stopped.signal);
     this.#shards.start();
-    this.#runner.start();
     void this.backups?.start();
     this.#reporter?.start();
     this.#stopListening = this.#options.agreement.onMembers((names) => this.#shards.setMembers(names));
+  }
+
+  /** Starts the scheduled jobs, together with those of the gateway's features. */
+  startJobs(jobs: readonly Job[]): void {
+    for (const job of jobs) this.#runner.add(job);
+    this.#runner.start();
   }
 
   /** Idempotent. */

@@ -187,6 +187,7 @@ export class Site {
 
   /** Connects to a broker and begins to ingest. */
   async start(): Promise<void> {
+    this.cluster.leaderTasks?.startJobs(this.features.with('job').map(({ job }) => job));
     await this.shards?.migrate(this);
     this.#accounts.start();
     this.broker.client.start();

@@ -120,7 +120,7 @@ async function store(
   moved: Map<string, Set<string>>,
 ): Promise<Written> {
   const { withStores } = await import('./remote.ts');
-  const { retentionNote, startExternalRollups } = await import('./rollups.ts');
+  const { retentionNote, startRecomputing } = await import('./rollups.ts');
   const { importEditor } = await import('./edited.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
     const endpoints = loadEndpoints(resolve(data));
@@ -148,7 +148,7 @@ async function store(
     for (const name of unseen)
       printWarning(`the console shows the database ${remote.database}, not ${name}, which --db or the file chose`);
     if (written.lines === 0) return written;
-    await startExternalRollups(resolve(data));
+    await startRecomputing(resolve(data));
     const note = written.refusals.length === 0 ? await retentionNote(remote, db ?? remote.database) : undefined;
     if (note !== undefined) process.stderr.write(`${note}\n`);
     return written;

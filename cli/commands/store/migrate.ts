@@ -5,7 +5,7 @@ import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { msOf } from '../../../core/history/index.ts';
 import { loadEndpoints, loadSettings, storeTitle } from '../../../core/local-mesh/index.ts';
-import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import { isDerived, MEASUREMENTS, type Point, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { bucketStart, systemClock as clock } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
@@ -130,6 +130,7 @@ class Migration {
     const label = isDefault ? 'raw' : name;
     this.policies[label] ??= { copied: 0, present: 0, expired: 0, rejected: 0 };
     for (const measurement of policy.measurements()) {
+      if (isDerived(measurement.name)) continue;
       for await (const page of pagesOf(measurement)) {
         if (measurement.name === MEASUREMENTS.reading) {
           for (const point of page) this.#hours.get(label)?.add(bucketStart(msOf(point), HOUR_MS));

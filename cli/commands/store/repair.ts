@@ -21,7 +21,7 @@ import { parseEngineUrl } from '../../../server/engines/urls.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { copyEditor } from './edited.ts';
 import { withStores } from './remote.ts';
-import { startExternalRollups } from './rollups.ts';
+import { startRecomputing } from './rollups.ts';
 
 export interface StoreRepairOptions {
   data: string;
@@ -57,7 +57,7 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
         },
       });
       replaceLine(process.stderr);
-      if (!options.give && counts.copied > 0) await startExternalRollups(resolve(options.data));
+      if (!options.give && counts.copied > 0) await startRecomputing(resolve(options.data));
       const { atMs: _atMs, ...result } = counts;
       process.stdout.write(`${options.json ? JSON.stringify(result) : `${summaryOf(counts, !copy)}.`}\n`);
       return counts.refused === 0 ? EXIT.ok : EXIT.failed;

@@ -12,24 +12,31 @@ const RETRY_MS = 1_000;
 const DAY_MS = 86_400_000;
 
 /**
- * Recomputes InfluxDB's rollups after a write that bypassed the gateways, since InfluxDB does not track changes. A failure is
- * only a warning.
+ * After a write that bypassed the gateways, starts to update the stored consumption, and the rollups of InfluxDB, which does not
+ * track changes. A failure is at most a warning.
  */
-export async function startExternalRollups(dataDir: string): Promise<void> {
+export async function startRecomputing(dataDir: string): Promise<void> {
   const endpoints = loadEndpoints(dataDir);
-  if (outputOf(endpoints.store).isEmbedded) return;
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+  if (!outputOf(endpoints.store).isEmbedded && !(await startJob(endpoints, 'rollups', ATTEMPTS)))
+    printWarning('the rollups do not include these points yet; run `lattice jobs run rollups`');
+  // Its scheduled runs find the new points too, only later.
+  await startJob(endpoints, 'consumption', 2);
+}
+
+/** Resolves with whether the job has started or is turned off. */
+async function startJob(endpoints: ReturnType<typeof loadEndpoints>, name: string, attempts: number): Promise<boolean> {
+  for (let attempt = 1; attempt <= attempts; attempt++) {
     // Asks every gateway, since only the leader accepts the job.
     const codes = await Promise.all(
       endpoints.gateways.map((at) =>
-        callGateways(endpoints, GATEWAY.runJob, { at, params: { name: 'rollups' } }).then(() => undefined, codeOf),
+        callGateways(endpoints, GATEWAY.runJob, { at, params: { name } }).then(() => undefined, codeOf),
       ),
     );
-    if (codes.includes(undefined) || codes.includes('JOB_UNKNOWN')) return;
+    if (codes.includes(undefined) || codes.includes('JOB_UNKNOWN')) return true;
     if (!codes.includes('JOB_RUNNING')) break;
     await delay(systemClock, RETRY_MS);
   }
-  printWarning('the rollups do not include these points yet; run `lattice jobs run rollups`');
+  return false;
 }
 
 /** A note on imported readings that are older than the embedded store's retention; undefined if retention is unlimited. */

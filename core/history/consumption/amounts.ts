@@ -1,7 +1,7 @@
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
-import type { Consumption } from './totals.ts';
+import type { Consumption, OnShare } from './totals.ts';
 
 /** An amount this many times the largest before it may be an error code or a meter's total. */
 const STEEP = 100;
@@ -11,6 +11,7 @@ export async function* sumAmounts(
   pages: AsyncIterable<Summary[]>,
   periods: Periods,
   range: TimeRange,
+  onShare?: OnShare,
 ): AsyncGenerator<Consumption> {
   let open: (Consumption & { amount: number; firstMs: number }) | undefined;
   /** `intervalMs` is the last spacing that occurred twice in a row. A device that reports events has none. */
@@ -42,6 +43,7 @@ export async function* sumAmounts(
       // The limit follows slowly, so that an error code does not hide the next one.
       largest = isSteep ? 1.1 * largest : Math.max(largest, size);
       open.amount += sum;
+      if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, sum);
       if (Math.abs(timeMs - lastMs - spacingMs) < spacingMs / 10) intervalMs = spacingMs;
       [lastMs, spacingMs, lastCount] = [timeMs, timeMs - lastMs, count];
     }

@@ -10,8 +10,9 @@ import { type Consumption, countTotals, type TotalOptions, type TotalPages } fro
 import { WINDOW } from './window.ts';
 
 export type { Calibration, Consumption } from './totals.ts';
+export { WINDOW } from './window.ts';
 
-export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibrations' | 'isGuess'> {
+export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibrations' | 'isGuess' | 'onShare'> {
   kind: Exclude<NumberKind, 'measurement'>;
   periods: Periods;
   timeZone: string;
@@ -20,12 +21,12 @@ export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibr
 }
 
 export async function* consumptionOf(source: Source, query: ConsumptionQuery): AsyncGenerator<Consumption> {
-  const { device, field, kind, periods, calibrations, isGuess } = query;
+  const { device, field, kind, periods, calibrations, isGuess, onShare } = query;
   const fromMs =
     kind === 'amount' ? Math.max(ALL_TIME.fromMs, query.fromMs - WINDOW.spanMs) : await windowStartMs(source, query);
   const around = { device, field, fromMs, toMs: ALL_TIME.toMs };
   const pages = summariesOf(source, around, query.approximate ? periods.stepMs : undefined);
-  if (kind === 'amount') return yield* sumAmounts(pages, periods, query);
+  if (kind === 'amount') return yield* sumAmounts(pages, periods, query, onShare);
   const days = kind === 'daily' ? periodsOf('1d', query.timeZone) : undefined;
   const raws = calibrations?.some(isRescaled) ? source.rows({ ...around, fields: [rawFieldOf(field)] }) : undefined;
   yield* countTotals(raws ? withRawValues(pages, raws) : pages, periods, query, {
@@ -33,6 +34,7 @@ export async function* consumptionOf(source: Source, query: ConsumptionQuery): A
     isNet: kind === 'net',
     calibrations,
     isGuess,
+    onShare,
     pause,
   });
 }

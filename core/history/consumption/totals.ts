@@ -18,11 +18,16 @@ export interface Consumption extends TimeRange {
 /** A metric's scale, offset and formula from a time on. */
 export type Calibration = MetricSetting & { fromMs: number };
 
+/** Receives an amount that was consumed evenly over a time range. */
+export type OnShare = (fromMs: number, toMs: number, amount: number) => void;
+
 export interface TotalOptions extends Omit<CounterOptions, 'scale'> {
   /** Oldest first. */
   calibrations?: readonly Calibration[] | undefined;
   /** Whether only its name makes the metric a total. */
   isGuess?: boolean | undefined;
+  /** Called with each amount that is added to a period, after the previous period was yielded. */
+  onShare?: OnShare | undefined;
   /** Awaited during long computations, to keep the event loop responsive. */
   pause?: () => Promise<void>;
 }
@@ -58,6 +63,7 @@ export async function* countTotals(
         const share = toMs === fromMs ? 1 : (Math.min(toMs, open.toMs) - atMs) / (toMs - fromMs);
         if (verdict !== undefined && verdict !== 'unproven' && options.isGuess) open.amount = null;
         if (open.amount !== null) open.amount += amount * share * factor;
+        options.onShare?.(atMs, Math.min(toMs, open.toMs), amount * share * factor);
         if (options.isNet) open.exported = (open.exported ?? 0) + Math.max(0, -amount * share * factor);
         if (verdict === 'falling') open.notes.add('doubtful');
         if (verdict === 'unproven' && amount === 0 && (options.isGuess || options.isNet)) open.notes.add('doubtful');

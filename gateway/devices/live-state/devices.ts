@@ -76,6 +76,23 @@ export class SharedDevices {
     }
   }
 
+  /** The metrics that any device or setting states to be a counter. Unlike `entries`, it causes no write. */
+  statedCounters(): Set<string> {
+    const names = new Set<string>();
+    const note = (...stated: Parameters<typeof statedKindOf>): void => {
+      if ((statedKindOf(...stated) ?? 'measurement') !== 'measurement') names.add(stated[0]);
+    };
+    for (const doc of this.#state.docs(DEVICES)) {
+      for (const { leaf, value } of doc.leaves()) {
+        const prefix = leaf.startsWith(ROLE_PREFIX) ? ROLE_PREFIX : KIND_PREFIX;
+        if (leaf.startsWith(prefix)) note(leaf.slice(prefix.length), undefined, value as FieldRole);
+      }
+    }
+    for (const key of this.#settings.keys())
+      for (const [metric, setting] of this.#settings.latest(key)?.settings ?? []) note(metric, setting);
+    return names;
+  }
+
   /** When each device of a site last sent a reading. */
   *lastSeen(site: string): Generator<[device: string, seenMs: number]> {
     const unsaved = this.#own.unsavedSeenMs();

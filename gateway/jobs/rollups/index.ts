@@ -1,5 +1,5 @@
 export { spansSchema } from './book.ts';
-export { retentionConfigSchema } from './config.ts';
+export { keepMsOf, retentionConfigSchema } from './config.ts';
 export { recomputeRollups } from './recompute.ts';
 export { TouchReporter } from './reporter.ts';
 export { StoreMaintenance } from './store-maintenance.ts';

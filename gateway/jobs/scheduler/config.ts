@@ -7,6 +7,7 @@ const schedule = z
 
 /** Schedules of the leader's jobs, as cron expressions in UTC; `off` disables a job. */
 export const jobsConfigSchema = z.strictObject({
+  consumption: schedule.default('*/5 * * * *').describe("Stores each counter's consumption, for Grafana."),
   'ledger-verify': schedule.default('0 3 * * *').describe('Verifies the whole audit log.'),
   retention: schedule
     .default('30 * * * *')

@@ -42,7 +42,7 @@ export class JobRunner {
   #running: readonly ScheduledJob[] = [];
 
   constructor(options: JobRunnerOptions) {
-    this.#options = options;
+    this.#options = { ...options, jobs: [...options.jobs] };
     this.#counters = new Map(options.jobs.map(({ name }) => [name, noCounts()]));
   }
 
@@ -77,6 +77,12 @@ export class JobRunner {
   /** The jobs that keep failing, while this gateway runs them. */
   get problems(): { code: ErrorCode; reason: string }[] {
     return this.#running.flatMap(({ fault }) => (fault === undefined ? [] : [{ code: 'JOB_FAILING', reason: fault }]));
+  }
+
+  /** Must be called before `start`. */
+  add(job: Job): void {
+    this.#options.jobs.push(job);
+    this.#counters.set(job.name, noCounts());
   }
 
   start(): void {

@@ -1,4 +1,4 @@
-import type { FencingToken, Point } from '../../../core/protocol/index.ts';
+import { type FencingToken, isDerived, type Point } from '../../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import { bucketStart, type Clock, delay } from '../../../core/time/index.ts';
 import type { QuerySeries, TimeSeriesStore } from '../types.ts';
@@ -106,6 +106,7 @@ class Repair {
     const { signal } = this.#options;
     const places: Place[] = [];
     for (const measurement of columnIn(await this.#from.query('SHOW MEASUREMENTS', signal), 'name')) {
+      if (isDerived(measurement)) continue;
       const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
       const answer = await this.#from.query(`SHOW FIELD KEYS FROM ${source}`, signal);
       const fields = answer.flatMap(({ values }) =>

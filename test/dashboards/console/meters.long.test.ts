@@ -4,6 +4,7 @@ import mqtt, { type MqttClient } from 'mqtt';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { meshTopic } from '../../../core/protocol/index.ts';
+import { rows } from '../../compatibility/serve-scenario.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
@@ -99,5 +100,16 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
     await page.getByRole('button', { name: 'Save' }).click();
     await chart('energy').getByText('total 24 kWh').waitFor();
     expect(await table('utility')).toMatch(/Total +24\n/);
+  });
+
+  it('updates the stored consumption after a change of kind, a rename and a deletion', async () => {
+    const stored = async (device: string) =>
+      (await rows(mesh, `SELECT sum(amount) FROM "1h".lattice_consumption WHERE device = '${device}'`))[0]?.[1];
+    await expect.poll(() => stored('utility')).toBeCloseTo(24);
+    await run('device', 'rename', 'well', 'pump');
+    await expect.poll(() => stored('pump')).toBeCloseTo(5);
+    await expect.poll(() => stored('well')).toBeUndefined();
+    await run('data', 'delete', '--device', 'utility', '--above', '0.8', '--metric', 'energy', '--yes');
+    await expect.poll(() => stored('utility')).toBeCloseTo(9.6);
   });
 });

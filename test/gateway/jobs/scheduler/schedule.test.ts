@@ -79,6 +79,7 @@ describe('a cron schedule', () => {
       repair: '*/5 * * * *',
       rollups: '* * * * *',
       'store-usage': 'off',
+      consumption: '*/5 * * * *',
     });
     for (const text of ['', 'hourly', '61 * * * *', '0 0 31 2 *', '* * *']) {
       expect(jobsConfigSchema.safeParse({ 'ledger-verify': text }).success).toBe(false);

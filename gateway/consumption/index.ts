@@ -1,0 +1,2 @@
+export { ConsumptionJob } from './job.ts';
+export { openTargets } from './targets.ts';

@@ -1,0 +1,122 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+import { oneLine } from '../../core/command/output.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { counterOf, type ExportSite, matchesPattern, periodsOf } from '../../core/history/index.ts';
+import { guessedKindOf } from '../../core/protocol/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import { tagOf } from '../admin/index.ts';
+import { AMOUNTS, INPUTS, type Tags, type Target } from './targets.ts';
+import { type Meter, updateMeter } from './update.ts';
+
+/** After this long in one store, a scheduled run goes on only with the meters that are overdue, new or edited. */
+const BUDGET_MS = 3_000;
+const OVERDUE_MS = 55 * 60_000;
+/** Beyond its budget, a scheduled run pauses this many times as long as it has worked. */
+const PAUSE_FACTOR = 3;
+
+export interface ConsumptionJobOptions extends Pick<ExportSite, 'timeZone' | 'describe' | 'calibrations'> {
+  site: string;
+  /** The metrics that may be counters although their names do not suggest it. */
+  statedCounters(): ReadonlySet<string>;
+  open(signal: AbortSignal): { stores: Target[]; copies: Target[] };
+  clock: Clock;
+}
+
+interface Visit {
+  device: string;
+  atMs: number;
+  /** The meter's settings at that time, as JSON. */
+  settings: string;
+}
+
+const keyOf = ({ device, metric, unit }: Tags): string => JSON.stringify([device, metric, unit]);
+
+/** Finds the counters in each store, and updates their stored consumption, those that have waited longest first. */
+export class ConsumptionJob {
+  readonly #options: ConsumptionJobOptions;
+  /** By store and meter. They only decide the order, so a new leader can start without them. */
+  readonly #visits = new Map<string, Map<string, Visit>>();
+
+  constructor(options: ConsumptionJobOptions) {
+    this.#options = options;
+  }
+
+  /** Puts the meters of these devices first in the next run. */
+  noteEdited(patterns: readonly string[]): void {
+    for (const visits of this.#visits.values()) {
+      for (const [key, { device }] of visits)
+        if (patterns.some((one) => matchesPattern(one, device))) visits.delete(key);
+    }
+  }
+
+  /** Resolves with a summary. A failing copy or an offline member of a group catches up later, and does not fail the run. */
+  async run(signal: AbortSignal, hasBudget: boolean): Promise<string> {
+    const { stores, copies } = this.#options.open(signal);
+    const targets = [...stores, ...copies];
+    const errors: unknown[] = [];
+    const notes: string[] = [];
+    for (const target of targets) {
+      const note = await this.#update(target, signal, hasBudget).catch((error) => {
+        // A new site has no database until its first reading.
+        if (/database not found/.test(messageOf(error))) return 'no readings';
+        if (stores.includes(target)) errors.push(error);
+        return messageOf(error);
+      });
+      notes.push(targets.length > 1 ? `${target.name}: ${note}` : note);
+    }
+    await Promise.all(targets.map((target) => target.close()));
+    for (const error of errors)
+      if (errors.length === stores.length || codeOf(error) !== 'STORE_UNREACHABLE') throw error;
+    return notes.join('; ');
+  }
+
+  async #update(target: Target, signal: AbortSignal, hasBudget: boolean): Promise<string> {
+    const { clock } = this.#options;
+    const counters = await this.#countersIn(target);
+    const stored = [...(await target.list(AMOUNTS)), ...(await target.list(INPUTS))].map((tags): Meter => ({ tags }));
+    const meters = new Map([...stored, ...counters].map((meter) => [keyOf(meter.tags), meter]));
+    const visits = getOrCreate(this.#visits, target.name, () => new Map());
+    for (const [key, { settings }] of visits) if (settings !== JSON.stringify(meters.get(key))) visits.delete(key);
+    const lastMs = (key: string): number => visits.get(key)?.atMs ?? Number.MIN_SAFE_INTEGER;
+    const endMs = hasBudget ? clock.monotonicMs() + BUDGET_MS : Number.POSITIVE_INFINITY;
+    let [updated, quarters] = [0, 0];
+    let failure: unknown;
+    for (const [key, meter] of [...meters].sort(([one], [other]) => lastMs(one) - lastMs(other))) {
+      signal.throwIfAborted();
+      const [atMs, { device, metric }] = [clock.monotonicMs(), meter.tags];
+      if (atMs > endMs && atMs - lastMs(key) < OVERDUE_MS) continue;
+      visits.set(key, { device, atMs, settings: JSON.stringify(meter) });
+      try {
+        quarters += await updateMeter(target, meter);
+        if (meter.query !== undefined) updated++;
+      } catch (cause) {
+        visits.delete(key);
+        if (codeOf(cause) === 'STORE_UNREACHABLE') throw cause;
+        // One meter's failure must not hold up the others.
+        failure ??= new LatticeError('STORE_REJECTED', `${oneLine(`${device} ${metric}`)}: ${messageOf(cause)}`, {
+          cause,
+        });
+      }
+      if (atMs > endMs) await delay(clock, PAUSE_FACTOR * (clock.monotonicMs() - atMs), signal);
+    }
+    if (failure !== undefined) throw failure;
+    return `${updated} of ${counters.length} counters checked, ${quarters} quarter hours written`;
+  }
+
+  async #countersIn({ source }: Target): Promise<Meter[]> {
+    const { site, timeZone, calibrations, statedCounters } = this.#options;
+    const stated = statedCounters();
+    const meters: Meter[] = [];
+    for (const field of await source.fieldNames()) {
+      if (!stated.has(field) && guessedKindOf(field) === 'measurement') continue;
+      const periods = periodsOf('1d', timeZone);
+      for (const device of await source.devicesWith(field)) {
+        const { kind = 'measurement', isGuess, unit } = counterOf(this.#options, device, field) ?? {};
+        if (kind === 'measurement') continue;
+        const query = { device, field, kind, isGuess, periods, timeZone, calibrations: calibrations?.(device, field) };
+        meters.push({ tags: { device, metric: field, site, unit: tagOf(unit) || '-' }, query });
+      }
+    }
+    return meters;
+  }
+}

@@ -1,0 +1,115 @@
+/*
+ * Keeps one counter's stored consumption equal to that of `data consumption`. Readings change by many paths, some of which bypass the
+ * gateways, so changes are not tracked but detected: the store holds a checksum of each day's readings and of the counter's settings.
+ * Checksums are written last, so an interrupted update is repeated.
+ */
+import { crc32 } from 'node:zlib';
+import { getOrCreate } from '../../core/collections/index.ts';
+import {
+  ALL_TIME,
+  type ConsumptionQuery,
+  consumptionOf,
+  daysOf,
+  type Summary,
+  type TimeRange,
+  WINDOW,
+  widened,
+} from '../../core/history/index.ts';
+import { bucketStart, type Span, union } from '../../core/time/index.ts';
+import { AMOUNTS, INPUTS, rounded, type Slots, type Tags, type Target } from './targets.ts';
+
+/** Raise this when the rules of consumption change, so that existing history is recomputed. */
+const RULES_VERSION = 1;
+/** A reading affects those within its window, which this many days with a changing value always cover. */
+const REACH_DAYS = Math.max(WINDOW.spanMs / INPUTS.slotMs, WINDOW.readingsMin) + 1;
+const PAGE_SLOTS = 2_000;
+/** Replaces the checksum of a day that must be computed again. */
+const UNVERIFIED = -1;
+
+export interface Meter {
+  tags: Tags;
+  /** Undefined for a stored series whose metric is no longer a counter under this name and unit. */
+  query?: Omit<ConsumptionQuery, keyof TimeRange>;
+}
+
+/** Resolves with the number of quarter hours that changed. */
+export async function updateMeter(target: Target, meter: Meter): Promise<number> {
+  const { tags, query } = meter;
+  if (query === undefined && target.drop !== undefined) {
+    for (const table of [INPUTS, AMOUNTS]) await target.drop(table, tags);
+    return 0;
+  }
+  const days = query ? await daysOf(target.source, query.device, query.field) : [];
+  const isMoving = ({ min, max }: Summary, at: number): boolean =>
+    min !== max || max !== (query?.kind === 'amount' ? 0 : days[at - 1]?.last);
+  const checksums: Slots = new Map();
+  const ofSettings = crc32(JSON.stringify([RULES_VERSION, query]));
+  for (const [at, day] of days.entries()) {
+    // More readings of an idle meter add nothing to its last day, so they cause no work.
+    const size = at < days.length - 1 || isMoving(day, at) ? [day.count, day.sum.toPrecision(12)] : [];
+    const text = [day.widthMs, day.min, day.max, day.last, ...size].join();
+    checksums.set(day.timeMs, { checksum: crc32(text, checksums.get(day.timeMs)?.['checksum'] ?? ofSettings) });
+  }
+  const stored = await target.read(INPUTS, tags, ALL_TIME);
+  const changed = [...new Set([...checksums.keys(), ...stored.keys()])].filter(
+    (ms) => (checksums.get(ms)?.['checksum'] ?? 0) !== (stored.get(ms)?.['checksum'] ?? 0),
+  );
+  if (changed.length === 0) return 0;
+  const moving = [...new Set(days.filter(isMoving).map(({ timeMs }) => timeMs))];
+  const spans = changed.map((dayMs): Span => {
+    const before = moving.findLastIndex((ms) => ms < dayMs);
+    const range = {
+      fromMs: moving[before - REACH_DAYS + 1] ?? ALL_TIME.fromMs,
+      toMs: moving[before + REACH_DAYS + 2] ?? ALL_TIME.toMs,
+    };
+    const { fromMs, toMs } = widened(range, query?.periods);
+    return [fromMs, toMs];
+  });
+  let count = 0;
+  for (const [fromMs, toMs] of union(spans, [])) {
+    for await (const [range, slots] of pagesOf(target, meter, { fromMs, toMs })) {
+      const written = await target.replace(AMOUNTS, tags, range, slots);
+      count += written.length;
+      if (target.isVolatile)
+        for (const ms of written) checksums.set(bucketStart(ms, INPUTS.slotMs), { checksum: UNVERIFIED });
+    }
+  }
+  await target.replace(INPUTS, tags, ALL_TIME, checksums);
+  return count;
+}
+
+/** Splits each of the site's days into quarter hours. The pages cover the whole range, also where it has no consumption. */
+async function* pagesOf({ source }: Target, { query }: Meter, range: TimeRange): AsyncGenerator<[TimeRange, Slots]> {
+  const { slotMs } = AMOUNTS;
+  const quarters = new Map<number, { amount: number; exported: number }>();
+  const onShare = (fromMs: number, toMs: number, amount: number): void => {
+    for (let ms = bucketStart(fromMs, slotMs); ms < toMs || ms <= fromMs; ms += slotMs) {
+      const share = toMs === fromMs ? 1 : (Math.min(toMs, ms + slotMs) - Math.max(fromMs, ms)) / (toMs - fromMs);
+      const quarter = getOrCreate(quarters, ms, () => ({ amount: 0, exported: 0 }));
+      quarter.amount += amount * share;
+      quarter.exported += Math.max(0, -amount * share);
+    }
+  };
+  let { fromMs } = range;
+  let slots: Slots = new Map();
+  const put = (ms: number, field: string, value: number): unknown =>
+    slots.set(ms, { ...slots.get(ms), [field]: value });
+  for await (const day of query ? consumptionOf(source, { ...query, ...range, onShare }) : []) {
+    if (day.amount === null) put(day.fromMs, 'unknown', 1);
+    if ([...day.notes].some((note) => note !== 'partial')) put(day.fromMs, 'doubtful', 1);
+    for (const field of ['amount', 'exported'] as const) {
+      if (day.amount === null || day[field] === undefined) continue;
+      // Rounds the running total, so that the rounding errors of a day do not add up.
+      let total = 0;
+      for (const [ms, { [field]: value }] of quarters) {
+        put(ms, field, rounded(rounded(total + value) - rounded(total)));
+        total += value;
+      }
+    }
+    quarters.clear();
+    if (slots.size < PAGE_SLOTS) continue;
+    yield [{ fromMs, toMs: day.toMs }, slots];
+    [fromMs, slots] = [day.toMs, new Map()];
+  }
+  if (fromMs < range.toMs) yield [{ fromMs, toMs: range.toMs }, slots];
+}

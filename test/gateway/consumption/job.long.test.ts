@@ -1,0 +1,305 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { ownLogin } from '../../../core/auth/index.ts';
+import { exportEvents, influxQlSource, metricsQlSource, periodsOf } from '../../../core/history/index.ts';
+import type { NumberKind } from '../../../core/protocol/index.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { MetricsQlReader } from '../../../core/store-client/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import { ConsumptionJob, openTargets } from '../../../gateway/consumption/index.ts';
+import type { Target } from '../../../gateway/consumption/targets.ts';
+import { createStore, rollupMembers, storeTargetSchema } from '../../../gateway/outputs/index.ts';
+import { collect } from '../../core/history/collect.ts';
+import { KINDS, meterOf } from '../../core/history/consumption/meters.ts';
+import { DAY_MS, HOUR_MS, type Reading, START_MS } from '../../core/history/consumption/site.ts';
+import { startGroup } from '../../store/group/stores.ts';
+import {
+  PASSWORD,
+  SITE_KEY,
+  startEmbedded,
+  startInfluxd,
+  startVictoriaMetrics,
+  USERNAME,
+} from '../../store/servers.ts';
+import { eventually } from '../../support/eventually.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { SEED } from '../../support/seed.ts';
+
+const DAYS = 50;
+const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
+const FIELDS = ['amount', 'exported', 'doubtful', 'unknown'];
+const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
+
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+});
+
+async function siteOn(server: { url: string; stop(): unknown }, target: object, timeZone: string) {
+  const config = storeTargetSchema.parse({ url: server.url, timeoutMs: 120_000, ...target });
+  const store = createStore(config, { clock });
+  const victoria = config.driver === 'victoriametrics' ? new MetricsQlReader(config, { clock }) : undefined;
+  cleanups.push(
+    () => server.stop(),
+    () => store.close(),
+    () => victoria?.close(),
+  );
+  await store.ensureDatabase();
+  const periods = periodsOf('1d', timeZone);
+  const startMs = periods.at(Date.now() - (DAYS + 2) * DAY_MS).fromMs;
+  const facts = new Map<string, { kind?: NumberKind | undefined; unit?: string }>();
+  const describe = (device: string) => facts.get(device) ?? {};
+  const flush = async () => victoria && (await fetch(`${server.url}/internal/force_flush`)).text();
+  const hooks = { wrap: (target: Target): Target => target, skippedMs: 0 };
+  const newJob = () =>
+    new ConsumptionJob({
+      site: 'test',
+      timeZone,
+      describe,
+      clock: { ...clock, monotonicMs: () => hooks.skippedMs, setTimer: (_, callback) => clock.setTimer(0, callback) },
+      statedCounters: () => new Set(['litres']),
+      open() {
+        // Flushing replaces the wait for VictoriaMetrics.
+        const flushed = new AbortController();
+        const targets = openTargets(config, { site: 'test', clock, signal: flushed.signal, rollupKeepMs });
+        const stores = targets.map((each) => ({
+          ...hooks.wrap(each),
+          close: () =>
+            flush()
+              .then(() => flushed.abort())
+              .then(each.close),
+        }));
+        return { stores, copies: [] };
+      },
+    });
+  const run = (job = newJob(), hasBudget = false) => job.run(new AbortController().signal, hasBudget);
+
+  /** The figures of `data consumption`, by device, unit, day and field. */
+  async function expected() {
+    const source = victoria ? metricsQlSource(victoria, 'test') : influxQlSource((q) => store.query(q), 'test', true);
+    const events = await collect(
+      exportEvents({ every: '1d', onlyCounters: true }, { source, timeZone, describe, nowMs: Date.now() }),
+    );
+    const figures = new Map<string, number>();
+    for (const [ms, device, , , , , , amount, unit, note, , exported] of events.flatMap((event) =>
+      event.type === 'rows' ? event.rows : [],
+    )) {
+      const values = [amount, exported, !['', 'partial'].includes(String(note)) || null, amount === null || null];
+      for (const [at, value] of values.entries())
+        if (value !== null) figures.set(`${device} ${unit || '-'} ${ms} ${FIELDS[at]}`, Number(value));
+    }
+    return figures;
+  }
+
+  /** The same from a plain sum. */
+  async function stored() {
+    const figures = new Map<string, number>();
+    const add = ({ device, unit }: Record<string, string> = {}, ms: unknown, field: string, value: unknown) =>
+      figures.set(`${device} ${unit} ${ms} ${field}`, Number(value));
+    for (const field of FIELDS) {
+      if (victoria) {
+        const range = {
+          start: `${startMs / 1_000}`,
+          end: `${startMs / 1_000 + (DAYS + 1) * 86_400}`,
+          step: '1d',
+          nocache: '1',
+        };
+        const query = `sum_over_time(lattice_consumption_${field}{uncached!="${performance.now()}"}[1d])`;
+        const response = await fetch(`${server.url}/api/v1/query_range?${new URLSearchParams({ query, ...range })}`);
+        const { data } = (await response.json()) as {
+          data: { result: { metric: Record<string, string>; values: number[][] }[] };
+        };
+        for (const { metric, values } of data.result)
+          for (const [s, value] of values) add(metric, s! * 1_000 - DAY_MS, field, value);
+        continue;
+      }
+      const q = `SELECT sum("${field}") FROM "1h".lattice_consumption WHERE time >= ${startMs}ms GROUP BY time(1d), device, unit fill(none) tz('${timeZone}')`;
+      for (const { tags, values } of await store.query(q))
+        for (const [ms, value] of values) add(tags, ms, field, value);
+    }
+    return figures;
+  }
+
+  return {
+    config,
+    store,
+    facts,
+    hooks,
+    startMs,
+    newJob,
+    run,
+    stored,
+    canDelete: !victoria,
+    async write(device: string, metric: string, readings: Reading[]) {
+      const points = readings.map(([ms, value]) => ({
+        measurement: 'reading',
+        tags: { device, site: 'test' },
+        fields: { [metric]: value },
+        timeNs: BigInt(ms - START_MS + startMs) * 1_000_000n,
+      }));
+      expect((await store.write(points)).rejected).toEqual([]);
+      await flush();
+    },
+    async check(context: string) {
+      const [want, have] = [await expected(), await stored()];
+      expect(want.size).toBeGreaterThan(0);
+      const wrong = [...new Set([...want.keys(), ...have.keys()])].filter((key) => {
+        // Where the store can delete, no figure is not the same as 0.
+        const [one = 0, other = 0] = [want.get(key), have.get(key)];
+        const isStray = key.endsWith('amount') && (victoria ? !have.has(key) : want.has(key) !== have.has(key));
+        return isStray || Math.abs(one - other) > 1e-5 + 1e-9 * Math.abs(one);
+      });
+      expect(
+        wrong.map((key) => `${key}: ${have.get(key)} for ${want.get(key)}`),
+        context,
+      ).toEqual([]);
+    },
+  };
+}
+type Site = Awaited<ReturnType<typeof siteOn>>;
+
+/** Faulty meters of every kind, whose readings arrive in order or late and are deleted, and whose settings change. */
+async function followsChanges(site: Site, rounds: number): Promise<void> {
+  const random = seededRandom(`${SEED} ${site.config.driver} ${rounds}`);
+  const meters = [...KINDS, 'total' as const].map((kind, at) => {
+    const { readings } = meterOf(kind, random.below(1e6), DAYS);
+    const metric = kind === 'daily' ? 'energy_today' : at === KINDS.length ? 'litres' : 'energy';
+    if (metric === 'litres') site.facts.set(`m${at}`, { kind });
+    const late = readings.splice(random.below(readings.length / 2), random.below(readings.length / 4));
+    return { device: `m${at}`, kind, metric, readings, late };
+  });
+  for (let round = 0; round < rounds; round++) {
+    const actions = [];
+    for (const { device, kind, metric, readings, late } of meters) {
+      const action =
+        round === 0 ? 'live' : ['live', 'live', 'late', 'delete', 'kind', 'unit', 'gauge'][random.below(7)];
+      const fromMs = site.startMs + random.below(DAYS * 24) * HOUR_MS;
+      const range = `time >= ${fromMs}ms AND time < ${fromMs + random.below(200) * HOUR_MS}ms`;
+      if (action === 'live')
+        await site.write(device, metric, readings.splice(0, round === 0 ? 0.7 * readings.length : random.below(150)));
+      else if (action === 'delete' && site.canDelete)
+        await site.store.query(`DELETE FROM reading WHERE device = '${device}' AND ${range}`);
+      else if (action === 'kind') site.facts.set(device, site.facts.get(device)?.kind === kind ? {} : { kind });
+      else if (action === 'unit') site.facts.set(device, { kind, unit: "m³, 'cold'" });
+      else if (action === 'gauge' && device !== 'm0') site.facts.set(device, { kind: 'measurement' });
+      else await site.write(device, metric, late.splice(random.below(late.length)));
+      actions.push(action);
+    }
+    const step = () => site.run().then(() => site.check(`round ${round}: ${actions}`));
+    // VictoriaMetrics lists a new series only after a delay.
+    await (site.canDelete ? step() : eventually(step));
+  }
+  expect(await site.run()).toMatch(/ 0 quarter hours written$/);
+}
+
+/** 12 kWh a day from a total of 8,000, reading 0 for an hour each night. */
+const nightly = (days: number): Reading[] =>
+  Array.from({ length: days * 24 + 1 }, (_, hour) => [
+    START_MS + hour * HOUR_MS,
+    hour % 24 === 3 ? 0 : 8_000 + hour / 2,
+  ]);
+
+describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
+  it('equals `data consumption` after each change, and after the readings expire', async () => {
+    const site = await siteOn(await startEmbedded(), LOGIN, 'Asia/Kathmandu');
+    await followsChanges(site, 8);
+    const [member] = rollupMembers(site.config, { clock });
+    cleanups.push(() => member!.close());
+    const rollUp = () =>
+      member!.rollUp(() => ({ database: 'lattice', nowMs: Date.now(), isTimeDoubtful: false, isExpiringOnly: false }));
+    await rollUp();
+    for (const rest of ['autogen ON lattice DURATION 1d', '"1m" ON lattice DURATION 30d'])
+      await site.store.query(`ALTER RETENTION POLICY ${rest}`);
+    await rollUp();
+    expect(await site.store.query('SELECT count(*) FROM reading')).toEqual([]);
+    await site.run();
+    await site.check('expired');
+  });
+
+  it('counts 12 kWh a day across nightly zeros, resumes after a failure, and reads only around a change', async () => {
+    const site = await siteOn(await startEmbedded(), LOGIN, 'Asia/Kolkata');
+    const readings = nightly(DAYS);
+    await site.write('meter', 'energy', readings.slice(0, -1));
+    let pages = 0;
+    site.hooks.wrap = (target) => ({
+      ...target,
+      replace: (...page) => (++pages > 1 ? Promise.reject(new Error('disk full')) : target.replace(...page)),
+    });
+    await expect(site.run()).rejects.toThrow('meter energy: disk full');
+    const starts: number[] = [];
+    site.hooks.wrap = (target) => ({
+      ...target,
+      source: {
+        ...target.source,
+        async *rows(scan) {
+          for await (const page of target.source.rows(scan)) {
+            if (page.length > 1) starts.push(page[0]![0]);
+            yield page;
+          }
+        },
+      },
+    });
+    await site.run();
+    starts.length = 0;
+    await site.run();
+    expect(starts).toEqual([]);
+    await site.write('meter', 'energy', readings.slice(-1));
+    expect(await site.run()).toBe('1 of 1 counters checked, 4 quarter hours written');
+    expect(starts[0]).toBeGreaterThan(site.startMs + (DAYS - 21) * DAY_MS);
+    const amounts = [...(await site.stored())].flatMap(([key, value]) => (key.endsWith('amount') ? value : []));
+    expect(amounts).toEqual(Array(DAYS).fill(12));
+  });
+
+  it('takes turns beyond its time budget, but leaves no meter that is new, edited or overdue', async () => {
+    const site = await siteOn(await startEmbedded(), LOGIN, 'UTC');
+    for (const device of 'abc') await site.write(device, 'energy', nightly(1));
+    const seen: string[] = [];
+    site.hooks.wrap = (target) => ({
+      ...target,
+      read(table, tags, range) {
+        site.hooks.skippedMs += 4_000;
+        seen.push(tags.device);
+        return target.read(table, tags, range);
+      },
+    });
+    const job = site.newJob();
+    const turn = () => site.run(job, true).then(() => seen.splice(0).join(''));
+    expect([await turn(), await turn(), await turn()]).toEqual(['abc', 'a', 'b']);
+    job.noteEdited(['a*']);
+    site.facts.set('b', { kind: 'net' });
+    expect(await turn()).toBe('ab');
+    site.hooks.skippedMs += HOUR_MS;
+    expect(await turn()).toBe('cab');
+  });
+
+  it('is complete on each replica of a group, and goes on while one is offline', async () => {
+    const { urls, servers, stop } = await startGroup(3);
+    const group = { members: urls.map((url, at) => ({ name: `s${at + 1}`, url })), copies: 2 };
+    const site = await siteOn({ url: urls[0]!, stop }, { ...LOGIN, group }, 'Pacific/Chatham');
+    await followsChanges(site, 2);
+    await servers[2]!.stop();
+    await site.check('offline');
+    site.facts.set('m2', { kind: 'net', unit: 'Wh' });
+    await site.run();
+    await site.check('changed while offline');
+  });
+});
+
+describeWithPeers(`stored consumption in InfluxDB (seed ${SEED})`, ['influxd'], () => {
+  it('equals `data consumption` after each change', async () => {
+    const login = { driver: 'influx', username: USERNAME, password: PASSWORD };
+    await followsChanges(await siteOn(await startInfluxd(), login, 'Australia/Darwin'), 4);
+  });
+});
+
+describeWithPeers(`stored consumption in VictoriaMetrics (seed ${SEED})`, ['victoria-metrics'], () => {
+  it.each(['1ms', '0s'])(
+    'equals `data consumption` after each change, with a deduplication of %s',
+    async (interval) => {
+      const server = await startVictoriaMetrics('-retentionPeriod=1y', `-dedup.minScrapeInterval=${interval}`);
+      await followsChanges(
+        await siteOn(server, { driver: 'victoriametrics' }, 'Asia/Kathmandu'),
+        interval === '0s' ? 3 : 4,
+      );
+    },
+  );
+});
