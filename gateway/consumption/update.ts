@@ -46,7 +46,7 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
   const ofSettings = crc32(JSON.stringify([RULES_VERSION, query]));
   for (const [at, day] of days.entries()) {
     // More readings of an idle meter add nothing to its last day, so they cause no work.
-    const size = at < days.length - 1 || isMoving(day, at) ? [day.count, day.sum.toPrecision(12)] : [];
+    const size = at < days.length - 1 || isMoving(day, at) ? [day.count, Number(day.sum).toPrecision(12)] : [];
     const text = [day.widthMs, day.min, day.max, day.last, ...size].join();
     checksums.set(day.timeMs, { checksum: crc32(text, checksums.get(day.timeMs)?.['checksum'] ?? ofSettings) });
   }
@@ -95,10 +95,12 @@ async function* pagesOf({ source }: Target, { query }: Meter, range: TimeRange):
   const put = (ms: number, field: string, value: number): unknown =>
     slots.set(ms, { ...slots.get(ms), [field]: value });
   for await (const day of query ? consumptionOf(source, { ...query, ...range, onShare }) : []) {
-    if (day.amount === null) put(day.fromMs, 'unknown', 1);
+    // Absurd readings can overflow, and no store takes an infinite value.
+    const isKnown = day.amount !== null && Number.isFinite(day.amount + (day.exported ?? 0));
+    if (!isKnown) put(day.fromMs, 'unknown', 1);
     if ([...day.notes].some((note) => note !== 'partial')) put(day.fromMs, 'doubtful', 1);
     for (const field of ['amount', 'exported'] as const) {
-      if (day.amount === null || day[field] === undefined) continue;
+      if (!isKnown || day[field] === undefined) continue;
       // Rounds the running total, so that the rounding errors of a day do not add up.
       let total = 0;
       for (const [ms, { [field]: value }] of quarters) {

@@ -6,6 +6,8 @@ import { Counter, type CounterOptions, type Usage } from './counter.ts';
 import type { Sample } from './window.ts';
 
 const DAY_MS = 86_400_000;
+/** `onShare` gets each period's part of a longer step at one instant, so that two readings years apart do not become millions of points. */
+const SPREAD_MS_MAX = 100 * DAY_MS;
 
 export interface Consumption extends TimeRange {
   /** Null if the readings contradict the guessed kind. For a net meter, import minus export. */
@@ -63,7 +65,8 @@ export async function* countTotals(
         const share = toMs === fromMs ? 1 : (Math.min(toMs, open.toMs) - atMs) / (toMs - fromMs);
         if (verdict !== undefined && verdict !== 'unproven' && options.isGuess) open.amount = null;
         if (open.amount !== null) open.amount += amount * share * factor;
-        options.onShare?.(atMs, Math.min(toMs, open.toMs), amount * share * factor);
+        const spreadToMs = toMs - fromMs > SPREAD_MS_MAX ? atMs : Math.min(toMs, open.toMs);
+        options.onShare?.(atMs, spreadToMs, amount * share * factor);
         if (options.isNet) open.exported = (open.exported ?? 0) + Math.max(0, -amount * share * factor);
         if (verdict === 'falling') open.notes.add('doubtful');
         if (verdict === 'unproven' && amount === 0 && (options.isGuess || options.isNet)) open.notes.add('doubtful');

@@ -1,5 +1,5 @@
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
+import { isDerived, MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Deletion } from '../read/index.ts';
@@ -53,23 +53,21 @@ export interface DatabaseRecord {
  */
 export class Catalogue {
   readonly databases = new Map<string, DatabaseRecord>();
-  #seriesCount = 0;
-  #markSeriesCount = 0;
+  readonly #seriesCounts = { marks: 0, derived: 0, other: 0 };
   #nextId = 1;
   #changes: CatalogueChange[] = [];
 
   get seriesCount(): number {
-    return this.#seriesCount;
+    return Object.values(this.#seriesCounts).reduce((sum, count) => sum + count);
   }
 
-  /** The count to which the series limit applies. Deletion marks are counted separately, so that they cannot lock out new devices. */
+  /** The count to which the series limit applies. */
   seriesCountFor(measurement: string): number {
-    return measurement === MEASUREMENTS.deletion ? this.#markSeriesCount : this.#seriesCount - this.#markSeriesCount;
+    return this.#seriesCounts[quotaOf(measurement)];
   }
 
   #countSeries(measurement: string, added: number): void {
-    this.#seriesCount += added;
-    if (measurement === MEASUREMENTS.deletion) this.#markSeriesCount += added;
+    this.#seriesCounts[quotaOf(measurement)] += added;
   }
 
   /** Unique across the store's databases, policies, measurements, files and deletions. */
@@ -301,4 +299,9 @@ function putMeasurement(policy: PolicyRecord, id: number, name: string, nextSeri
   };
   policy.measurements.set(name, record);
   return record;
+}
+
+/** Deletion marks and derived series each have a series limit of their own, so that they cannot lock out new devices. */
+function quotaOf(measurement: string): 'marks' | 'derived' | 'other' {
+  return measurement === MEASUREMENTS.deletion ? 'marks' : isDerived(measurement) ? 'derived' : 'other';
 }

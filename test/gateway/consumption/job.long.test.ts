@@ -112,7 +112,7 @@ async function siteOn(server: { url: string; stop(): unknown }, target: object, 
           for (const [s, value] of values) add(metric, s! * 1_000 - DAY_MS, field, value);
         continue;
       }
-      const q = `SELECT sum("${field}") FROM "1h".lattice_consumption WHERE time >= ${startMs}ms GROUP BY time(1d), device, unit fill(none) tz('${timeZone}')`;
+      const q = `SELECT sum("${field}") FROM "1h".lattice_consumption WHERE time >= ${startMs - DAY_MS}ms GROUP BY time(1d), device, unit fill(none) tz('${timeZone}')`;
       for (const { tags, values } of await store.query(q))
         for (const [ms, value] of values) add(tags, ms, field, value);
     }
@@ -269,6 +269,25 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     expect(await turn()).toBe('ab');
     site.hooks.skippedMs += HOUR_MS;
     expect(await turn()).toBe('cab');
+  });
+
+  it("stays small across years without readings, survives an overflow, and leaves the store's series to devices", async () => {
+    const site = await siteOn(await startEmbedded({ limits: { seriesMax: 4 } }), LOGIN, 'Europe/Berlin');
+    await site.write('rare', 'energy', [
+      [START_MS - 700 * DAY_MS, 100],
+      [START_MS, 800],
+    ]);
+    site.facts.set('absurd', { kind: 'amount' });
+    await site.write('absurd', 'energy', [
+      [START_MS, 1.7e308],
+      [START_MS + 1, 1.7e308],
+    ]);
+    await site.run();
+    const [total] = await site.store.query(
+      'SELECT sum(amount), count(amount), sum(unknown) FROM "1h".lattice_consumption',
+    );
+    expect(total?.values).toEqual([[0, expect.closeTo(700), expect.closeTo(700, -1), 1]]);
+    await site.write('new', 'temperature', [[START_MS, 20]]);
   });
 
   it('is complete on each replica of a group, and goes on while one is offline', async () => {
