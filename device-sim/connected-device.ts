@@ -136,7 +136,7 @@ function linkOf(
     gate,
     events,
     device: plan.id,
-    meta: plan.meta,
+    meta: scenario.updates ? { ...plan.meta, updates: scenario.updates.program } : plan.meta,
     ownBroker: index % brokers.length,
     login: shared.login,
     foreign: plan.dialect?.topics(plan.id),

@@ -67,6 +67,7 @@ export async function startShim(
     model: `${process.platform} ${process.arch}`,
     software: VERSION,
     source: 'sensor',
+    updates: config.updates?.program ?? false,
     ...(watched.length > 0 && { inputs: watched }),
     ...(config.area === undefined ? {} : { area: config.area }),
   };

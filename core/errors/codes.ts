@@ -555,6 +555,10 @@ export const ERROR_CODES = {
     what: 'A rollout of this artifact is in progress.',
     remedy: 'Wait for it to finish, or stop it with `lattice rollout halt`.',
   },
+  ROLLOUT_HALTED: {
+    what: 'The latest rollout of an artifact is halted.',
+    remedy: 'Roll out a fixed release, run `lattice rollout resume`, or remove the release with `lattice artifact rm`.',
+  },
   ROLLOUT_UNKNOWN: {
     what: 'The rollout does not exist, or its state does not allow this operation.',
     remedy: 'See `lattice rollout status`.',

@@ -33,6 +33,8 @@ export const deviceMetaSchema = z.object({
   poll: pollStateSchema.optional().catch(undefined),
   /** For each configured input of a shim, the metric that shows its failure: a status text, or an unavailable GPIO line. */
   inputs: z.array(z.string().max(128)).max(256).optional().catch(undefined),
+  /** The artifact that the device accepts as an OTA update, or false for none. A shim of 0.3.0 omits it. */
+  updates: z.string().max(128).or(z.literal(false)).optional().catch(undefined),
 });
 
 export type DeviceMeta = z.infer<typeof deviceMetaSchema>;

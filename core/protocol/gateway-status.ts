@@ -185,5 +185,5 @@ export function meshAccount(statuses: readonly Pick<GatewayStatus, 'account' | '
 
 /** Whether a problem lies with a device or a switch, so that the gateway that reports it is still healthy. */
 export function isDeviceProblem({ code }: { code: string }): boolean {
-  return ['POLL_FAILED', 'INPUT_FAILED', 'AUTOMATION_FAULT', 'AUTOMATION_UNCONFIRMED'].includes(code);
+  return ['POLL_FAILED', 'INPUT_FAILED', 'AUTOMATION_FAULT', 'AUTOMATION_UNCONFIRMED', 'ROLLOUT_HALTED'].includes(code);
 }

@@ -4,7 +4,7 @@ import { hostPort } from '../../core/net/index.ts';
 import type { SnapshotRecord } from '../admin/index.ts';
 import { artifactRoutes, rolloutRoutes, router } from '../api/index.ts';
 import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../devices/artifacts/index.ts';
-import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
+import { canUpdate, type Evidence, outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
 /** Over-the-air updates: the stored releases (artifacts), and their rollouts to devices. */
@@ -40,6 +40,21 @@ async function start({
     gateways: () => [id, ...members.filter((name) => name !== id && !membership?.dead().has(name))],
     directory: join(config.dataDir, 'artifacts'),
   });
+  const renamed = (rename: (device: string, site: string) => string) => (key: string) => {
+    const [of = '', device = ''] = key.split('/');
+    return `${of}/${rename(device, of)}`;
+  };
+  const nameOf = renamed(devices.nameOf);
+  const evidenceOf = (key: string): Evidence => {
+    const [of = '', device = ''] = nameOf(key).split('/');
+    const availabilityChangedMs = state.devices.availabilityChangedMs(of, device);
+    return {
+      ...devices.entryIn(of, device),
+      ...shadows.records.reported(key),
+      availabilityChangedMs,
+      nowMs: clock.wallMs(),
+    };
+  };
   const rollouts = new Rollouts({
     group,
     sites,
@@ -48,16 +63,16 @@ async function start({
     log,
     onLeadership: (listener) => agreement.onLeadership(listener),
     scope: `${site}/rollouts/${agreement.driver}`,
-    outcomeOf: (device, plan, progress) => outcomeIn(shadows.records.reported(device).state, plan, progress),
-    isOffline: (key) => {
-      const [of = '', device = ''] = key.split('/');
-      return state.devices.get(of, devices.nameOf(device))?.availability === 'offline';
-    },
-    devices: () => Array.from(state.devices.entries(), (entry) => `${entry.site}/${devices.ownName(entry.device)}`),
+    outcomeOf: (device, plan, progress) => outcomeIn(evidenceOf(device), plan, progress),
+    isOffline: (device) => evidenceOf(device).availability === 'offline',
+    canUpdate: (device, artifact) => canUpdate(evidenceOf(device), artifact),
+    devices: () => devices.ofAllSites().map((entry) => `${entry.site}/${entry.device}`),
+    nameOf,
+    ownName: renamed(devices.ownName),
   });
   artifacts.start();
   rollouts.start();
-  const stopped = new AbortController();
+  const stopped: AbortController = new AbortController();
   /** Tells devices where to download. It uses the bound address, since Fastify's own URL names loopback for a wildcard. */
   const announce = ({ address, port }: AddressInfo): void => {
     const url = `${config.tls?.required ? 'https' : 'http'}://${hostPort(address, port)}`;
@@ -70,6 +85,7 @@ async function start({
       rolloutRoutes(router(app), rollouts);
       app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
     },
+    findings: () => rollouts.findings(),
     fillMetrics: (registry) => artifacts.fillMetrics(registry),
     backup: async () => chunksOf(artifacts, await artifacts.list()),
     async close() {

@@ -27,7 +27,7 @@ Examples:
   meshOptions(rollout.command('start'))
     .description('start a rollout that halts if too many devices fail')
     .argument('<artifact>', 'NAME for the latest version, or NAME@VERSION')
-    .option('--device <pattern>', 'device name or * pattern; repeatable (default: all)', gather)
+    .option('--device <pattern>', 'device name or * pattern; repeatable (default: all that can update)', gather)
     .option('--site <name>', 'site; repeatable (default: from the data folder)', gather)
     .option('--first <device>', 'canary device to update first; repeatable', gather)
     .addOption(
@@ -39,8 +39,8 @@ Examples:
     .option('--patience-s <n>', 'update timeout per device, in seconds', whole(1, 604_800), 900)
     .details(`
 Each device downloads and starts the release, and rolls back if it is unhealthy. The next wave starts when every
-online device has updated or failed; offline devices update when they reconnect. A rollout survives leader failover.
-Recorded in the audit log.
+online device so far has failed, or still reports on the release after a restart; offline devices update when they
+reconnect. A rollout survives leader failover. Recorded in the audit log.
 
 Examples:
   $ lattice rollout start shim@7 --device 'pump-*' --waves 2,25%

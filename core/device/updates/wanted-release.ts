@@ -56,5 +56,7 @@ export const updateReportSchema = z.object({
   state: z.enum(['fetching', 'trial', 'done', 'refused', 'returned']),
   code: z.string().exactOptional(),
   reason: z.string().exactOptional(),
+  /** Set once the confirmed release has restarted. It repeats the version, because a release of 0.3.0 does not clear it. */
+  restarted: z.object({ version: z.int(), stayMs: z.number() }).exactOptional(),
 });
 export type UpdateReport = z.infer<typeof updateReportSchema>;

@@ -144,6 +144,11 @@ export class SharedDevices {
     return type === 'boolean' ? false : type === 'string' ? '' : 0;
   }
 
+  /** When a device last went online or offline. */
+  availabilityChangedMs(site: string, device: string): number | undefined {
+    return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(AVAILABILITY_LEAF)?.stampMs;
+  }
+
   meta(site: string, device: string): DeviceMeta | undefined {
     return metaOf(this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(META_LEAF)?.value);
   }

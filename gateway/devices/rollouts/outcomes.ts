@@ -1,19 +1,72 @@
-import { UPDATE_SETTING, updateReportSchema } from '../../../core/device/updates/index.ts';
+import {
+  GATE_LIMITS,
+  RELEASE_SETTING,
+  UPDATE_SETTING,
+  updateReportSchema,
+} from '../../../core/device/updates/index.ts';
 import type { ShadowState } from '../../../core/protocol/index.ts';
+import type { DeviceEntry } from '../registry/index.ts';
 import type { Outcome, Plan, Progress } from './core/index.ts';
 
-/** A device's outcome, from its shadow's reported state. */
+/** A device's directory entry and its shadow's reported state. Times are mesh time. */
+export interface Evidence extends Partial<Pick<DeviceEntry, 'availability' | 'lastSeenMs' | 'meta'>> {
+  state: ShadowState;
+  changedMs: Record<string, number>;
+  availabilityChangedMs?: number | undefined;
+  nowMs: number;
+}
+
+/** Allows for the delivery of a reading and the replication of its time. */
+const LAG_MS = 15_000;
+/** A rollout does not wait for the next reading of a device with a longer interval. */
+const SLOW_MS = 60_000;
+/** How long a shim with dead-bands may stay quiet. */
+const DEAD_BAND_MS = 600_000;
+
+/** Whether a device accepts an artifact. A shim of 0.3.0 does not declare that, so it qualifies until it refuses. */
+export function canUpdate({ meta, state }: Evidence, name: string): boolean {
+  if (meta?.updates !== undefined) return meta.updates === name;
+  const report = updateReportSchema.safeParse(state[UPDATE_SETTING]).data;
+  if (report !== undefined) return (report.name ?? name) === name;
+  const refusal = [state['refused']].flat().find((one) => (one as ShadowState | null)?.['setting'] === RELEASE_SETTING);
+  return refusal === undefined
+    ? meta?.manufacturer === 'lattice-shim'
+    : JSON.stringify(refusal).includes(`runs ${name},`);
+}
+
+/** A device is updated if it says so and its readings confirm it. */
 export function outcomeIn(
-  reported: ShadowState,
-  { name, version }: Pick<Plan, 'name' | 'version'>,
+  device: Evidence,
+  { name, version, isForAll }: Pick<Plan, 'name' | 'version' | 'isForAll'>,
   { attempt }: Pick<Progress, 'attempt'>,
 ): Outcome {
-  const { data: report } = updateReportSchema.safeParse(reported[UPDATE_SETTING]);
+  const { data: report } = updateReportSchema.safeParse(device.state[UPDATE_SETTING]);
   // Ignores reports about another artifact.
-  if (report === undefined || (report.name ?? name) !== name) return { is: 'waiting' };
+  if (report === undefined || (report.name ?? name) !== name) {
+    return { is: isForAll && !canUpdate(device, name) ? 'skipped' : 'waiting' };
+  }
+  const hasMovedOn = report.version > version;
   // Also counts a later version as updated, since the device may have received one meanwhile.
-  if (report.state === 'done' && report.version >= version) return { is: 'updated' };
+  if (report.state === 'done' && report.version >= version) {
+    // The default outlasts the 10 s in which any launcher restarts a confirmed release.
+    const { stayMs } = report.restarted?.version === report.version ? report.restarted : GATE_LIMITS;
+    const isUpdated = isReporting(device, Math.min(stayMs, GATE_LIMITS.stayMs));
+    return { is: isUpdated ? 'updated' : 'waiting', isInstalled: true, hasMovedOn };
+  }
   const isOver = report.state === 'refused' || report.state === 'returned';
-  if (!isOver || report.version !== version || report.attempt !== attempt) return { is: 'waiting' };
+  if (!isOver || report.version !== version || report.attempt !== attempt) return { is: 'waiting', hasMovedOn };
   return { is: 'failed', reason: `${report.code ?? ''} ${report.reason ?? ''}`.trim() };
+}
+
+/** Whether a device has kept one connection for `stayMs` since it reported success, and its readings still arrive. */
+function isReporting(device: Evidence, stayMs: number): boolean {
+  const { state, availability, availabilityChangedMs = 0, lastSeenMs = 0, nowMs } = device;
+  const doneMs = device.changedMs[UPDATE_SETTING] ?? nowMs;
+  const quietMs = Number(state['publishIntervalMs'] ?? (state['deadBand'] ? DEAD_BAND_MS : 0));
+  const intervalMs = Math.max(Number(state['intervalMs']), quietMs);
+  // Other firmware states no interval, and may sleep between readings.
+  if (Number.isNaN(intervalMs)) return lastSeenMs >= doneMs + stayMs;
+  if (availability === 'offline' || nowMs - lastSeenMs > 2 * intervalMs + LAG_MS) return false;
+  const stayedMs = Math.max(doneMs, availabilityChangedMs) + stayMs;
+  return intervalMs > SLOW_MS ? nowMs >= stayedMs && lastSeenMs >= doneMs - LAG_MS : lastSeenMs >= stayedMs;
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type {
   CallOptions,
@@ -9,7 +10,7 @@ import type {
 } from '../../cluster/coordination/index.ts';
 import { unlocked } from '../../cluster/transactions/index.ts';
 import { unchanged } from '../desired-config/index.ts';
-import { FIRST_PROGRESS, type Plan, type Progress, planSchema, progressSchema } from './core/index.ts';
+import { FIRST_PROGRESS, isOver, type Plan, type Progress, planSchema, progressSchema } from './core/index.ts';
 
 /* Each rollout has an immutable plan and a progress record in the originating site's KV store. */
 
@@ -30,12 +31,10 @@ export interface Rollout {
   found: KeyValue;
 }
 
-export const isOver = ({ phase }: Pick<Progress, 'phase'>): boolean => phase === 'done' || phase === 'halted';
-
-/** Oldest first. `isActive` selects the unfinished rollouts. */
+/** Oldest first. Unchanged rollouts are taken from `known`, because a plan is large. */
 export async function readRollouts(
   group: Group,
-  { isActive = false, ...options }: ReadOptions & { isActive?: boolean } = {},
+  { known = [], ...options }: ReadOptions & { known?: readonly Rollout[] } = {},
 ): Promise<Rollout[]> {
   const { keyValues } = await group.range({ prefix: PREFIX }, options);
   const values = new Map(keyValues.map(({ key, value }) => [key, value]));
@@ -43,11 +42,11 @@ export async function readRollouts(
     const id = found.key.endsWith('/progress') ? found.key.slice(PREFIX.length, -'/progress'.length) : undefined;
     const planText = id === undefined ? undefined : values.get(planKey(id));
     if (planText === undefined) return [];
+    const same = known.find((one) => isDeepStrictEqual(one.found, found));
+    if (same !== undefined) return [same];
     const progress = progressSchema.safeParse(JSON.parse(found.value)).data;
-    // Filters before parsing the plan, which is large.
-    if (progress === undefined || (isActive && isOver(progress))) return [];
     const plan = planSchema.safeParse(JSON.parse(planText)).data;
-    return plan === undefined ? [] : [{ plan, progress, found }];
+    return plan === undefined || progress === undefined ? [] : [{ plan, progress, found }];
   });
   return all.sort((one, other) => one.plan.startedAtMs - other.plan.startedAtMs);
 }

@@ -9,6 +9,7 @@ import {
   type DeviceStatus,
   deviceStatuses,
   halted,
+  isOver,
   type Outcome,
   type Progress,
   planWaves,
@@ -16,21 +17,25 @@ import {
   shuffled,
   waveOf,
 } from './core/index.ts';
-import { createRollout, isOver, type Rollout, readRollouts, saveProgress, saveRestart } from './records.ts';
+import { createRollout, type Rollout, readRollouts, saveProgress, saveRestart } from './records.ts';
 import { RolloutRunner, type RolloutRunnerOptions } from './runner.ts';
 
 export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'addresses'> {
   sites: Pick<Sites, 'rollOut' | 'groups' | 'transactor'>;
   artifacts: Pick<Artifacts, 'get'>;
-  /** The devices of all sites, as `site/device`. */
+  /** The devices of all sites, as `site/device` under their present names. */
   devices: () => Iterable<string>;
+  /** Convert between present names and own names, which plans and shadows use. */
+  ownName: (device: string) => string;
+  nameOf: (ownName: string) => string;
+  canUpdate: (ownName: string, artifact: string) => boolean;
 }
 
 export interface RolloutRequest {
   name: string;
   /** Default: the newest. */
   version?: number;
-  /** `site/device` names, or patterns with `*`. */
+  /** `site/device` names, or patterns with `*`. `site/*` selects only the devices that accept the artifact. */
   devices: string[];
   /** Canary devices, updated first and in this order. Each must be in `devices`. */
   first: string[];
@@ -42,13 +47,18 @@ export interface RolloutRequest {
 
 const DEVICES_MAX = 5_000;
 const FAILURES_MAX = 20;
+/** The device in the reason for a halt. */
+const FIRST_FAILED = /(?<=failed\. )[^ :]+/;
 /** The retry interval while a multi-site change locks the rollout's progress record, which can last some seconds. */
 const HELD_RETRY_MS = 100;
+
+const isWholeSite = (pattern: string): boolean => pattern.endsWith('/*');
 
 /** OTA rollouts. Any gateway can list and change them; the leader runs them. */
 export class Rollouts {
   readonly #options: RolloutsOptions;
   readonly #runner: RolloutRunner;
+  #halted: Rollout[] = [];
 
   constructor(options: RolloutsOptions) {
     this.#options = options;
@@ -56,7 +66,24 @@ export class Rollouts {
       const group = options.sites.groups.get(site);
       return group === undefined ? [] : [...(await gatewayAddresses(group, site)).values()];
     };
-    this.#runner = new RolloutRunner({ ...options, addresses });
+    this.#runner = new RolloutRunner({ ...options, addresses, onRead: (all) => this.#noteHalted(all) });
+  }
+
+  /** On the leader, each artifact's latest rollout if it is halted and its release still exists. */
+  findings(): { code: string; reason: string }[] {
+    return this.#halted.map((rollout) => {
+      const { id, waves, reason } = this.#view(rollout);
+      const sum = (key: keyof (typeof waves)[0]): number => waves.reduce((total, wave) => total + wave[key], 0);
+      const counts = `${sum('updated')} of ${sum('devices')} updated, ${sum('failed')} failed`;
+      return { code: 'ROLLOUT_HALTED', reason: `The rollout ${id} is halted (${counts}). ${reason}` };
+    });
+  }
+
+  async #noteHalted(all: readonly Rollout[]): Promise<void> {
+    const latest = new Map(all.map((one) => [one.plan.name, one]));
+    const stopped = [...latest.values()].filter(({ progress }) => progress.phase === 'halted');
+    const kept = await Promise.all(stopped.map(({ plan }) => this.#options.artifacts.get(plan.name, plan.version)));
+    this.#halted = stopped.filter((_, at) => kept[at] !== undefined);
   }
 
   start(): void {
@@ -77,19 +104,19 @@ export class Rollouts {
    * ROLLOUT_BUSY, COORDINATION_REJECTED if no or too many devices match, or a transaction error.
    */
   async begin(request: RolloutRequest, by: string): Promise<RolloutView> {
-    const { group, artifacts, clock } = this.#options;
+    const { group, artifacts, clock, ownName } = this.#options;
     const artifact = await artifacts.get(request.name, request.version);
     if (artifact === undefined)
       throw new LatticeError('ARTIFACT_UNKNOWN', `There is no such release of ${request.name}.`);
     const { name, version } = artifact.manifest;
-    const first = [...new Set(request.first)];
-    const devices = shuffled([...this.#chosen(request.devices)], {
+    const first = [...new Set(request.first.map(ownName))];
+    const devices = shuffled([...this.#chosen(request.devices, name)], {
       first,
       isOffline: this.#options.isOffline,
       seed: `${name}@${version}`,
     });
     if (devices.length === 0 || devices.length > DEVICES_MAX) {
-      const why = `${devices.length} devices match; a rollout requires 1 to ${DEVICES_MAX}.`;
+      const why = `${devices.length} devices match and accept ${name}; a rollout requires 1 to ${DEVICES_MAX}.`;
       throw new LatticeError('COORDINATION_REJECTED', why);
     }
     await this.#publishElsewhere(artifact.release, devices);
@@ -102,6 +129,7 @@ export class Rollouts {
       waves: planWaves(devices.length, [...(first.length === 0 ? [] : [{ count: first.length }]), ...request.waves]),
       failingMax: request.failingMax,
       patienceMs: request.patienceMs,
+      isForAll: request.devices.every(isWholeSite),
     });
     return this.#viewOf(plan.id);
   }
@@ -128,12 +156,15 @@ export class Rollouts {
     return all.some(({ plan, progress }) => plan.name === name && plan.version === version && !isOver(progress));
   }
 
-  #chosen(patterns: readonly string[]): Set<string> {
-    const chosen = new Set(patterns.filter((pattern) => !pattern.includes('*')));
+  #chosen(patterns: readonly string[], artifact: string): Set<string> {
+    const { ownName, canUpdate } = this.#options;
+    const chosen = new Set(patterns.filter((pattern) => !pattern.includes('*')).map(ownName));
     const wildcards = patterns.filter((pattern) => pattern.includes('*'));
     if (wildcards.length === 0) return chosen;
     for (const device of this.#options.devices()) {
-      if (wildcards.some((pattern) => matchesPattern(pattern, device))) chosen.add(device);
+      const matching = wildcards.filter((pattern) => matchesPattern(pattern, device));
+      const own = ownName(device);
+      if (matching.some((pattern) => !isWholeSite(pattern) || canUpdate(own, artifact))) chosen.add(own);
     }
     return chosen;
   }
@@ -178,12 +209,12 @@ export class Rollouts {
   }
 
   #view({ plan, progress }: Rollout): RolloutView {
-    const { outcomeOf, clock } = this.#options;
+    const { outcomeOf, nameOf, clock } = this.#options;
     const outcomeAt = (place: number): Outcome => outcomeOf(plan.devices[place] as string, plan, progress);
     const told = deviceStatuses(plan, progress, outcomeAt, clock.wallMs());
     const { id, name, version, failingMax, by, startedAtMs } = plan;
     const failures = told.flatMap((standing, place) =>
-      standing.is === 'failed' ? [{ device: plan.devices[place] as string, reason: standing.reason }] : [],
+      standing.is === 'failed' ? [{ device: nameOf(plan.devices[place] as string), reason: standing.reason }] : [],
     );
     return {
       id,
@@ -194,18 +225,21 @@ export class Rollouts {
       startedAtMs,
       phase: progress.phase,
       wave: progress.wave + 1,
-      ...(progress.reason === undefined ? {} : { reason: progress.reason }),
+      ...(progress.reason === undefined ? {} : { reason: progress.reason.replace(FIRST_FAILED, nameOf) }),
       waves: plan.waves.map((_, wave) => {
         const { from, to } = waveOf(plan, wave);
-        return { devices: to - from, ...countsOf(told.slice(from, to)) };
+        return countsOf(to - from, told.slice(from, to));
       }),
       failures: failures.slice(0, FAILURES_MAX),
     };
   }
 }
 
-function countsOf(told: readonly DeviceStatus[]): Omit<RolloutView['waves'][number], 'devices'> {
-  const counts = { updated: 0, failed: 0, away: 0, waiting: 0 };
-  for (const { is } of told) counts[is]++;
+function countsOf(devices: number, told: readonly DeviceStatus[]): RolloutView['waves'][number] {
+  const counts = { devices, updated: 0, failed: 0, away: 0, waiting: 0 };
+  for (const { is } of told) {
+    if (is === 'skipped') counts.devices--;
+    else counts[is]++;
+  }
   return counts;
 }

@@ -6,7 +6,16 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import { claimFence, isHolder } from '../../cluster/coordination/index.ts';
 import type { DeviceChange } from '../desired-config/index.ts';
 import type { Sites } from '../multi-site/index.ts';
-import { haltCompleted, type Outcome, type Plan, type Progress, watched, waveNotified, waveOf } from './core/index.ts';
+import {
+  haltCompleted,
+  isOver,
+  type Outcome,
+  type Plan,
+  type Progress,
+  watched,
+  waveNotified,
+  waveOf,
+} from './core/index.ts';
 import { type Group, progressUnchanged, type Rollout, readRollouts, saveProgress } from './records.ts';
 
 export interface RolloutRunnerOptions {
@@ -20,6 +29,8 @@ export interface RolloutRunnerOptions {
   addresses: (site: string) => Promise<string[]>;
   outcomeOf: (device: string, plan: Plan, progress: Progress) => Outcome;
   isOffline: (device: string) => boolean;
+  /** Called on the leader at each poll, and with none when it steps down. */
+  onRead?: (all: readonly Rollout[]) => Promise<void>;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   log: Logger;
@@ -68,10 +79,13 @@ export class RolloutRunner {
 
   /** Runs until the leadership ends. Never rejects. */
   async #serve(fence: FencingToken, signal: AbortSignal): Promise<void> {
-    const { group, clock, log, pollMs = POLL_MS } = this.#options;
+    const { group, clock, log, onRead, pollMs = POLL_MS } = this.#options;
+    let known: Rollout[] = [];
     while (!signal.aborted) {
       try {
-        const underWay = await readRollouts(group, { signal, isActive: true });
+        known = await readRollouts(group, { signal, known });
+        await onRead?.(known);
+        const underWay = known.filter(({ progress }) => !isOver(progress));
         if (underWay.length > 0) await claimFence(group, fence, { signal });
         for (const rollout of underWay) await this.#advance(rollout, fence, signal);
       } catch (error) {
@@ -79,6 +93,7 @@ export class RolloutRunner {
       }
       await delay(clock, pollMs, signal, 'coarse');
     }
+    await onRead?.([]);
   }
 
   async #advance(rollout: Rollout, fence: FencingToken, signal: AbortSignal): Promise<void> {

@@ -4,6 +4,7 @@ export {
   FIRST_PROGRESS,
   haltCompleted,
   halted,
+  isOver,
   resumed,
   watched,
   waveNotified,

@@ -1,8 +1,8 @@
 import type { DeviceStatus, Outcome, Plan, Progress } from './types.ts';
 
 /*
- * The rollout state machine. The next wave starts when every device of the current one has updated, failed or was offline, and at
- * least one has updated. The rollout halts if too many of the devices notified so far have failed.
+ * The rollout state machine. The next wave starts when every device notified so far is updated and reporting, has failed or was
+ * offline, and at least one is updated. The rollout halts if too many of the devices notified so far have failed.
  */
 
 export const FIRST_PROGRESS: Progress = {
@@ -13,6 +13,8 @@ export const FIRST_PROGRESS: Progress = {
   away: [],
   silent: [],
 };
+
+export const isOver = ({ phase }: Pick<Progress, 'phase'>): boolean => phase === 'done' || phase === 'halted';
 
 /** A wave's half-open range of indexes into the plan's devices. */
 export function waveOf({ waves }: Pick<Plan, 'waves'>, wave: number): { from: number; to: number } {
@@ -39,11 +41,20 @@ export function deviceStatuses(
   return Array.from({ length: phase === 'telling' ? from : to }, (_, place): DeviceStatus => {
     const outcome = outcomeOf(place);
     if (outcome.is === 'failed') return { ...outcome, isSilent: false };
-    if (outcome.is === 'updated') return { is: 'updated' };
+    const { is, isInstalled, hasMovedOn } = outcome;
+    if (isOver(progress) && hasMovedOn && silent.has(place)) {
+      return { is: 'failed', reason: 'The device failed, and has since been sent a later release.', isSilent: true };
+    }
+    if (is !== 'waiting') return { is };
     // A device that timed out still counts as failed if it is offline when notified again.
-    if (away.has(place) && !silent.has(place)) return { is: 'away' };
-    if (!isLate && !silent.has(place)) return { is: 'waiting' };
-    const reason = `The device did not report within ${Math.round(plan.patienceMs / 1_000)} s.`;
+    if (!silent.has(place)) {
+      if (away.has(place) && !isInstalled) return { is: 'away' };
+      if (phase === 'done') return { is: hasMovedOn ? 'updated' : 'away' };
+      if (!isLate) return { is: 'waiting' };
+    }
+    const reason = isInstalled
+      ? 'The device installed the release, but did not keep reporting.'
+      : `The device did not report within ${Math.round(plan.patienceMs / 1_000)} s.`;
     return { is: 'failed', reason, isSilent: true };
   });
 }
@@ -59,25 +70,28 @@ export function watched(
   const all = deviceStatuses(plan, progress, outcomeOf, nowMs);
   const failures = all.flatMap((standing, place) => (standing.is === 'failed' ? [{ ...standing, place }] : []));
   const [first] = failures;
-  if (first !== undefined && failures.length > Math.floor(plan.failingMax * all.length)) {
-    const share = `${failures.length} of ${all.length} ${all.length === 1 ? 'device' : 'devices'} failed`;
-    return { ...progress, phase: 'halting', reason: `${share}. ${plan.devices[first.place]}: ${first.reason}` };
+  const ended = { ...progress, silent: failures.map(({ place }) => place) };
+  const targeted = all.filter(({ is }) => is !== 'skipped').length;
+  const isLast = progress.wave === plan.waves.length - 1;
+  if (first !== undefined && failures.length > Math.floor(plan.failingMax * targeted)) {
+    const share = `${failures.length} of ${targeted} ${targeted === 1 ? 'device' : 'devices'} failed`;
+    return { ...ended, phase: 'halting', reason: `${share}. ${plan.devices[first.place]}: ${first.reason}` };
   }
+  if (targeted === 0 && isLast) return { ...ended, phase: 'halting', reason: 'No targeted device accepts updates.' };
   if (all.some(({ is }) => is === 'waiting')) return progress;
-  if (!all.some(({ is }) => is === 'updated')) {
+  if (targeted > 0 && !all.some(({ is }) => is === 'updated')) {
     // No device has tested the release yet, so do not expand the rollout.
     if (nowMs - progress.toldAtMs < plan.patienceMs) return progress;
-    return { ...progress, phase: 'halting', reason: 'All targeted devices were offline.' };
+    return { ...ended, phase: 'halting', reason: 'All targeted devices were offline.' };
   }
-  if (progress.wave === plan.waves.length - 1) return { ...progress, phase: 'done' };
+  if (isLast) return { ...ended, phase: 'done' };
   const silent = failures.flatMap(({ isSilent, place }) => (isSilent ? [place] : []));
   return { ...progress, phase: 'telling', wave: progress.wave + 1, toldAtMs: 0, silent };
 }
 
 /** A manual halt; no effect on a finished rollout. */
 export function halted(progress: Progress, reason: string): Progress {
-  const isOver = progress.phase === 'done' || progress.phase === 'halted';
-  return isOver ? progress : { ...progress, phase: 'halting', reason };
+  return isOver(progress) ? progress : { ...progress, phase: 'halting', reason };
 }
 
 /** Completes a halt. Call it once the devices that have not started updating have been told to keep their version. */

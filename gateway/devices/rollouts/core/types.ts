@@ -14,6 +14,8 @@ export const planSchema = z.object({
   failingMax: z.number().min(0).max(1),
   /** Timeout after which a device counts as failed. */
   patienceMs: z.number().min(1),
+  /** Set if no device was named, so that one that turns out to take no updates is skipped. */
+  isForAll: z.boolean().optional(),
   by: z.string(),
   startedAtMs: z.number(),
 });
@@ -33,13 +35,18 @@ export const progressSchema = z.object({
   toldAtMs: z.number(),
   /** Indexes of the devices that were offline when notified. The rollout does not wait for them. */
   away: z.array(z.int()),
-  /** Indexes of the devices that timed out. They count as failed until they update. */
+  /** Indexes of the devices that timed out, or had failed when the rollout ended. They count as failed until they update. */
   silent: z.array(z.int()),
   reason: z.string().exactOptional(),
 });
 export type Progress = z.infer<typeof progressSchema>;
 
-export type Outcome = { is: 'updated' | 'waiting' } | { is: 'failed'; reason: string };
+/** `isInstalled`: the device has reported success. `hasMovedOn`: its report is about a later version. */
+export type Outcome =
+  | { is: 'updated' | 'waiting' | 'skipped'; isInstalled?: boolean; hasMovedOn?: boolean }
+  | { is: 'failed'; reason: string };
 
 /** `away`: the device was offline when notified, and gets the release when it reconnects. */
-export type DeviceStatus = { is: 'updated' | 'waiting' | 'away' } | { is: 'failed'; reason: string; isSilent: boolean };
+export type DeviceStatus =
+  | { is: 'updated' | 'waiting' | 'away' | 'skipped' }
+  | { is: 'failed'; reason: string; isSilent: boolean };

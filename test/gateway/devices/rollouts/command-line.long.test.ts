@@ -2,6 +2,8 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { RolloutView } from '../../../../core/operations/updates.ts';
+import type { GatewayStatus } from '../../../../core/protocol/index.ts';
+import { eventually } from '../../../support/eventually.ts';
 import { lattice } from '../../../support/mesh.ts';
 import { UpdatingSite } from './updating-site.ts';
 
@@ -33,4 +35,11 @@ it('is started, halted and resumed from the command line', async () => {
   });
   const resumed = await run('rollout resume shim-1 --json');
   expect(JSON.parse(resumed.stdout)).toMatchObject({ phase: expect.stringMatching(/telling|watching/), wave: 1 });
+
+  const codes = async () => ((await site.ask('/status')) as GatewayStatus).problems?.map(({ code }) => code);
+  await site.ask('/rollouts/shim-1/halt', {});
+  await site.ended(id);
+  await eventually(async () => expect(await codes()).toContain('ROLLOUT_HALTED'));
+  await site.ask('/artifacts/releases/shim/1/remove', {});
+  await eventually(async () => expect(await codes()).not.toContain('ROLLOUT_HALTED'));
 }, 400_000);

@@ -1,10 +1,59 @@
 import { expect, it } from 'vitest';
 import { NEW_DEVICE, Updater } from '../../../../core/device/updates/index.ts';
-import { mergePatch } from '../../../../core/protocol/index.ts';
+import { deviceMetaSchema, mergePatch, type ShadowState } from '../../../../core/protocol/index.ts';
 import { systemRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { MemoryReleases } from '../../../../device-sim/updates/memory-releases.ts';
-import { outcomeIn } from '../../../../gateway/devices/rollouts/index.ts';
+import { canUpdate, type Evidence, outcomeIn } from '../../../../gateway/devices/rollouts/index.ts';
+
+/** A device that reported its update at 100 s, and is still reporting at 140 s. */
+const device = (state: ShadowState, other: Partial<Evidence> = {}): Evidence => ({
+  state,
+  changedMs: { update: 100_000 },
+  availability: 'online',
+  availabilityChangedMs: 102_000,
+  lastSeenMs: 139_000,
+  nowMs: 140_000,
+  ...other,
+});
+const DONE = { intervalMs: 5_000, update: { version: 9, state: 'done' } };
+const restarted = (version: number) => ({ update: { ...DONE.update, restarted: { version, stayMs: 1_000 } } });
+const SOON = { lastSeenMs: 104_000, nowMs: 104_000 };
+
+it.each<[string, ShadowState, Partial<Evidence>, string]>([
+  ['keeps reporting', {}, {}, 'updated'],
+  ['may not have restarted yet', {}, SOON, 'waiting'],
+  ['has restarted', restarted(9), SOON, 'updated'],
+  ['restarted only its previous release', restarted(8), SOON, 'waiting'],
+  ['is offline', {}, { availability: 'offline' }, 'waiting'],
+  ['reports between crashes', {}, { availabilityChangedMs: 135_000 }, 'waiting'],
+  ['hangs after its first reading', {}, { lastSeenMs: 102_000 }, 'waiting'],
+  ['falls silent later', {}, { nowMs: 200_000 }, 'waiting'],
+  ['reports hourly', { intervalMs: 3_600_000 }, { lastSeenMs: 102_000 }, 'updated'],
+  ['reports hourly, but not at its restart', { intervalMs: 3_600_000 }, { lastSeenMs: 70_000 }, 'waiting'],
+  ['stays within a dead-band', { deadBand: { t: 1 } }, { lastSeenMs: 102_000 }, 'updated'],
+])('judges a device that says "done" and %s', (_, state, other, is) => {
+  expect(outcomeIn(device({ ...DONE, ...state }, other), { name: 'shim', version: 9 }, { attempt: 1 }).is).toBe(is);
+});
+
+it('knows which devices can update', () => {
+  const can = (meta: object, state: ShadowState = {}) =>
+    canUpdate(device(state, { meta: deviceMetaSchema.parse({ name: 'x', ...meta }) }), 'shim');
+  const shim = { manufacturer: 'lattice-shim' };
+  const refusing = (reason: string) => can(shim, { refused: [{ setting: 'release', reason }] });
+  expect([
+    can({ updates: 'shim' }),
+    can(shim),
+    can({}, DONE),
+    refusing('This device runs shim, not camera.'),
+  ]).not.toContain(false);
+  expect([
+    can({}),
+    can({ ...shim, updates: false }, DONE),
+    can({ updates: 'camera' }),
+    refusing('Unknown setting.'),
+  ]).not.toContain(true);
+});
 
 it('does not count a device running another program as updated, whatever its version', async () => {
   const store = new MemoryReleases();
@@ -23,10 +72,8 @@ it('does not count a device running another program as updated, whatever its ver
     onFault: () => {},
   });
   const outcomeOf = (name: string, version: number) =>
-    outcomeIn(mergePatch({}, camera.reported()), { name, version }, { attempt: 1 }).is;
+    outcomeIn(device(mergePatch({}, camera.reported())), { name, version }, { attempt: 1 }).is;
   expect([outcomeOf('camera', 9), outcomeOf('shim', 3)]).toEqual(['updated', 'waiting']);
   // Older devices do not report which release they run.
-  expect(outcomeIn({ update: { version: 9, state: 'done' } }, { name: 'shim', version: 9 }, { attempt: 1 }).is).toBe(
-    'updated',
-  );
+  expect(outcomeIn(device(DONE), { name: 'shim', version: 9 }, { attempt: 1 }).is).toBe('updated');
 });

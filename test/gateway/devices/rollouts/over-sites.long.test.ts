@@ -58,6 +58,9 @@ beforeAll(async () => {
     log,
     pollMs: 50,
     devices: () => DEVICES,
+    ownName: (device) => device,
+    nameOf: (device) => device,
+    canUpdate: () => true,
     isOffline: () => false,
     outcomeOf: (_device, { version }) => ({ is: updated.has(version) ? 'updated' : 'waiting' }),
   });

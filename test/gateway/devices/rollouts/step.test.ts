@@ -84,3 +84,21 @@ it('can be halted and resumed manually, but not when it is done', () => {
   const done: Progress = { ...wave(2), phase: 'done' };
   expect(halted(done, 'x')).toBe(done);
 });
+
+it('waits for a device of an earlier wave that stopped reporting, and counts it as failed after the halt', () => {
+  const quiet: Outcome = { is: 'waiting', isInstalled: true };
+  expect(told(wave(2), [quiet, ...Array(19).fill(UPDATED)], { away: [0] }).phase).toBe('watching');
+  const over = haltCompleted(told(wave(0), [quiet], { atMs: 60_000 }));
+  expect(over.reason).toContain('did not keep reporting');
+  for (const outcome of [quiet, { is: 'updated', hasMovedOn: true } as const]) {
+    expect(deviceStatuses(PLAN, over, () => outcome, 70_000)).toMatchObject([{ is: 'failed' }]);
+  }
+});
+
+it('skips devices that take no updates, but is not done without an updated one', () => {
+  const skipped = Array<Outcome>(20).fill({ is: 'skipped' });
+  expect(told(wave(0), skipped)).toMatchObject({ phase: 'telling', wave: 1 });
+  expect(told(wave(1), skipped.with(1, FAILED)).reason).toContain('1 of 1 device failed');
+  expect(told(wave(2), skipped).phase).toBe('halting');
+  expect(told(wave(2), skipped.with(1, UPDATED)).phase).toBe('done');
+});

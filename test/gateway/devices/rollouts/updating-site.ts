@@ -92,13 +92,13 @@ export class UpdatingSite {
   }
 
   /** Uploads a release, by default two chunks of random data. */
-  async put(version: number, contents: Buffer = randomBytes(CHUNK_BYTES + 1_000)): Promise<void> {
+  async put(version: number, contents: Buffer = randomBytes(CHUNK_BYTES + 1_000), name = 'shim'): Promise<void> {
     const count = Math.ceil(contents.length / CHUNK_BYTES);
     const chunks = Array.from({ length: count }, (_, at) =>
       contents.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES),
     );
     const names = chunks.map(chunkHash);
-    const manifest = { name: 'shim', version, sizeBytes: contents.length };
+    const manifest = { name, version, sizeBytes: contents.length };
     for (const [at, chunk] of chunks.entries()) {
       await this.ask(`/artifacts/chunks/${names[at]}`, chunk, 'PUT');
     }
