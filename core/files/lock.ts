@@ -59,7 +59,7 @@ async function isAlive(pid: number, start: number): Promise<boolean> {
  * A process's start time in clock ticks since boot; undefined if it is gone or a zombie. See field 22 of stat in proc(5); field 2
  * may contain spaces and brackets, so count from the last bracket.
  */
-async function startOf(pid: number): Promise<number | undefined> {
+export async function startOf(pid: number): Promise<number | undefined> {
   let stat: string;
   try {
     stat = await readFile(`/proc/${pid}/stat`, 'latin1');

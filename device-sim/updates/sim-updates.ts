@@ -1,6 +1,6 @@
 import type { Refusal } from '../../core/device/link/index.ts';
 import type { DeviceTls } from '../../core/device/tls/index.ts';
-import { runningVersion, stepUpdate, Updater, type UpdateState } from '../../core/device/updates/index.ts';
+import { afterFailure, recordFor, runningVersion, Updater, type UpdateState } from '../../core/device/updates/index.ts';
 import type { Json, ShadowState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
@@ -68,10 +68,12 @@ export class SimUpdates {
 
   async #start(): Promise<void> {
     const { config, clock, random, onStarted } = this.#options;
-    let state = await this.#begin();
+    let state = await this.#releases.load();
+    let record = recordFor(state, undefined);
     while (state.trial !== undefined && this.#hasFault(state, 'crash') && !this.#stopped.signal.aborted) {
       await delay(clock, START_MS, this.#stopped.signal);
-      state = await this.#begin();
+      ({ state, record } = afterFailure(state, record, 'exited with code 1'));
+      await this.#releases.save(state);
     }
     const isSilent = this.#hasFault(state, 'silent');
     const updater = await Updater.open({
@@ -99,12 +101,6 @@ export class SimUpdates {
     await ended?.stop();
     await delay(this.#options.clock, START_MS, this.#stopped.signal);
     if (!this.#stopped.signal.aborted) await this.#start();
-  }
-
-  async #begin(): Promise<UpdateState> {
-    const { state } = stepUpdate(await this.#releases.load(), { type: 'started' });
-    await this.#releases.save(state);
-    return state;
   }
 
   #hasFault(state: UpdateState, kind: 'crash' | 'silent'): boolean {

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { DeviceLogin } from '../../core/device/link/index.ts';
@@ -5,15 +7,20 @@ import type { DeviceTls } from '../../core/device/tls/index.ts';
 import { Updater } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { checkJsonVersion } from '../../core/files/index.ts';
+import { hostOf, portOf } from '../../core/net/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, systemClock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
-import { effectiveState, isRelease, launchRelease } from './launch.ts';
+import { effectiveState, followLauncher, isRelease, launchRelease } from './launch.ts';
 import { ReleaseFolder } from './release-folder.ts';
 
 export { startAgain } from './launch.ts';
 
-type UpdatesConfig = Pick<ShimConfig, 'updates' | 'dataDir' | 'device'>;
+type UpdatesConfig = Pick<ShimConfig, 'updates' | 'dataDir' | 'device' | 'brokers'>;
+
+/** Hang detection. The upper limit leaves time to stop the release within the service's start timeout of 90 s. */
+const SILENT_MS = { min: 10_000, max: 70_000 };
+const PROBE_TIMEOUT_MS = 3_000;
 
 export interface ShimUpdatesDeps {
   account: DeviceLogin;
@@ -38,6 +45,7 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
     program: updates.program,
     trustedKeys: () => deps.account.releaseKeys,
     gate: updates,
+    hasBroker: () => Promise.any(config.brokers.map(probe)).catch(() => false),
     restart,
     device,
     store: {
@@ -52,17 +60,27 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
 /** Starts the selected release. Resolves with its exit code, or undefined if this program should keep running. */
 export async function launch(config: UpdatesConfig, args: readonly string[], log: Logger): Promise<number | undefined> {
   const { updates } = config;
+  if (isRelease()) followLauncher();
   if (updates === undefined || isRelease()) return undefined;
   // Checks only this file: the release, which may be newer, checks the rest of the data folder.
   await checkJsonVersion(join(config.dataDir, 'releases', 'state.json'));
   return launchRelease({
     folder: folderOf(config, log),
+    bufferDirectory: join(config.dataDir, 'readings'),
     args,
     clock: systemClock,
     // Stops a release that is still on trial after twice its deadline, in case it fails to roll itself back.
     trialMsMax: 2 * updates.withinMs,
+    silentMsMax: Math.min(SILENT_MS.max, Math.max(SILENT_MS.min, 2 * updates.withinMs)),
     onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'release management failed'),
   });
+}
+
+/** Rejects unless the broker accepts a TCP connection. */
+async function probe(broker: string): Promise<true> {
+  const socket = connect(Number(portOf(broker)), hostOf(broker));
+  await once(socket, 'connect', { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).finally(() => socket.destroy());
+  return true;
 }
 
 function folderOf({ dataDir }: UpdatesConfig, log: Logger): ReleaseFolder {

@@ -1,29 +1,35 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { stepUpdate, type UpdateState } from '../../core/device/updates/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../../core/time/index.ts';
-import type { ReleaseFolder } from './release-folder.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { afterFailure, recordFor, rolledBack, stepUpdate, type UpdateState } from '../../core/device/updates/index.ts';
+import { codeOf, LatticeError } from '../../core/errors/index.ts';
+import { lockDirectory, machineBoot } from '../../core/files/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import type { Launched, ReleaseFolder } from './release-folder.ts';
+import { endOrphan, POLL_MS, ReleaseProcess } from './release-process.ts';
 
 /*
- * The program installed at flash time always starts first, and launches the selected OTA release. A confirmed release replaces
- * the process. A release on trial runs as a supervised child, in case it cannot roll itself back.
+ * The program installed at flash time always starts first. It runs the selected OTA release as a supervised child, and rolls back
+ * one that keeps exiting or hanging. To save memory, a confirmed release replaces the launcher instead, but only under systemd's
+ * watchdog and once per boot: if it fails, systemd starts the launcher again, which then supervises it.
  */
 
 /** Set in the environment of a launched release. */
 const RELEASE_VARIABLE = 'LATTICE_RELEASE';
 /** The launcher's arguments as JSON, so that a release that replaced it can start it again. */
 const LAUNCHER_VARIABLE = 'LATTICE_LAUNCHER';
-const POLL_MS = 500;
-/** The pause between two starts of a release on trial. */
-const PAUSE_MS = 1_000;
-/** Grace period between SIGTERM and SIGKILL. */
-const END_TIMEOUT_MS = 10_000;
+/** A release that runs this long can take an update, so its earlier failures are forgotten. */
+const STABLE_MS = 600_000;
+/** systemd's watchdog sends SIGABRT. */
+const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGABRT'] as const;
 
 export interface LaunchOptions {
   folder: ReleaseFolder;
+  /** The folder that a running shim locks. */
+  bufferDirectory: string;
   args: readonly string[];
   /** Hard limit on a trial, after which the release is stopped. */
   trialMsMax: number;
+  /** How long a release may take to start, or go without a heartbeat. */
+  silentMsMax: number;
   clock: Clock;
   onFault: (error: unknown) => void;
 }
@@ -34,35 +40,64 @@ export function isRelease(): boolean {
 
 /**
  * Corrects the state after a rollback that a full disk kept from being saved. Otherwise this program's health would count for the
- * failed trial release.
+ * failed release.
  */
 export function effectiveState(state: UpdateState): UpdateState {
-  if (state.trial === undefined || state.runs === process.env[RELEASE_VARIABLE]) return state;
-  return stepUpdate(state, {
-    type: 'unwell',
-    reason: 'The release was unhealthy, and the failure could not be saved to disk.',
-  }).state;
+  if (state.runs === undefined || state.runs === process.env[RELEASE_VARIABLE]) return state;
+  return effectiveState(rolledBack(state, 'The release was unhealthy, and the failure could not be saved to disk.'));
 }
 
 /**
  * Starts the selected release. Resolves with undefined if that is the factory program, or with a supervised release's exit code
- * after a stop signal.
+ * after a stop signal. Rejects with DATA_LOCKED if another shim uses the folder.
  */
 export async function launchRelease(options: LaunchOptions): Promise<number | undefined> {
-  const { folder, args } = options;
-  for (;;) {
-    const state = await started(options);
-    const program = await folder.programOf(state);
-    if (program === undefined) return undefined;
-    const argv = [...process.execArgv, program, ...args];
-    const env = { ...process.env, [RELEASE_VARIABLE]: String(state.runs) };
-    if (state.trial === undefined) {
-      const launcher = JSON.stringify([...process.execArgv, ...process.argv.slice(1)]);
-      process.execve?.(process.execPath, [process.execPath, ...argv], { ...env, [LAUNCHER_VARIABLE]: launcher });
+  const { folder, args, clock, onFault } = options;
+  const unlock = await lock(folder.directory);
+  const stop = new AbortController();
+  const onSignal = (signal: string): void => stop.abort(signal);
+  try {
+    let record = await folder.loadLaunched();
+    await endOrphan(record?.child, clock);
+    // A buffer that another process has locked must not count as the release's failure.
+    await (await lock(options.bufferDirectory))();
+    for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
+    for (;;) {
+      const state = await started(options);
+      const program = await folder.programOf(state);
+      if (stop.signal.aborted) return 0;
+      if (program === undefined) return undefined;
+      const argv = [...process.execArgv, program, ...args];
+      const env: NodeJS.ProcessEnv = { ...process.env, [RELEASE_VARIABLE]: String(state.runs) };
+      record = { ...recordFor(state, record), replaced: record?.replaced };
+      const replaced = `${await machineBoot()} ${record.version}`;
+      const mayReplace = 'WATCHDOG_USEC' in env && state.trial === undefined && record.replaced !== replaced;
+      if (mayReplace && (await folder.saveLaunched({ ...record, failures: 0, replaced }).then(() => true, onFault))) {
+        await unlock();
+        const launcher = JSON.stringify([...process.execArgv, ...process.argv.slice(1)]);
+        process.execve?.(process.execPath, [process.execPath, ...argv], { ...env, [LAUNCHER_VARIABLE]: launcher });
+      }
+      const exitCode = await supervise(options, { state, record, argv, env }, stop.signal);
+      if (stop.signal.aborted) return exitCode;
     }
-    const exitCode = await supervise(options, argv, env);
-    if (exitCode !== undefined) return exitCode;
+  } finally {
+    await unlock();
+    for (const signal of STOP_SIGNALS) process.off(signal, onSignal);
   }
+}
+
+/** Resolves with the unlock function. A missing folder or a full disk must not stop the device from starting. */
+function lock(directory: string): Promise<() => unknown> {
+  return lockDirectory(directory).catch((error) =>
+    codeOf(error) === 'DATA_LOCKED' ? Promise.reject(error) : () => {},
+  );
+}
+
+/** Stops this release when its supervising launcher is killed, if that is of 0.3.0 and so has no IPC channel. */
+export function followLauncher(): void {
+  if (LAUNCHER_VARIABLE in process.env || process.send !== undefined) return;
+  const { ppid } = process;
+  setInterval(() => process.ppid !== ppid && process.kill(process.pid), POLL_MS).unref();
 }
 
 /** Re-executes the program installed at flash time. Does nothing in a supervised release, whose parent does the restart. */
@@ -86,48 +121,38 @@ async function started({ folder, onFault }: LaunchOptions): Promise<UpdateState>
   return state;
 }
 
-/** Runs a trial release. Resolves with its exit code after a stop signal, or undefined to select a release again. */
+/** Runs a release once, and counts a failure in `record`. Resolves with its exit code. */
 async function supervise(
-  { folder, trialMsMax, clock, onFault }: LaunchOptions,
-  argv: string[],
-  env: NodeJS.ProcessEnv,
-): Promise<number | undefined> {
-  const child = spawn(process.execPath, argv, { stdio: 'inherit', env });
-  const startedMs = clock.monotonicMs();
-  const kill = { timer: undefined as Timer | undefined };
-  const end = (): void => {
-    child.kill('SIGTERM');
-    kill.timer ??= clock.setTimer(END_TIMEOUT_MS, () => child.kill('SIGKILL'));
-  };
-  let isStopRequested = false;
-  const passOn = (): void => {
-    isStopRequested = true;
-    end();
-  };
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, passOn);
-  let isLate = false;
-  const looking = repeat(clock, POLL_MS, async () => {
-    isLate = clock.monotonicMs() - startedMs > trialMsMax;
-    const isOnTrial = await folder.load().then(({ trial }) => trial !== undefined, onFault);
-    // Stops the child if its trial has timed out, or if it is confirmed and can restart without supervision.
-    if (isLate || isOnTrial === false) end();
+  { folder, trialMsMax, silentMsMax, clock, onFault }: LaunchOptions,
+  { state, record, argv, env }: { state: UpdateState; record: Launched; argv: string[]; env: NodeJS.ProcessEnv },
+  stop: AbortSignal,
+): Promise<number> {
+  const save = (change: Partial<Launched>) => folder.saveLaunched(Object.assign(record, change)).catch(onFault);
+  const load = (): Promise<UpdateState> => folder.load().catch(() => state);
+  // Durations are counted in polls, so that a stall of the whole machine is not taken for a hang.
+  let [ranMs, heardMs] = [0, 0];
+  const child = new ReleaseProcess(argv, env, () => {
+    heardMs = ranMs;
   });
-  try {
-    const [exitCode] = (await once(child, 'exit')) as [number | null];
-    if (isStopRequested) return exitCode ?? 1;
-    const state = await folder.load();
-    if (isLate && state.trial !== undefined) {
-      const reason = 'The release neither became healthy nor exited before the timeout.';
-      await folder.save(stepUpdate(state, { type: 'unwell', reason }).state);
-    }
-    // Avoids a tight crash loop.
-    if (state.trial !== undefined) await delay(clock, PAUSE_MS);
-  } catch (error) {
-    onFault(error);
-  } finally {
-    looking.cancel();
-    kill.timer?.cancel();
-    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.off(signal, passOn);
+  await save({ child: await child.identity() });
+  const isLate = (): boolean => state.trial !== undefined && ranMs > trialMsMax;
+  for (; child.how === undefined && !stop.aborted && !isLate() && ranMs - heardMs <= silentMsMax; ranMs += POLL_MS) {
+    // A release of 0.3.0 does not restart itself after its trial.
+    if (state.trial !== undefined && (await load()).trial === undefined) break;
+    if (state.trial === undefined && ranMs === STABLE_MS) await save({ failures: 0 });
+    await delay(clock, POLL_MS, stop);
   }
-  return undefined;
+  const how = child.how ?? 'stopped responding';
+  const isStopped = stop.aborted && stop.reason !== 'SIGABRT';
+  await child.stop(clock);
+  const now = await load();
+  // A release exits on purpose after it has selected another slot or advanced its trial.
+  if (isStopped || now.runs !== state.runs || !isDeepStrictEqual(now.trial, state.trial)) return child.exitCode;
+  const next = afterFailure(now, record, how);
+  if (isLate()) next.state = rolledBack(now, 'The release neither became healthy nor exited before the timeout.');
+  onFault(new LatticeError('UPDATE_UNHEALTHY', `Version ${record.version} ${how}.`));
+  await save(next.record);
+  if (next.state === now) await delay(clock, POLL_MS, stop);
+  else await folder.save(next.state).catch(onFault);
+  return child.exitCode;
 }

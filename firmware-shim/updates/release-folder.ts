@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { CHUNK_BYTES, chunkHash } from '../../core/device/artifacts/index.ts';
 import {
   NEW_DEVICE,
@@ -15,6 +16,7 @@ import { nodeSlotFs, type SlotFs } from './slot-fs.ts';
  * A device's release folder:
  *
  *   state.json           the selected slot; replaced atomically
+ *   launcher.json        the launcher's record of the selected release's runs
  *   current -> a         a link to that slot, for starting it by path
  *   a/program.mjs        a complete release
  *   a/chunks.json        its chunk hashes, to detect card corruption
@@ -25,6 +27,7 @@ const PROGRAM = 'program.mjs';
 const PART = 'program.part';
 const CHUNKS = 'chunks.json';
 const STATE = 'state.json';
+const LAUNCHER = 'launcher.json';
 const CURRENT = 'current';
 
 const slotSchema = z.enum(['a', 'b']);
@@ -44,6 +47,17 @@ const savedSchema = z.object({
     .optional(),
 });
 
+const launchedSchema = z.object({
+  version: z.int(),
+  attempt: z.int(),
+  failures: z.int(),
+  /** The machine's boot id and the version, when a release last replaced the launcher. */
+  replaced: z.string().optional(),
+  /** The supervised process. Its boot id and start time guard against a reused pid. */
+  child: z.object({ pid: z.int().min(2), boot: z.string(), start: z.number() }).optional(),
+});
+export type Launched = z.infer<typeof launchedSchema>;
+
 export interface ReleaseFolderOptions {
   directory: string;
   fs?: SlotFs;
@@ -53,14 +67,14 @@ export interface ReleaseFolderOptions {
 
 /** Stores releases so that a power cut at any moment leaves one that can start. */
 export class ReleaseFolder implements ReleaseStore {
-  readonly #directory: string;
+  readonly directory: string;
   readonly #fs: SlotFs;
   readonly #onDamaged: (reason: string) => void;
   /** A state that could not be saved, and the file's text at the time. It applies until the file changes. */
   #refused: { state: UpdateState; text: string | undefined } | undefined;
 
   constructor({ directory, fs = nodeSlotFs, onDamaged }: ReleaseFolderOptions) {
-    this.#directory = directory;
+    this.directory = directory;
     this.#fs = fs;
     this.#onDamaged = onDamaged;
   }
@@ -69,7 +83,7 @@ export class ReleaseFolder implements ReleaseStore {
   async programOf({ runs }: Pick<UpdateState, 'runs'>): Promise<string | undefined> {
     if (runs === undefined) return undefined;
     // Uses the slot's folder rather than the `current` link, which is stale if the state could not be saved.
-    const folder = join(this.#directory, runs);
+    const folder = join(this.directory, runs);
     const program = join(folder, PROGRAM);
     return (await this.#isWhole(program, await this.#chunksIn(folder))) ? program : undefined;
   }
@@ -90,7 +104,8 @@ export class ReleaseFolder implements ReleaseStore {
   /** Writes the state, then the link. After a power cut in between, the next start saves both again. */
   async save(state: UpdateState): Promise<void> {
     try {
-      await this.#save(state);
+      await this.#replace(STATE, state);
+      await this.#point(state.runs);
       this.#refused = undefined;
     } catch (error) {
       this.#refused = { state, text: await this.#text() };
@@ -98,20 +113,29 @@ export class ReleaseFolder implements ReleaseStore {
     }
   }
 
-  async #save(state: UpdateState): Promise<void> {
+  /** Undefined if the record is missing or damaged, which only restarts the count. */
+  async loadLaunched(): Promise<Launched | undefined> {
+    const bytes = await this.#fs.read(join(this.directory, LAUNCHER)).catch(() => undefined);
+    return launchedSchema.safeParse(bytes && tryParseJson(bytes)).data;
+  }
+
+  saveLaunched(launched: Launched): Promise<void> {
+    return this.#replace(LAUNCHER, launched);
+  }
+
+  async #replace(name: string, value: object): Promise<void> {
     const fs = this.#fs;
-    await fs.makeDirectory(this.#directory);
-    const path = join(this.#directory, STATE);
-    await fs.write(`${path}.new`, Buffer.from(`${JSON.stringify(state)}\n`));
+    await fs.makeDirectory(this.directory);
+    const path = join(this.directory, name);
+    await fs.write(`${path}.new`, Buffer.from(`${JSON.stringify(value)}\n`));
     await fs.sync(`${path}.new`);
     await fs.rename(`${path}.new`, path);
-    await fs.syncDirectory(this.#directory);
-    await this.#point(state.runs);
+    await fs.syncDirectory(this.directory);
   }
 
   async begin(slot: Slot, chunks: readonly string[]): Promise<SlotWriter> {
     const fs = this.#fs;
-    const folder = join(this.#directory, slot);
+    const folder = join(this.directory, slot);
     await fs.makeDirectory(folder);
     const [program, part] = [join(folder, PROGRAM), join(folder, PART)];
     // The slot's program may be this release (after a power cut) or share its start, so reuse the matching chunks.
@@ -138,7 +162,7 @@ export class ReleaseFolder implements ReleaseStore {
   }
 
   async #text(): Promise<string | undefined> {
-    return (await this.#fs.read(join(this.#directory, STATE)))?.toString('utf8');
+    return (await this.#fs.read(join(this.directory, STATE)))?.toString('utf8');
   }
 
   /** Undefined if the hashes are lost, or the release predates them. */
@@ -176,13 +200,13 @@ export class ReleaseFolder implements ReleaseStore {
 
   async #point(runs: Slot | undefined): Promise<void> {
     const fs = this.#fs;
-    const current = join(this.#directory, CURRENT);
+    const current = join(this.directory, CURRENT);
     if (runs === undefined) await fs.remove(current);
     else {
       await fs.remove(`${current}.new`);
       await fs.link(runs, `${current}.new`);
       await fs.rename(`${current}.new`, current);
     }
-    await fs.syncDirectory(this.#directory);
+    await fs.syncDirectory(this.directory);
   }
 }

@@ -1,10 +1,11 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { VERSION } from '../../core/version.ts';
+import { checkOut } from '../compatibility/check-out.ts';
 import { RELEASES } from '../compatibility/releases.ts';
 import { command, connectTo } from '../compatibility/scenario.ts';
 import { prepareNode, publishAs } from '../compatibility/serve-scenario.ts';
@@ -16,26 +17,13 @@ import { WebhookReceiver } from '../support/webhook.ts';
 
 const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
 
-/** Unpacks the release from this repository's history. It shares the installed packages if it needs the same versions. */
-function checkOut(folder: string): string {
-  execFileSync('sh', ['-c', `git archive ${COMMIT} | tar -x --exclude=test -C "$0"`, folder], { cwd: ROOT });
-  const manifest = (root: string) => JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  // A checkout runs from source, so it also needs the packages that a build would bundle.
-  const packagesOf = (root: string) => ({ ...manifest(root).dependencies, ...manifest(root).devDependencies });
-  const installed = packagesOf(ROOT);
-  if (Object.entries(packagesOf(folder)).every(([name, version]) => installed[name] === version)) {
-    symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-  } else execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: folder });
-  return join(folder, 'lattice.ts');
-}
-
 it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`, { timeout: 400_000 }, async ({
   skip,
 }) => {
   const hasCommit = spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).status === 0;
   skip(!hasCommit, `needs the git history of ${RELEASE}`);
   const folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));
-  const released = checkOut(folder);
+  const released = checkOut(COMMIT, folder);
   const nodes: TestMesh[] = [];
   const webhook = await WebhookReceiver.start();
   onTestFinished(async () => {

@@ -1,3 +1,5 @@
+import type { UpdateEvent } from './machine.ts';
+
 export interface GateLimits {
   /** How long a new release must stay connected, with readings acknowledged, to count as healthy. */
   stayMs: number;
@@ -7,8 +9,6 @@ export interface GateLimits {
 
 export const GATE_LIMITS: GateLimits = { stayMs: 30_000, withinMs: 600_000 };
 
-export type Verdict = { verdict: 'well' } | { verdict: 'waiting' } | { verdict: 'unwell'; reason: string };
-
 /** Decides whether a release on trial is healthy. Times are monotonic. */
 export class HealthGate {
   readonly #limits: GateLimits;
@@ -16,6 +16,8 @@ export class HealthGate {
   /** The current connection's start time, and the count of acknowledged readings then. */
   #up: { sinceMs: number; acknowledged: number } | undefined;
   #wasUp = false;
+  /** Set if no broker was reachable at some time, which excuses a missed deadline. */
+  sawOutage = false;
 
   constructor(limits: GateLimits, startedMs: number) {
     this.#limits = limits;
@@ -32,14 +34,20 @@ export class HealthGate {
     this.#up = undefined;
   }
 
-  look(nowMs: number, acknowledged: number): Verdict {
+  get isUp(): boolean {
+    return this.#up !== undefined;
+  }
+
+  /** The verdict, once there is one. */
+  look(nowMs: number, acknowledged: number): UpdateEvent | undefined {
     const { stayMs, withinMs } = this.#limits;
     const hasStayed = this.#up !== undefined && nowMs - this.#up.sinceMs >= stayMs;
-    if (hasStayed && acknowledged > (this.#up?.acknowledged ?? 0)) return { verdict: 'well' };
-    if (nowMs - this.#startedMs < withinMs) return { verdict: 'waiting' };
+    if (hasStayed && acknowledged > (this.#up?.acknowledged ?? 0)) return { type: 'well' };
+    if (nowMs - this.#startedMs < withinMs) return undefined;
+    if (this.sawOutage) return { type: 'postponed' };
     const within = `within ${Math.round(withinMs / 1_000)} s`;
-    if (!this.#wasUp) return { verdict: 'unwell', reason: `The release did not connect ${within}.` };
+    if (!this.#wasUp) return { type: 'unwell', reason: `The release did not connect ${within}.` };
     const reason = hasStayed ? 'No reading was acknowledged' : 'The release did not stay connected';
-    return { verdict: 'unwell', reason: `${reason} ${within}.` };
+    return { type: 'unwell', reason: `${reason} ${within}.` };
   }
 }

@@ -2,15 +2,16 @@ export { type FetchReleaseOptions, fetchRelease } from './fetch-release.ts';
 export { GATE_LIMITS, type GateLimits, HealthGate } from './health-gate.ts';
 export {
   NEW_DEVICE,
+  rolledBack,
   runningVersion,
   type Slot,
-  STARTS_MAX,
   stepUpdate,
   type UpdateEffect,
   type UpdateEvent,
   type UpdateState,
   type Wanted,
 } from './machine.ts';
+export { afterFailure, type RunRecord, recordFor } from './run-record.ts';
 export type { ReleaseStore, SlotWriter } from './store.ts';
 export { Updater, type UpdaterOptions } from './updater.ts';
 export {

@@ -3,8 +3,11 @@
  * effects run, so after a power cut the device can resume, and the running slot always holds a complete release.
  *
  *   desired -> fetch into the other slot -> fetched: that slot runs, on trial -> restart
- *                                                    healthy: the trial ends
- *                                                    unhealthy, or too many starts: roll back, restart
+ *                                                    healthy: restart; healthy again: the trial ends, restart
+ *                                                    unhealthy: roll back, restart
+ *
+ * The launcher also rolls back a release that keeps failing, on trial or not (run-record.ts). Launchers and releases of 0.3.0 share
+ * this state, and drop any field that they do not know.
  */
 
 export type Slot = 'a' | 'b';
@@ -25,7 +28,7 @@ export interface UpdateState {
   trial: { starts: number; attempt: number; before: Slot | undefined } | undefined;
   /** The highest version that proved healthy; lower ones are refused. */
   provenVersion: number;
-  /** The last version that was refused or rolled back. */
+  /** The last version that was refused or rolled back. During a trial it may hold RESTARTED instead. */
   failed: (Wanted & { isReturned: boolean; code: string; reason: string }) | undefined;
 }
 
@@ -46,7 +49,9 @@ export type UpdateEvent =
   /** A permanent failure; retrying would not help. */
   | { type: 'refused'; wanted: Wanted; code: string; reason: string }
   | { type: 'well' }
-  | { type: 'unwell'; reason: string };
+  | { type: 'unwell'; reason: string }
+  /** The trial cannot be judged, for lack of a broker. The release is tried again later. */
+  | { type: 'postponed' };
 
 export type UpdateEffect = { type: 'fetch'; slot: Slot; wanted: Wanted } | { type: 'restart' };
 
@@ -55,8 +60,14 @@ export interface UpdateStep {
   effects: UpdateEffect[];
 }
 
-/** How often a release on trial may start before it is rolled back. */
-export const STARTS_MAX = 3;
+/** A trial is postponed after this many starts, in case the release itself resets the machine. */
+const STARTS_MAX = 10;
+/** Marks the second half of a trial. */
+const RESTARTED = {
+  isReturned: false,
+  code: 'UPDATE_WAITS',
+  reason: 'The release must also be healthy after a restart.',
+};
 
 /** 0 for the factory release. */
 export function runningVersion({ runs, slots }: Pick<UpdateState, 'runs' | 'slots'>): number {
@@ -68,7 +79,7 @@ export function stepUpdate(state: UpdateState, event: UpdateEvent): UpdateStep {
     case 'started':
       return onStarted(state);
     case 'lost':
-      return { state: withoutLost(state), effects: [] };
+      return { state: rolledBack(state, 'The release is incomplete or corrupt on disk.'), effects: [] };
     case 'desired':
       return onDesired(state, event.wanted);
     case 'fetched':
@@ -77,42 +88,29 @@ export function stepUpdate(state: UpdateState, event: UpdateEvent): UpdateStep {
       const { wanted, code, reason } = event;
       return { state: { ...state, failed: { ...wanted, isReturned: false, code, reason } }, effects: [] };
     }
-    case 'well': {
-      if (state.trial === undefined) return { state, effects: [] };
-      const provenVersion = Math.max(state.provenVersion, runningVersion(state));
-      return { state: { ...state, trial: undefined, failed: undefined, provenVersion }, effects: [] };
-    }
+    case 'well':
     case 'unwell':
-      return state.trial === undefined
-        ? { state, effects: [] }
-        : { state: rolledBack(state, event.reason), effects: [{ type: 'restart' }] };
+    case 'postponed': {
+      if (state.trial === undefined) return { state, effects: [] };
+      const reason = event.type === 'unwell' ? event.reason : undefined;
+      const next = event.type === 'well' ? passed(state, state.trial) : rolledBack(state, reason);
+      return { state: next, effects: [{ type: 'restart' }] };
+    }
   }
 }
 
 function onStarted(state: UpdateState): UpdateStep {
   const { trial } = state;
   if (trial === undefined) return { state, effects: [] };
-  if (trial.starts >= STARTS_MAX) {
-    const reason = `The release was started ${STARTS_MAX} times and never became healthy.`;
-    return { state: rolledBack(state, reason), effects: [] };
-  }
+  if (trial.starts >= STARTS_MAX) return { state: rolledBack(state, undefined), effects: [] };
   return { state: { ...state, trial: { ...trial, starts: trial.starts + 1 } }, effects: [] };
 }
 
-/** Falls back to the other slot, or else the factory release. */
-function withoutLost(state: UpdateState): UpdateState {
-  const { runs, slots } = state;
-  if (runs === undefined) return state;
-  const other = otherSlot(runs);
-  const { [runs]: lost = 0, [other]: spare } = slots;
-  const reason = 'The release is incomplete or corrupt on disk.';
-  return {
-    ...state,
-    runs: spare === undefined ? undefined : other,
-    slots: spare === undefined ? {} : { [other]: spare },
-    trial: undefined,
-    failed: { version: lost, attempt: state.trial?.attempt ?? 0, isReturned: true, code: 'UPDATE_UNHEALTHY', reason },
-  };
+function passed(state: UpdateState, trial: NonNullable<UpdateState['trial']>): UpdateState {
+  const version = runningVersion(state);
+  return state.failed?.code === RESTARTED.code
+    ? { ...state, trial: undefined, failed: undefined, provenVersion: Math.max(state.provenVersion, version) }
+    : { ...state, trial: { ...trial, starts: 0 }, failed: { version, attempt: trial.attempt, ...RESTARTED } };
 }
 
 function onDesired(state: UpdateState, wanted: Wanted): UpdateStep {
@@ -146,18 +144,23 @@ function onFetched(state: UpdateState, { version, attempt }: Wanted): UpdateStep
   };
 }
 
-function rolledBack(state: UpdateState, reason: string): UpdateState {
-  const { trial } = state;
+/** Falls back to the other slot, or else the factory release. Without a reason, no failure is recorded. */
+export function rolledBack(
+  state: UpdateState,
+  reason: string | undefined,
+  attempt = state.trial?.attempt ?? 0,
+): UpdateState {
+  const { runs, trial, failed } = state;
+  if (runs === undefined) return state;
   // Forget the failed release, so that it is never used as a fallback.
-  const { [state.runs as Slot]: version = 0, ...slots } = state.slots;
-  const attempt = trial?.attempt ?? 0;
-  return {
-    ...state,
-    runs: trial?.before,
-    slots,
-    trial: undefined,
-    failed: { version, attempt, isReturned: true, code: 'UPDATE_UNHEALTHY', reason },
-  };
+  const { [runs]: version = 0, ...slots } = state.slots;
+  const back = { ...state, runs: otherSlot(runs) in slots ? otherSlot(runs) : undefined, slots, trial: undefined };
+  if (reason === undefined) return { ...back, failed: undefined };
+  // Keep the failure of a newer release, which the shadow may still request.
+  if (trial === undefined && failed?.isReturned && failed.version > version) {
+    return { ...back, failed: { ...failed, reason: `${failed.reason} Version ${version} failed too: ${reason}` } };
+  }
+  return { ...back, failed: { version, attempt, isReturned: true, code: 'UPDATE_UNHEALTHY', reason } };
 }
 
 function otherSlot(slot: Slot | undefined): Slot {

@@ -39,6 +39,8 @@ export interface UpdaterOptions {
   gate?: Partial<GateLimits>;
   /** The readings that brokers have acknowledged since startup. */
   acknowledged: () => number;
+  /** Whether any broker is reachable, tested without the device's MQTT client. Never rejects. */
+  hasBroker?: () => Promise<boolean>;
   /** Exits the process, so that it restarts from the slot that the release store selects. */
   restart: () => void;
   /** Called when the reported state changes. */
@@ -50,6 +52,7 @@ export interface UpdaterOptions {
 }
 
 const HEALTH_POLL_MS = 250;
+const PROBES_PER_TRIAL = 20;
 const SAVE_RETRY_MS = 5_000;
 const RETRY = { firstMs: 1_000, lastMs: 300_000 };
 /** Download attempts for a release that is damaged on every gateway. */
@@ -72,6 +75,7 @@ export class Updater {
   #fetching: Download | undefined;
   /** Settles when the last download ends, even an aborted one, so that two downloads never write to one slot. */
   #fetched: Promise<void> = Promise.resolve();
+  /** Set if this process began on trial. */
   #gate: HealthGate | undefined;
   #timer: Timer | undefined;
   /** Serialises state transitions. */
@@ -91,21 +95,24 @@ export class Updater {
   }
 
   start(): void {
-    const { clock, gate, acknowledged } = this.#options;
-    if (this.#state.trial === undefined) return;
-    const watching = new HealthGate({ ...GATE_LIMITS, ...gate }, clock.monotonicMs());
+    const { clock, gate, acknowledged, hasBroker } = this.#options;
+    const onTrial = this.#state;
+    if (onTrial.trial === undefined) return;
+    const limits = { ...GATE_LIMITS, ...gate };
+    let probedMs = clock.monotonicMs();
+    const watching = new HealthGate(limits, probedMs);
     this.#gate = watching;
     this.#timer = repeat(clock, HEALTH_POLL_MS, async () => {
-      const health = watching.look(clock.monotonicMs(), acknowledged());
-      if (health.verdict === 'waiting') return;
-      await this.#deliver(health.verdict === 'well' ? { type: 'well' } : { type: 'unwell', reason: health.reason });
-      if (this.#state.trial === undefined) {
-        this.#timer?.cancel();
-        this.#gate = undefined;
-      } else {
-        // Saving the verdict failed; retry later.
-        await delay(clock, SAVE_RETRY_MS, this.#stopped.signal);
+      if (!watching.isUp && clock.monotonicMs() - probedMs >= limits.withinMs / PROBES_PER_TRIAL) {
+        probedMs = clock.monotonicMs();
+        watching.sawOutage ||= (await hasBroker?.()) === false;
       }
+      const verdict = watching.look(clock.monotonicMs(), acknowledged());
+      if (verdict === undefined || this.#stopped.signal.aborted) return;
+      await this.#deliver(verdict);
+      // The state is unchanged if saving the verdict failed.
+      if (this.#state === onTrial) await delay(clock, SAVE_RETRY_MS, this.#stopped.signal);
+      else this.#timer?.cancel();
     });
   }
 
@@ -149,19 +156,19 @@ export class Updater {
   reported(): ShadowState {
     const report = this.#report();
     // Reports are merged, so stale fields must be cleared with null.
-    const gone = { attempt: null, code: null, reason: null };
+    const gone = { attempt: null, code: null, reason: null, restarted: null };
     const update = report === undefined ? null : { ...gone, name: this.#options.program, ...report };
     return { ...this.#reportedRelease(), [UPDATE_SETTING]: update };
   }
 
   #reportedRelease(): ShadowState {
-    // Report nothing until a desired release has arrived, so that the shadow keeps its previous value.
-    if (this.#desired === undefined) return {};
-    const { raw, wanted } = this.#desired;
     const running = runningVersion(this.#state);
+    const actual = { [RELEASE_SETTING]: running === 0 ? null : [`${this.#options.program}@${running}`] };
+    // Until a desired release has arrived, the shadow keeps its previous value, unless a rollback has outdated that.
+    if (this.#desired === undefined) return this.#state.failed?.isReturned ? actual : {};
+    const { raw, wanted } = this.#desired;
     const isInSync = wanted === undefined || (this.#state.trial === undefined && wanted.version === running);
-    if (isInSync) return { [RELEASE_SETTING]: raw };
-    return { [RELEASE_SETTING]: running === 0 ? null : [`${this.#options.program}@${running}`] };
+    return isInSync ? { [RELEASE_SETTING]: raw } : actual;
   }
 
   #report(): UpdateReport | undefined {
@@ -176,7 +183,8 @@ export class Updater {
       const { isReturned, ...why } = failed;
       return { ...why, state: isReturned ? 'returned' : 'refused' };
     }
-    return version === 0 ? undefined : { version, state: 'done' };
+    const restarted = { version, stayMs: this.#options.gate?.stayMs ?? GATE_LIMITS.stayMs };
+    return version === 0 ? undefined : { version, state: 'done', ...(this.#gate === undefined && { restarted }) };
   }
 
   /** Never rejects. */
@@ -195,10 +203,9 @@ export class Updater {
     }
     for (const effect of effects) this.#perform(effect);
     if (hasChanged) onChange();
-    // After an update succeeds or is refused, check the desired release again, because it may have changed meanwhile.
-    const isSettled = event.type === 'well' || event.type === 'refused';
+    // After an update is refused, check the desired release again, because it may have changed meanwhile.
     const wanted = this.#desired?.wanted;
-    if (isSettled && wanted !== undefined) void this.#deliver({ type: 'desired', wanted });
+    if (event.type === 'refused' && wanted !== undefined) void this.#deliver({ type: 'desired', wanted });
   }
 
   #perform(effect: UpdateEffect): void {

@@ -34,7 +34,9 @@ it('rolls back a release that exits at once, even on a full disk', async () => {
   const launched = launchRelease({
     folder: new ReleaseFolder({ directory, fs: { ...nodeSlotFs, write }, onDamaged: expect.fail }),
     args: [],
+    bufferDirectory: join(dataDir, 'readings'),
     trialMsMax: 8_000,
+    silentMsMax: 8_000,
     clock: systemClock,
     onFault: () => {},
   });

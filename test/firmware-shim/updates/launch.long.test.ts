@@ -1,18 +1,18 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, expect, it } from 'vitest';
-import { stringify } from 'yaml';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { chunkHash } from '../../../core/device/artifacts/index.ts';
 import { runningVersion, stepUpdate, type UpdateEvent } from '../../../core/device/updates/index.ts';
-import { bundleShim } from '../../../firmware-shim/flash/shim-bundle.ts';
+import { startOf } from '../../../core/files/index.ts';
 import { ReleaseFolder } from '../../../firmware-shim/updates/release-folder.ts';
-import { cleanup, SITE, SITE_KEY } from '../../broker/support/harness.ts';
-import { UpdatingSite } from '../../gateway/devices/rollouts/updating-site.ts';
 import { eventually } from '../../support/eventually.ts';
-import { ENTRY, run } from '../../support/mesh.ts';
+import { run } from '../../support/mesh.ts';
+
+const BLOCK = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);';
 
 let directory: string;
 let folder: ReleaseFolder;
@@ -32,18 +32,24 @@ async function install(version: number, program: string): Promise<void> {
   await writer.finish();
   await take({ type: 'fetched', wanted });
 }
-const launch = () => run(process.execPath, [fileURLToPath(new URL('launch-entry.ts', import.meta.url)), directory]);
+async function confirm(): Promise<void> {
+  await take({ type: 'well' });
+  await take({ type: 'well' });
+}
+const LAUNCHER = fileURLToPath(new URL('launch-entry.ts', import.meta.url));
+/** By default, as under systemd's watchdog. */
+const launch = (variable = 'WATCHDOG_USEC=1') => run('env', [variable, process.execPath, LAUNCHER, directory]);
 
 it('starts the factory version, and then the confirmed release in its place', async () => {
   expect(await launch()).toMatchObject({ code: 0, stdout: 'as it came\n' });
   await install(1, 'console.log("one", process.env.LATTICE_RELEASE, process.argv[2]); process.exit(7);');
-  await take({ type: 'well' });
+  await confirm();
   expect(await launch()).toMatchObject({ code: 7, stdout: `one a ${directory}\n` });
 });
 
 it('kills a trial release that hangs silently, and rolls back', async () => {
   await install(1, 'console.log("one"); process.exit(0);');
-  await take({ type: 'well' });
+  await confirm();
   await install(2, 'process.on("SIGTERM", () => process.exit(0)); setInterval(() => {}, 1e6);');
   expect(await launch()).toMatchObject({ code: 0, stdout: 'one\n' });
   const state = await folder.load();
@@ -57,7 +63,7 @@ it('kills a trial release that hangs silently, and rolls back', async () => {
 it('falls back to the previous release when the program is missing', async () => {
   for (const version of [1, 2]) {
     await install(version, `console.log(${version}); process.exit(0);`);
-    await take({ type: 'well' });
+    await confirm();
   }
   await rm(join(directory, 'b', 'program.mjs'));
   expect(await launch()).toMatchObject({ stdout: '1\n' });
@@ -68,7 +74,7 @@ it('falls back to the previous release when the program is missing', async () =>
 it('falls back to the previous release when the card has lost bytes of the program', async () => {
   for (const version of [1, 2]) {
     await install(version, `console.log(${version}); process.exit(0);`);
-    await take({ type: 'well' });
+    await confirm();
   }
   await writeFile(join(directory, 'b', 'program.mjs'), 'console.log(2); process.exit(0)\0');
   expect(await launch()).toMatchObject({ code: 0, stdout: '1\n' });
@@ -78,42 +84,50 @@ it('falls back to the previous release when the card has lost bytes of the progr
   });
   // Without its list of chunk hashes the release cannot be verified, so the launcher runs it anyway.
   await writeFile(join(directory, 'a', 'chunks.json'), '\0');
+  await writeFile(join(directory, 'launcher.json'), '\0');
   expect(await launch()).toMatchObject({ code: 0, stdout: '1\n' });
 });
 
-it('updates a real shim to a release of itself, and rolls back one that exits at once', async () => {
-  const site = await UpdatingSite.start(1);
-  const config = join(directory, 'shim.yaml');
-  const updates = { stayMs: 500, withinMs: 60_000 };
-  await writeFile(
-    config,
-    stringify({
-      device: 'kitchen',
-      site: SITE,
-      brokers: [site.broker],
-      siteKey: SITE_KEY,
-      dataDir: join(directory, 'shim'),
-      intervalMs: 500,
-      updates,
-      time: { mode: 'system' },
-    }),
-  );
-  const shim = spawn(process.execPath, [ENTRY, 'shim', '--config', config], { stdio: 'ignore', detached: true });
-  // Kill the process group, including the release that the shim started.
-  cleanup(() => process.kill(-(shim.pid as number), 'SIGKILL'));
-  await site.put(1, Buffer.from(await bundleShim()));
-  await site.put(2, Buffer.from('process.exit(3);'));
-  const devices = [`${SITE}/kitchen`];
-  expect(await site.ended((await site.begin({ version: 1, devices })).id)).toMatchObject({ phase: 'done' });
-  const own = new ReleaseFolder({ directory: join(directory, 'shim/releases'), onDamaged: () => {} });
-  const halted = await site.ended((await site.begin({ version: 2, devices })).id);
-  expect(halted).toMatchObject({ phase: 'halted' });
-  expect(halted.reason).toContain('The release was started 3 times and never became healthy.');
-  expect(runningVersion(await own.load())).toBe(1);
-  // The original launcher process is still running.
-  expect(shim.exitCode).toBeNull();
-  await eventually(async () => {
-    const shown = (await site.ask(`/devices/${SITE}/kitchen`)) as { availability: string };
-    expect(shown.availability).toBe('online');
-  });
-}, 180_000);
+it('falls back from confirmed releases that keep exiting, down to the factory version', async () => {
+  for (const version of [1, 2]) {
+    await install(version, `console.log(${version}); process.exit(${version});`);
+    await confirm();
+  }
+  expect((await launch()).stdout).toBe('2\n');
+  expect((await launch()).stdout).toBe('2\n2\n2\n1\n');
+  expect((await launch()).stdout).toBe('1\n1\n1\nas it came\n');
+  expect((await launch()).stdout).toBe('as it came\n');
+  const reason = expect.stringMatching(/code 2\. Version 1 failed too: .*code 1\.$/);
+  expect((await folder.load()).failed).toMatchObject({ version: 2, attempt: 1, reason });
+});
+
+it('falls back from a confirmed release that keeps hanging', async () => {
+  await install(1, `process.send({ type: 'ready' }); ${BLOCK}`);
+  await confirm();
+  expect((await launch('SILENT_MS=2000')).stdout).toBe('as it came\n');
+  expect((await folder.load()).failed?.reason).toContain('It stopped responding.');
+});
+
+it.each([
+  ['running', 'setInterval(() => {}, 1e6);'],
+  ['hung', BLOCK],
+])('leaves no %s orphan and counts no failure when the launcher is killed', async (kind, program) => {
+  await install(1, `console.log(process.pid); ${program}`);
+  await confirm();
+  const start = async () => {
+    const launcher = spawn(process.execPath, [LAUNCHER, directory]);
+    onTestFinished(() => void launcher.kill());
+    const pid = Number(String(await once(launcher.stdout, 'data')));
+    await eventually(async () => expect((await folder.loadLaunched())?.child?.pid).toBe(pid));
+    return { pid, end: (signal: NodeJS.Signals) => launcher.kill(signal) && once(launcher, 'exit') };
+  };
+  const first = await start();
+  await first.end('SIGKILL');
+  if (kind === 'running') await eventually(async () => expect(await startOf(first.pid)).toBeUndefined());
+  const second = await start();
+  expect(await startOf(first.pid)).toBeUndefined();
+  if (kind === 'running') expect((await launch()).stderr).toContain('DATA_LOCKED');
+  await second.end('SIGTERM');
+  expect(await startOf(second.pid)).toBeUndefined();
+  expect(await folder.loadLaunched()).toMatchObject({ failures: 0 });
+});

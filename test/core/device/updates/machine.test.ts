@@ -3,7 +3,6 @@ import { expect, it } from 'vitest';
 import {
   NEW_DEVICE,
   runningVersion,
-  STARTS_MAX,
   stepUpdate,
   type UpdateEvent,
   type UpdateState,
@@ -17,6 +16,8 @@ const updated = (state: UpdateState, version: number): UpdateState =>
     state,
     { type: 'desired', wanted: wanted(version) },
     { type: 'fetched', wanted: wanted(version) },
+    { type: 'started' },
+    { type: 'well' },
     { type: 'started' },
     { type: 'well' },
   );
@@ -42,13 +43,11 @@ it('rolls back an unhealthy release, reports why, and retries it only on request
   expect(stepUpdate(state, { type: 'desired', wanted: wanted(3, 2) }).effects).toHaveLength(1);
 });
 
-it('rolls back a release that exits repeatedly', () => {
-  let state = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
-  for (let start = 0; start < STARTS_MAX; start++) {
-    state = after(state, { type: 'started' });
-    expect(runningVersion(state)).toBe(3);
-  }
-  expect(runningVersion(after(state, { type: 'started' }))).toBe(2);
+it('postpones a trial during which the machine keeps resetting, without blaming the release', () => {
+  const trial = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
+  const state = after(trial, ...Array(10).fill({ type: 'started' }));
+  expect(runningVersion(state)).toBe(3);
+  expect(after(state, { type: 'started' })).toMatchObject({ runs: 'b', failed: undefined });
 });
 
 it('refuses a release older than one that has run', () => {

@@ -48,7 +48,7 @@ async function gateway(spoil: (chunk: Buffer, at: number) => Buffer = (chunk) =>
 }
 
 /** A device that restarts on request and is healthy when `isWell` returns true. */
-async function device(isWell: () => boolean = () => true) {
+async function device(isWell: () => boolean = () => true, hasBroker = () => true) {
   const store = new MemoryReleases();
   let updater: Updater;
   const start = async (): Promise<void> => {
@@ -64,13 +64,14 @@ async function device(isWell: () => boolean = () => true) {
       account: {},
       gate: { stayMs: 5, withinMs: 200 },
       acknowledged: () => (isWell() ? readings++ : 0),
+      hasBroker: async () => hasBroker(),
       restart: () => void start(),
       onChange: () => {},
       onFault: () => {},
     });
     updaters.push(updater);
     updater.start();
-    updater.linkUp();
+    if (hasBroker()) updater.linkUp();
   };
   await start();
   return {
@@ -128,6 +129,19 @@ it('rolls back when the new release is unhealthy, and reports why', async () => 
     expect(one.reported()['update']).toMatchObject({ version: 2, state: 'returned', code: 'UPDATE_UNHEALTHY', reason }),
   );
   expect(await one.version()).toBe(1);
+});
+
+it('tries a release again whose trial had no broker', async () => {
+  const from = await gateway();
+  from.put(1);
+  let hasBroker = false;
+  const one = await device(undefined, () => hasBroker);
+  one.desire(1, from.url);
+  await eventually(() => expect(updaters).toHaveLength(3));
+  expect(await one.store.load()).toMatchObject({ runs: undefined, failed: undefined });
+  hasBroker = true;
+  one.desire(1, from.url);
+  await eventually(() => expect(one.reported()['update']).toMatchObject({ version: 1, state: 'done' }));
 });
 
 it('ends the trial of a healthy release though saving that fails at first', async () => {
