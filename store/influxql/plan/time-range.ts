@@ -104,6 +104,8 @@ function evaluateBinary(expr: BinaryExpr, nowNs: bigint, timeZone: string | unde
       return left * right;
     case '/':
       return right === 0n ? 0n : left / right;
+    case '%':
+      return right === 0n ? 0n : left % right;
     default:
       throw new LatticeError('QUERY_SYNTAX', `invalid operation with time: ${expr.op}`);
   }
