@@ -25,6 +25,8 @@ export const MEASUREMENTS = {
   alert: 'alert',
   /** Devices' labels and locations, for Grafana. */
   label: 'device_label',
+  /** Each sensor's label, unit and quantity, for Grafana. */
+  sensors: 'lattice_sensors',
   /** Each counter's consumption by quarter hour, for Grafana. */
   consumption: 'lattice_consumption',
   /** For each counter and day, a checksum of the readings and settings that its consumption was computed from. */
@@ -37,7 +39,9 @@ export const MEASUREMENTS = {
 
 /** Whether a measurement is computed for each store from that store's readings, and so must not be copied between stores. */
 export const isDerived = (measurement: string): boolean =>
-  measurement === MEASUREMENTS.consumption || measurement === MEASUREMENTS.consumptionInput;
+  measurement === MEASUREMENTS.consumption ||
+  measurement === MEASUREMENTS.consumptionInput ||
+  measurement === MEASUREMENTS.sensors;
 
 export interface Point {
   measurement: string;

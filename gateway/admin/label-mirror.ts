@@ -7,7 +7,7 @@ export class LabelMirror {
   isLoaded = false;
   readonly #deps: () => FollowDeps | undefined;
   readonly #labels = new Map<string, DeviceLabel>();
-  readonly #listeners: ((device: string) => void)[] = [];
+  readonly #listeners: ((device: string, isMoved: boolean) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
 
@@ -21,6 +21,10 @@ export class LabelMirror {
 
   /** Calls the listener for each device whose location changes. */
   onMoved(listener: (device: string) => void): void {
+    this.#listeners.push((device, isMoved) => isMoved && listener(device));
+  }
+
+  onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
@@ -60,6 +64,6 @@ export class LabelMirror {
     const isMoved = label?.location !== this.locationOf(device);
     if (label === undefined) this.#labels.delete(device);
     else this.#labels.set(device, label);
-    if (isMoved) for (const listener of this.#listeners) listener(device);
+    for (const listener of this.#listeners) listener(device, isMoved);
   }
 }

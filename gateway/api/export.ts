@@ -67,7 +67,7 @@ async function* linesOf(request: ExportRequest, api: ExportApi): AsyncGenerator<
 type StoreAccess = Pick<ExportApi, 'site' | 'store' | 'clock'>;
 
 /** The caller closes the readers. */
-function openSource({ site, store, clock }: StoreAccess): {
+export function openSource({ site, store, clock }: StoreAccess): {
   source: Source;
   readers: ReturnType<typeof createReader>[];
 } {

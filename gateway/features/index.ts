@@ -10,12 +10,14 @@ import { inputs } from './inputs.ts';
 import { metrics } from './metrics.ts';
 import { polling } from './polling.ts';
 import { prometheus } from './prometheus.ts';
+import { sensorList } from './sensor-list.ts';
 import { updates } from './updates.ts';
 
 /** A gateway starts its features in this order, and stops them in reverse. */
 export const FEATURES: readonly Feature[] = [
   metrics,
   devices,
+  sensorList,
   inputs,
   updates,
   alerts,

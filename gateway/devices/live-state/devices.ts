@@ -66,6 +66,12 @@ export class SharedDevices {
     }
   }
 
+  /** The devices of all sites that have sent a reading, in no particular order. Unlike `entries`, it causes no write. */
+  *names(): Generator<{ site: string; device: string }> {
+    for (const doc of this.#state.docs(DEVICES))
+      if (seenMsOf(doc) !== undefined && !isProbe(nameOf(doc).device)) yield nameOf(doc);
+  }
+
   /** Each device's latest value of a metric, in no particular order. */
   *newest(metric: string): Generator<{ site: string; device: string; value: MetricValue; seenMs: number | undefined }> {
     this.#own.refresh();

@@ -1,0 +1,39 @@
+import { outputOf } from '../../core/store-client/index.ts';
+import { openSource } from '../api/index.ts';
+import { SensorListWriter } from '../sensor-list/index.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
+
+/** The leader stores each sensor's label, unit and quantity, for Grafana. */
+export const sensorList: Feature = { name: 'sensor-list', start };
+
+function start({ config, clock, log, cluster, devices, state, store, copies }: Site): Running | undefined {
+  if (outputOf(config.store).language === undefined) return undefined;
+  const { site } = config;
+  const { labels, entryIn } = devices;
+  const names = () => state.devices.names();
+  const outputs = [store, ...copies]
+    .map((store, at) => ({ store, descriptor: outputOf(config.copies[at - 1] ?? config.store) }))
+    .filter(({ descriptor }) => descriptor.language !== undefined);
+  let tenure: AbortController | undefined;
+  let writer: SensorListWriter | undefined;
+  labels.onChange(() => writer?.wake());
+  state.settings.onChange(() => writer?.wake());
+  const unsubscribe = cluster.agreement?.onLeadership((token) => {
+    tenure?.abort();
+    if (token === undefined) return;
+    tenure = new AbortController();
+    const { source, readers } = openSource({ site, store: config.store, clock });
+    for (const reader of readers) tenure.signal.addEventListener('abort', () => reader.close());
+    writer = new SensorListWriter({ site, names, entryIn, labels, source, outputs, clock, log });
+    void labels.load();
+    void writer.run(tenure.signal);
+  });
+  return {
+    onDevice: () => void writer?.wake(),
+    onHistoryEdited: (edited) => writer?.wake(edited),
+    stop() {
+      unsubscribe?.();
+      tenure?.abort();
+    },
+  };
+}

@@ -1,0 +1,1 @@
+export { SensorListWriter } from './writer.ts';

@@ -1,0 +1,64 @@
+import { pino } from 'pino';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Point } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
+import { VirtualClock } from '../../../core/time/index.ts';
+import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
+import { SensorListWriter } from '../../../gateway/sensor-list/index.ts';
+import { sensorsOf } from '../../../gateway/sensor-list/sensors.ts';
+
+const entryOf = (metrics: DeviceEntry['metrics']) => ({ metrics }) as DeviceEntry;
+
+test('writes each change as one series, after an outage too, and an unchanged list every six hours', async () => {
+  const clock = new VirtualClock(1_800_000_000_000);
+  const points: Point[] = [];
+  const stored = ['live'];
+  let isDown = true;
+  const write = async (batch: readonly Point[]) => {
+    if (isDown) throw new Error('down');
+    points.push(...batch);
+    return { rejected: [] };
+  };
+  const stopped = new AbortController();
+  onTestFinished(() => stopped.abort());
+  void new SensorListWriter({
+    site: 'home',
+    names: () => [{ site: 'home', device: 'live' }],
+    entryIn: (_, device) => (device === 'live' ? entryOf({ co2: clock.monotonicMs() }) : undefined),
+    labels: { isLoaded: true, labelOf: () => undefined },
+    source: {
+      devices: async () => stored,
+      fields: async () => new Map(['co2', 'co2~raw', 'seq'].map((name) => [name, true])),
+    },
+    outputs: [{ store: { write }, descriptor: outputOf({}) }],
+    clock,
+    log: pino({ level: 'silent' }),
+  }).run(stopped.signal);
+  const after = async (minutes: number) => {
+    for (let step = 0; step < 20; step++) {
+      clock.advance(minutes * 3_000);
+      await new Promise(setImmediate);
+    }
+    for (const { tags } of points) expect(tags).toEqual({ site: 'home' });
+    return points.splice(0).map(({ fields }) => fields['device'] ?? 'end');
+  };
+  expect(await after(2)).toEqual([]);
+  isDown = false;
+  expect(await after(2)).toEqual(['live', 'end']);
+  stored.push('imported');
+  expect(await after(2)).toEqual(['imported', 'live', 'end']);
+  expect(await after(350)).toEqual([]);
+  expect(await after(20)).toEqual(['imported', 'live', 'end']);
+});
+
+test.each([
+  ['battery', 80, 'battery'],
+  ['battery', 3.6, '-'],
+  ['temp_f', 70, 'temperature'],
+  ['target_temperature', 21, '-'],
+  ['power', true, '-'],
+  ['garage_door', true, 'door'],
+  ['door_count', 7, '-'],
+])('%s of %s goes into the column %s', (metric, value, quantity) => {
+  expect(sensorsOf('a', entryOf({ [metric]: value }))).toMatchObject([{ quantity }]);
+});
