@@ -14,7 +14,7 @@ import {
 } from '@grafana/grafana-foundation-sdk/dashboard';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DATA_SOURCES, selectedDataSource } from './data-source.ts';
-import type { Dialect, QueryVariable, Scope } from './dialects/dialect.ts';
+import type { Dialect, HiddenVariable, QueryVariable, Scope } from './dialects/dialect.ts';
 
 /** The uid prefix and title suffix per query language, so that both sets of dashboards can be installed in one Grafana. */
 const SETS = {
@@ -74,7 +74,7 @@ export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
   return dashboard;
 }
 
-function variablesOf(dialect: Dialect, { measurement, scope }: BoardSpec) {
+function variablesOf(dialect: Dialect, { measurement, scope, panels }: BoardSpec) {
   const { type, uid, name } = DATA_SOURCES[dialect.language];
   const choice = (value: string, text = value) => ({ selected: true, text, value });
   const variable = (name: string, { query, regex }: QueryVariable): QueryVariableBuilder =>
@@ -91,15 +91,25 @@ function variablesOf(dialect: Dialect, { measurement, scope }: BoardSpec) {
   const pickers = [
     new DatasourceVariableBuilder('datasource').label('Data source').type(type).current(choice(uid, name)),
     ...(databases === undefined ? [] : [variable('db', databases).label('Database').current(choice('lattice'))]),
-    ...scope.map((tag, index) => variable(tag, dialect.tagValues(measurement, tag, scope.slice(0, index)))),
+    variable('site', dialect.tagValues(measurement, 'site', [])),
   ];
   if (measurement !== MEASUREMENTS.reading) return pickers;
+  const hidden = ({ name, usual = '', ...query }: HiddenVariable) => {
+    const built = variable(name, query).current(choice(usual)).hide(VariableHide.HideVariable);
+    return { build: () => ({ ...built.includeAll(usual === '$__all').build(), skipUrlSync: true }) };
+  };
+  const { before, after } = dialect.readingVariables(scope);
+  const device = scope.filter((tag) => tag === 'device');
+  const labelled = '(?<value>.*?)~~(?<text>.*)';
+  // A metric's label belongs to one device, so the picker for all devices shows names.
+  const metrics = device.length > 0 ? dialect.listed('metric_choice', device, labelled) : dialect.listed('metric', []);
+  const held = { name: 'held', ...dialect.listed('held', [...device, 'metric']) };
+  const queries = JSON.stringify(panels.map((panel) => panel.build()));
   return [
     ...pickers,
-    ...dialect
-      .readingVariables(scope)
-      .map((each) => variable(each.name, each).current(choice(each.usual)).hide(VariableHide.HideVariable))
-      .map((hidden) => ({ build: () => ({ ...hidden.build(), skipUrlSync: true }) })),
-    variable('metric', dialect.numericMetrics(scope)).current(choice('temperature')),
+    ...before.map(hidden),
+    ...device.map((name) => variable(name, dialect.listed('device_choice', [], labelled))),
+    variable('metric', metrics).current(choice('temperature')),
+    ...[held, ...after].filter(({ name }) => new RegExp(`\\$\\{?${name}\\b`).test(queries)).map(hidden),
   ];
 }

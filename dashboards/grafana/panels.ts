@@ -1,9 +1,7 @@
 import type { Builder, Dataquery } from '@grafana/grafana-foundation-sdk/cog';
 import {
-  BarAlignment,
   BigValueColorMode,
   BigValueGraphMode,
-  GraphDrawStyle,
   LegendDisplayMode,
   LegendPlacement,
   ReduceDataOptionsBuilder,
@@ -15,7 +13,7 @@ import {
   VizLegendOptionsBuilder,
   VizTooltipOptionsBuilder,
 } from '@grafana/grafana-foundation-sdk/common';
-import { MappingType } from '@grafana/grafana-foundation-sdk/dashboard';
+import { MappingType, type ValueMap } from '@grafana/grafana-foundation-sdk/dashboard';
 import { PanelBuilder as StatPanel } from '@grafana/grafana-foundation-sdk/stat';
 import { PanelBuilder as StateTimelinePanel } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as TablePanel } from '@grafana/grafana-foundation-sdk/table';
@@ -24,10 +22,10 @@ import { refIdOf, type TableQuery, type Target } from './dialects/dialect.ts';
 import { metricOverrides } from './units.ts';
 
 /**
- * A line continues across empty intervals if the values on both sides are closer than this, and breaks otherwise. Readings five
- * minutes apart can fall into five-minute intervals that are ten minutes apart.
+ * A line continues across empty intervals if the values on both sides are closer than this, and breaks otherwise. Readings an hour
+ * apart can fall into hourly intervals that are two hours apart.
  */
-export const GAP_MS = { readings: 630_000, health: 30_000 } as const;
+export const GAP_MS = { readings: 9_000_000, health: 30_000 } as const;
 
 /** Limits response size and makes the interval independent of screen width: one hour for 30 days. */
 const POINTS_MAX = 500;
@@ -37,6 +35,7 @@ export interface PanelSpec {
   title: string;
   description?: string;
   targets: Target[];
+  transformations?: TableQuery['transformations'];
   /** Grafana's unit id. Default: a plain number, never abbreviated. */
   unit?: string;
   decimals?: number;
@@ -60,8 +59,9 @@ function described<T extends AnyPanel>(panel: T, spec: PanelSpec, height = CHART
     .maxDataPoints(POINTS_MAX)
     .targets(spec.targets.map(queryOf));
   if (spec.description !== undefined) panel.description(spec.description);
+  if (spec.transformations !== undefined) panel.transformations(spec.transformations);
   if (spec.decimals !== undefined) panel.decimals(spec.decimals);
-  if (spec.hasMetricUnits === true) panel.overrides(metricOverrides());
+  if (spec.hasMetricUnits === true) panel.overrides([...metricOverrides(), CONTACT]);
   return panel;
 }
 
@@ -94,6 +94,19 @@ export function chart(spec: ChartSpec): TimeSeriesPanel {
   return panel;
 }
 
+/** Marks each value, since the line also spans a short outage. */
+export function meanChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
+  const description =
+    "Each reading has the same weight in an interval's mean, whereas `lattice data export` weighs by time. The first and last intervals are approximate. A line spans up to 2.5 hours without readings.";
+  return chart({ ...spec, description, gapMs: GAP_MS.readings })
+    .showPoints(VisibilityMode.Always)
+    .pointSize(3)
+    .withOverride({
+      matcher: { id: 'byValue', options: { reducer: 'allIsNull' } },
+      properties: [{ id: 'custom.hideFrom', value: { legend: true, tooltip: true, viz: true } }],
+    });
+}
+
 export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
   const description = `${spec.description} The first and last intervals are incomplete.`;
   return chart({ ...spec, description, gapMs: GAP_MS.readings, min: 0 }).interval('1m');
@@ -102,26 +115,22 @@ export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPane
 const DAY_MS = 86_400_000;
 
 /** The limit of points is high enough for Grafana to keep an interval of one day over ten years. */
+export const DAYS_MAX = 5_000;
+
 export function dailyChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
   // A day can have 25 hours.
   return chart({ ...spec, gapMs: 1.5 * DAY_MS })
+    .showPoints(VisibilityMode.Always)
     .insertNulls(1.5 * DAY_MS)
     .interval('1d')
-    .maxDataPoints(5_000);
+    .maxDataPoints(DAYS_MAX);
 }
 
-export function dailyBars(spec: PanelSpec): TimeSeriesPanel {
-  return dailyChart({ ...spec, stacked: true, min: 0 })
-    .drawStyle(GraphDrawStyle.Bars)
-    .barAlignment(BarAlignment.After)
-    .fillOpacity(80);
-}
-
-export function stat(spec: PanelSpec): StatPanel {
+export function stat(spec: PanelSpec, fields = ''): StatPanel {
   return described(new StatPanel(), spec, STAT_HEIGHT)
     .colorMode(BigValueColorMode.None)
     .graphMode(BigValueGraphMode.None)
-    .reduceOptions(new ReduceDataOptionsBuilder().calcs(['lastNotNull']).fields('').values(false));
+    .reduceOptions(new ReduceDataOptionsBuilder().calcs(['lastNotNull']).fields(fields).values(false));
 }
 
 export interface StateSpec {
@@ -131,10 +140,30 @@ export interface StateSpec {
   colour: string;
 }
 
+function mappingsOf(states: readonly StateSpec[]): ValueMap[] {
+  const options = states.map(({ value, text, colour }, index) => [value, { text, color: colour, index }]);
+  return [{ type: MappingType.ValueToText, options: Object.fromEntries(options) }];
+}
+
+const twoStates = (...texts: [off: string, on: string]): StateSpec[] =>
+  texts.map((text, value) => ({ value, text, colour: value === 0 ? 'blue' : 'green' }));
+export const ON_OFF = [{ id: 'mappings', value: mappingsOf(twoStates('off', 'on')) }];
+const CONTACT = {
+  matcher: { id: 'byRegexp', options: '/^(?:.*: )?contact$/' },
+  properties: [{ id: 'mappings', value: mappingsOf(twoStates('Open', 'Closed')) }],
+};
+
+export function stateTimeline(spec: PanelSpec): StateTimelinePanel {
+  const description =
+    'The last value of each interval, so a brief change may not show. A state holds until the next reading, also from up to 30 days before the range.';
+  return timeline({ ...spec, description, states: twoStates('off', 'on') })
+    .withOverride(CONTACT)
+    .noValue('Pick a state, such as a door contact');
+}
+
 export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): StateTimelinePanel {
-  const options = spec.states.map(({ value, text, colour }, index) => [value, { text, color: colour, index }]);
   return described(new StateTimelinePanel(), spec)
-    .mappings([{ type: MappingType.ValueToText, options: Object.fromEntries(options) }])
+    .mappings(mappingsOf(spec.states))
     .mergeValues(true)
     .showValue(VisibilityMode.Auto)
     .fillOpacity(70)
@@ -144,7 +173,5 @@ export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): St
 export function table(spec: PanelSpec & TableQuery): TablePanel {
   // Grafana formats text that looks like a number, such as the device `101`, unless its unit is `string`.
   const text = { matcher: { id: 'byType', options: 'string' }, properties: [{ id: 'unit', value: 'string' }] };
-  return described(new TablePanel(), spec)
-    .overrides([...(spec.hasMetricUnits ? metricOverrides() : []), text])
-    .transformations(spec.transformations);
+  return described(new TablePanel(), spec).withOverride(text);
 }

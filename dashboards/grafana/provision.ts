@@ -35,7 +35,7 @@ function datasources(): object {
         jsonData: {
           version: 'InfluxQL',
           dbName: '$LATTICE_STORE_DATABASE',
-          httpMode: 'GET',
+          httpMode: 'POST',
           timeInterval: INTERVAL_MIN,
         },
         secureJsonData: { password: '$LATTICE_STORE_PASSWORD' },

@@ -11,20 +11,16 @@ const SPAN_MS = 3_600_000;
 const INTERVAL = '10s';
 const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
-/** Replaces `$name`, `${name}` and `${name:format}` as Grafana does; unknown names stay. */
+/** Replaces `$name`, `${name}` and `${name:format}` as Grafana does; unknown names stay. A key `name:format` takes precedence. */
 export function interpolate(text: string, values: Readonly<Record<string, string>>): string {
-  return text.replace(/\$(\w+)|\$\{(\w+)(?::(\w+))?\}/g, (whole, bare?: string, braced?: string, format?: string) => {
-    const value = values[bare ?? braced ?? ''];
-    if (value === undefined) return whole;
-    return format === 'regex' ? value.replace(/[\\^$*+?.()|[\]{}/]/g, '\\$&') : value;
-  });
-}
-
-/** A variable's choices: the values that match its regex, or the regex's capture from each. */
-export function choicesOf(texts: readonly string[], regex: string | undefined): string[] {
-  const pattern = new RegExp(/^\/(.*)\/$/s.exec(regex ?? '')?.[1] ?? '');
-  const matches = texts.map((text) => pattern.exec(text)).filter((match) => match !== null);
-  return [...new Set(matches.map((match) => match[1] ?? match.input))].sort();
+  return text.replace(
+    /\$(\w+)|\$\{(\w+)(?::([\w:]+))?\}/g,
+    (whole, bare?: string, braced?: string, format?: string) => {
+      const value = values[`${braced}:${format}`] ?? values[bare ?? braced ?? ''];
+      if (value === undefined) return whole;
+      return format === 'regex' ? value.replace(/[\\^$*+?.()|[\]{}/]/g, '\\$&') : value;
+    },
+  );
 }
 
 /** Interpolates a dashboard's own variables, `values`, and Grafana's global ones. */
@@ -34,6 +30,7 @@ export function replacer(values: Readonly<Record<string, string>>, options: Chec
     ...values,
     timeFilter: `time >= ${nowMs - spanMs}ms and time <= ${nowMs}ms`,
     __from: String(nowMs - spanMs),
+    '__from:date:ZZ': '+0000',
     __to: String(nowMs),
     __range: `${spanMs / 1_000}s`,
     __timezone: 'UTC',

@@ -79,7 +79,7 @@ export function settingsOf(endpoints: Endpoints, { url, ca, serverName }: StoreA
   const language = languageOf(endpoints);
   const query =
     language === 'influxql'
-      ? { version: 'InfluxQL', dbName: endpoints.store.db, httpMode: 'GET' }
+      ? { version: 'InfluxQL', dbName: endpoints.store.db, httpMode: 'POST' }
       : // From this version on, Grafana asks for a label's values instead of listing all series.
         {
           httpMethod: 'POST',

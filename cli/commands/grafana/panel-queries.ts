@@ -18,7 +18,10 @@ export async function panelFault(
   const { panels = [], templating } = dashboardsOf(language).find(({ uid }) => uid.endsWith('-device')) as Dashboard;
   const picks = { db: endpoints.store.db, site: endpoints.site, device: PROBE_DEVICE_PREFIX, metric: 'temperature' };
   // Empty policies are the default one, which every store has.
-  const replaced = replacer({ ...picks, minutes: '', hours: '', raw: '' }, { nowMs: Math.round(nowMs) });
+  const replaced = replacer(
+    { ...picks, minutes: '', hours: '', raw: '', held: '', version: '' },
+    { nowMs: Math.round(nowMs) },
+  );
   // With MetricsQL, variables are calls of Grafana's own, not queries.
   const variables = language === 'influxql' ? (templating?.list ?? []).filter(({ type }) => type === 'query') : [];
   const parts = [

@@ -1,8 +1,8 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { MEASUREMENTS, METRICS } from '../../../core/protocol/index.ts';
 import { board } from '../board.ts';
-import { type Dialect, PICKED } from '../dialects/dialect.ts';
-import { dailyBars, dailyChart } from '../panels.ts';
+import { type Dialect, organize, PICKED } from '../dialects/dialect.ts';
+import { DAYS_MAX, dailyChart, table } from '../panels.ts';
 import { formatOf } from '../units.ts';
 
 const readings = { measurement: MEASUREMENTS.reading, scope: ['site'], by: 'device' } as const;
@@ -15,21 +15,36 @@ export function daily(dialect: Dialect): Dashboard {
       hasMetricUnits: true,
       width: 12,
     });
+  // Not stacked, since a device may have several counters of one thing.
+  const consumption = (title: string, isEnergy: boolean) =>
+    dailyChart({
+      title,
+      description:
+        'As in `lattice data consumption`, up to an hour behind. A net meter shows import minus export, and its export. The range may cut its first and last day. See also "Days in doubt".',
+      targets: [dialect.consumption('amount', isEnergy), dialect.consumption('exported', isEnergy)],
+      ...(isEnergy && formatOf(METRICS.energy)),
+      width: isEnergy ? 24 : 12,
+    }).axisSoftMin(0);
   return board(dialect, {
     name: 'daily',
-    description: 'Energy consumption, lows and highs per day and device.',
+    description: 'Consumption, lows and highs per day and device.',
     measurement: readings.measurement,
     scope: readings.scope,
     isDaily: true,
     panels: [
-      dailyBars({
-        title: 'Energy per day',
-        description: 'The increase of each energy counter. A fall to less than half counts as a reset.',
-        targets: [dialect.dailyConsumption({ ...readings, field: 'energy' })],
-        ...formatOf(METRICS.energy),
-        width: 24,
-        height: 10,
-      }),
+      consumption('Energy per day', true),
+      consumption('Water, gas and other counters per day', false),
+      table({
+        title: 'Days in doubt',
+        description:
+          'Days with a reset, an outage, an estimate or another note. `lattice data consumption` says which.',
+        targets: [dialect.flaggedDays('doubtful', 'in doubt'), dialect.flaggedDays('unknown', 'no figure')],
+        transformations: [{ id: 'seriesToRows', options: {} }, organize(['Value'], { Time: 'day', Metric: 'counter' })],
+        width: 12,
+      })
+        .interval('1d')
+        .maxDataPoints(DAYS_MAX)
+        .overrideByFieldType('time', [{ id: 'unit', value: 'time:YYYY-MM-DD' }]),
       extreme('Lowest', 'min'),
       extreme('Highest', 'max'),
     ],

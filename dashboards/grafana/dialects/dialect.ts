@@ -1,3 +1,4 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: Grafana's variable syntax
 import type { AnnotationQuery, DataTransformerConfig, VariableModel } from '@grafana/grafana-foundation-sdk/dashboard';
 import type { Language } from '../data-source.ts';
 
@@ -30,6 +31,17 @@ export interface TableQuery {
 
 export type QueryVariable = Pick<VariableModel, 'regex'> & { query: string };
 
+/** `usual` is the default value. `$__all` stands for all choices. */
+export type HiddenVariable = QueryVariable & { name: string; usual?: string };
+
+export type PanelQuery = Omit<TableQuery, 'description'>;
+
+/** The quantities that have a chart of their own. */
+export const CHARTED = ['temperature', 'humidity'] as const;
+
+/** The columns of the current values. gateway/sensor-list assigns the sensors to them. */
+export const CURRENT = [...CHARTED, 'co2', 'moisture', 'power', 'contact', 'door', 'battery'] as const;
+
 /** The queries that dashboards need; each query language implements them. */
 export interface Dialect {
   language: Language;
@@ -39,13 +51,18 @@ export interface Dialect {
   total(aggregate: 'last' | 'min' | 'max' | 'count', selection: Selection): Target;
   /** One value per local day and device. */
   daily(aggregate: 'min' | 'max', selection: Selection): Target;
-  /**
-   * A counter's increase per local day and device, from its highest value in each hour, which hides a brief drop to zero. A fall
-   * to less than half is a reset, after which the whole value counts. A smaller fall counts as nothing.
-   */
-  dailyConsumption(selection: Selection): Target;
-  /** Rows with the columns device, label, location, Time (of a reading) and the metrics. A device may have several rows. */
-  lastValues(metrics: readonly string[], scope: Scope): Omit<TableQuery, 'description'>;
+  /** The sum of a stored consumption field per local day and counter: of those in kWh, or of all others. */
+  consumption(field: 'amount' | 'exported', isEnergy: boolean): Target;
+  /** One value for each local day and counter that has the flag. */
+  flaggedDays(flag: 'doubtful' | 'unknown', name: string): Target;
+  /** The mean per interval of each sensor of a quantity, in the quantity's unit. */
+  quantity(name: (typeof CHARTED)[number]): PanelQuery;
+  /** The last value, and its time in the field `timeField`. A state's may be from before the range. */
+  last(selection: Selection): { targets: Target[]; timeField: string };
+  /** The last value of each interval, and the one from before the range. Empty unless the picked metric is a state. */
+  states(selection: Selection): Target;
+  /** Partial rows with the keys device and row, and the columns label, location, sensor, live, Time (of a reading) and CURRENT. */
+  lastValues(): PanelQuery;
   /** Readings per minute in each interval (0 if none), counting all readings or those with the picked metric. */
   readingRate(counted: 'all' | 'picked', selection: Omit<Selection, 'measurement' | 'field'>): Target;
   /** The number of readings in the last minute. */
@@ -58,21 +75,19 @@ export interface Dialect {
   /** Undefined if the data source selects the database. */
   databases(measurement: string): QueryVariable | undefined;
   tagValues(measurement: string, tag: string, scope: Scope): QueryVariable;
-  numericMetrics(scope: Scope): QueryVariable;
-  /** Hidden variables that reading queries depend on, with their default values. */
-  readingVariables(scope: Scope): (QueryVariable & { name: string; usual: string })[];
+  /** A column of the sensor list. `pattern` is a regular expression with the groups `value` and, optionally, `text`. */
+  listed(column: string, filters: readonly ('device' | 'metric')[], pattern?: string): QueryVariable;
+  /** The hidden variables that come before the device and metric pickers, and after them. */
+  readingVariables(scope: Scope): { before: HiddenVariable[]; after: HiddenVariable[] };
   alerts(state: 'firing' | 'resolved', scope: Scope): Partial<AnnotationQuery> & Target;
 }
 
 export const ALERT_MEASUREMENT = 'alert';
 
-/** Labels are written hourly, so this finds those of all current devices, whatever the time range. */
-export const LABEL_WINDOW = '1d';
+/** The days for which the picked metric holds without a reading; 0 unless it is a state. The zero covers an empty variable. */
+export const HELD_DAYS = '0${held}';
 
 export const MERGE: DataTransformerConfig = { id: 'merge', options: {} };
-
-/** A lookahead that rejects a reading's header fields, its strings (`NAME_text`) and its raw values (`NAME~raw`). */
-export const ONLY_METRICS = '(?!(?:seq|boot|tq|.*_text|.*~raw)$)';
 
 /** Names a series `TAG: NAME`. The metric comes last, where Grafana's unit overrides look for it. */
 export function seriesName(tag: string | undefined, { name }: Pick<Selection, 'name'>): string {
@@ -83,3 +98,6 @@ export function organize(hidden: readonly string[], renameByName: Record<string,
   const excludeByName = Object.fromEntries(hidden.map((name) => [name, true]));
   return { id: 'organize', options: { excludeByName, renameByName } };
 }
+
+export const rangeColumns = (min: string, mean: string, max: string): DataTransformerConfig =>
+  organize(['Time'], { [min]: `lowest: ${PICKED}`, [mean]: `mean: ${PICKED}`, [max]: `highest: ${PICKED}` });

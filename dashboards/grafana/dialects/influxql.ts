@@ -2,12 +2,13 @@
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
 import {
   ALERT_MEASUREMENT,
+  CHARTED,
   type Dialect,
-  LABEL_WINDOW,
+  HELD_DAYS,
   MERGE,
-  ONLY_METRICS,
   organize,
   PICKED,
+  rangeColumns,
   type Scope,
   type Selection,
   seriesName,
@@ -19,36 +20,47 @@ import {
  * merges them with a function that ignores duplicates. This works on InfluxDB and the embedded store.
  *
  * `$minutes` and `$hours` are the rollups' retention policies, or empty if missing, which selects the default policy instead of
- * failing. `$raw` is empty if the range has no raw readings.
+ * failing. `$raw` is empty if the range has no raw readings of the picked metric.
  */
 const READING = `"${MEASUREMENTS.reading}"`;
 /** InfluxDB 3 has no policies, and requires that all sources of a statement spell theirs alike. */
 const RAW = `"".${READING}`;
-const LEVELS = [
-  {
-    from: `"$minutes".${READING}`,
-    // Uses minute rollups in intervals under a minute only if there are no raw readings, which a rollup would distort.
-    when: `$__interval_ms < ${ROLLUP_BUCKET_MS['1h']} AND ($__interval_ms >= ${ROLLUP_BUCKET_MS['1m']} OR '$raw' = '')`,
-  },
-  { from: `"$hours".${READING}`, when: `$__interval_ms >= ${ROLLUP_BUCKET_MS['1h']}` },
+const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
+const MINUTES = { from: `"$minutes".${READING}`, bucketMs: MINUTE_MS, when: `$__interval_ms < ${HOUR_MS}` };
+const HOURS = { from: `"$hours".${READING}`, bucketMs: HOUR_MS, when: `$__interval_ms >= ${HOUR_MS}` };
+const LEVELS = [MINUTES, HOURS];
+/** For panels whose interval can be under a minute, where a rollup would distort raw readings. */
+const FINE_LEVELS = [
+  { ...MINUTES, when: `${MINUTES.when} AND ($__interval_ms >= ${MINUTE_MS} OR '$raw' = '')` },
+  HOURS,
+];
+/** An hour's rollup straddles midnight in a zone such as +0530. */
+const DAILY_LEVELS = [
+  { ...MINUTES, when: '(${__from:date:ZZ}) % 100 != 0' },
+  { ...HOURS, when: '(${__from:date:ZZ}) % 100 = 0' },
 ];
 const INTERVAL = 'time($__interval)';
-const FROM_DAY_BEFORE = 'time >= ${__from}ms - 1d AND time <= ${__to}ms';
+const LOCAL = "tz('${__timezone:raw}')";
+const SENSORS = `"${MEASUREMENTS.sensors}"`;
+/** A field that no reading has. It starts a list that a variable continues, and that may otherwise be empty. */
+const NO_FIELD = '"~raw"';
 
 /**
- * Chooses a clause by whether the store has rollup policies, since InfluxDB 3 refuses any policy in a SHOW statement, even an empty
- * one. Empty variables end the block comment early, which exposes `otherwise` and comments out the rest of the line.
+ * A clause that applies only to a store without rollup policies. Empty variables end the block comment early, which exposes the
+ * clause and comments out the rest of the line.
  */
-const ifRollups = (clause: string, otherwise: string): string =>
-  `/* *\${minutes:raw}\${hours:raw}/ ${otherwise} -- */ ${clause}`;
+const unlessRollups = (clause: string): string => `/* *\${minutes:raw}\${hours:raw}/ ${clause} -- */`;
 
 type Aggregate = 'mean' | 'min' | 'max' | 'last' | 'count';
 
 // Quotes a field name. The `raw` format stops Grafana from guessing, by the slashes in a query, whether to escape the value.
 const quoted = (field: string): string => `"${field.replace(PICKED, '${metric:raw}')}"`;
 const matching = (scope: Scope): string[] => scope.map((tag) => `"${tag}" =~ /^\${${tag}:regex}$/`);
-const where = (scope: Scope, ...more: string[]): string =>
-  `WHERE ${['$timeFilter', ...matching(scope), ...more].join(' AND ')}`;
+const whereIn = (range: string, scope: Scope, ...more: string[]): string =>
+  `WHERE ${[range, ...matching(scope), ...more].join(' AND ')}`;
+const where = (scope: Scope, ...more: string[]): string => whereIn('$timeFilter', scope, ...more);
+const fromSensors = (...more: string[]): string =>
+  `FROM ${SENSORS} ${whereIn('time >= 0${version}s AND time < 0${version}s + 1s', ['site'], ...more)}`;
 
 function groupBy({ by }: Pick<Selection, 'by'>, fill?: 'none' | 'null' | '0'): string {
   const tags = by === undefined ? [] : [`"${by}"`];
@@ -62,17 +74,30 @@ function ofRollups(aggregate: Aggregate, field: string): string {
   return `${aggregate === 'count' ? 'sum' : aggregate}(${part(aggregate)})`;
 }
 
-/** Subqueries over raw readings and rollups, with a column named after each aggregate. */
-function sources(aggregates: Aggregate[], selection: Selection, grouping: string, rawField = selection.field): string {
-  const { field, scope } = selection;
-  const columns = (call: (aggregate: Aggregate) => string): string =>
-    aggregates.map((aggregate) => `${call(aggregate)} AS "${aggregate}"`).join(', ');
-  const raw = `SELECT ${columns((aggregate) => `${aggregate}(${quoted(rawField)})`)} FROM ${RAW} ${where(scope)}`;
-  const rollups = LEVELS.map(
-    ({ from, when }) =>
-      `SELECT ${columns((aggregate) => ofRollups(aggregate, field))} FROM ${from} ${where(scope, when)}`,
-  );
-  return [raw, ...rollups].map((select) => `(${select}${grouping})`).join(', ');
+interface SourceOptions {
+  grouping: string;
+  rollupGrouping?: string;
+  levels?: typeof LEVELS;
+  /** The time condition, and an expression for its last millisecond. Default: the dashboard's range. */
+  range?: string;
+  end?: string;
+}
+
+/** Subqueries over raw readings and rollups. They skip a rollup that reaches beyond the range. */
+function subqueries(raw: string, rollup: string, scope: Scope, options: SourceOptions): string {
+  const { grouping, rollupGrouping = grouping, levels = LEVELS, range = '$timeFilter', end = '${__to}' } = options;
+  const rollups = levels.map(({ from, bucketMs, when }) => {
+    const isWhole = `time <= (${end} - ${bucketMs - 1}) * 1000000`;
+    return `(SELECT ${rollup} FROM ${from} ${whereIn(range, scope, isWhole, when)}${rollupGrouping})`;
+  });
+  return [`(SELECT ${raw} FROM ${RAW} ${whereIn(range, scope)}${grouping})`, ...rollups].join(', ');
+}
+
+/** `subqueries` with a column named after each aggregate. */
+function sources(aggregates: Aggregate[], { field, scope }: Selection, options: SourceOptions): string {
+  const raw = aggregates.map((aggregate) => `${aggregate}(${quoted(field)}) AS "${aggregate}"`);
+  const rollup = aggregates.map((aggregate) => `${ofRollups(aggregate, field)} AS "${aggregate}"`);
+  return subqueries(raw.join(', '), rollup.join(', '), scope, options);
 }
 
 /** Merges the raw and rollup subqueries. Counts use max, since the larger count is the complete one. */
@@ -82,7 +107,7 @@ const merged = (aggregate: Aggregate): string => `${aggregate === 'count' ? 'max
 function intervals(aggregates: Aggregate[], selection: Selection): string {
   const grouping = groupBy(selection, 'none');
   const columns = aggregates.map((aggregate) => `${merged(aggregate)} AS "${aggregate}"`).join(', ');
-  return `(SELECT ${columns} FROM ${sources(aggregates, selection, grouping)} WHERE $timeFilter${grouping})`;
+  return `(SELECT ${columns} FROM ${sources(aggregates, selection, { grouping })} WHERE $timeFilter${grouping})`;
 }
 
 function total(aggregate: Exclude<Aggregate, 'mean'>, selection: Selection): string {
@@ -91,7 +116,7 @@ function total(aggregate: Exclude<Aggregate, 'mean'>, selection: Selection): str
   if (measurement !== MEASUREMENTS.reading)
     return `SELECT ${aggregate}(${quoted(field)}) FROM "${measurement}" ${where(scope)}${grouping}`;
   if (aggregate === 'count') return `SELECT sum("count") FROM ${intervals(['count'], selection)}${grouping}`;
-  return `SELECT ${merged(aggregate)} FROM ${sources([aggregate], selection, grouping)}${grouping}`;
+  return `SELECT ${merged(aggregate)} FROM ${sources([aggregate], selection, { grouping })}${grouping}`;
 }
 
 function series(aggregate: 'mean' | 'min' | 'max' | 'last' | 'rate', selection: Selection): string {
@@ -105,37 +130,23 @@ function series(aggregate: 'mean' | 'min' | 'max' | 'last' | 'rate', selection: 
   }
   if (measurement !== MEASUREMENTS.reading || aggregate === 'last')
     return `SELECT ${aggregate}(${quoted(field)}) ${from}${outer}`;
-  return `SELECT ${merged(aggregate)} FROM ${sources([aggregate], selection, inner)} WHERE $timeFilter${outer}`;
+  const levels = scope.includes('device') ? FINE_LEVELS : LEVELS;
+  const range = field === PICKED ? `$timeFilter AND ${HELD_DAYS} = 0` : '$timeFilter';
+  const merging = sources([aggregate], selection, { grouping: inner, levels, range });
+  return `SELECT ${merged(aggregate)} FROM ${merging} WHERE $timeFilter${outer}`;
 }
 
-const LOCAL = "tz('${__timezone:raw}')";
-const perDevice = (period: '1h' | '1d'): string => `GROUP BY time(${period}), "device" fill(none)`;
-
-function withHourRollups(
-  aggregate: 'min' | 'max',
-  { field, scope }: Selection,
-  range: string,
-  grouping: string,
-): string {
-  const rest = `WHERE ${[range, ...matching(scope)].join(' AND ')} ${grouping}`;
-  const raw = `SELECT ${aggregate}(${quoted(field)}) AS "${aggregate}" FROM ${RAW} ${rest}`;
-  return `(${raw}), (SELECT ${ofRollups(aggregate, field)} AS "${aggregate}" FROM "$hours".${READING} ${rest})`;
+/** The last value up to the millisecond `end`, which for a state may be from before the range. */
+function lastUntil(end: string, selection: Selection, ...more: string[]): string {
+  const range = [`time >= \${__from}ms - ${HELD_DAYS}d`, `time < (${end} + 1) * 1000000`, ...more].join(' AND ');
+  const grouping = groupBy(selection);
+  return `SELECT last("last") FROM ${sources(['last'], selection, { grouping, range, end })}${grouping}`;
 }
 
-function dailyConsumption(selection: Selection): string {
-  // Starts a day early, so that the first hour has a value to be compared with.
-  const range = FROM_DAY_BEFORE;
-  const hours = withHourRollups('max', selection, range, perDevice('1h'));
-  // Early versions of InfluxDB 3 cannot select max() beside its difference, so an hour's total is derived from two transformations.
-  const columns = 'difference(max("max")) AS "rise", moving_average(max("max"), 2) AS "middle"';
-  const steps = `SELECT ${columns} FROM ${hours} WHERE ${range} ${perDevice('1h')}`;
-  // InfluxQL has no conditional expression, so rises and resets are separate subqueries.
-  const used = (value: string, when: string): string =>
-    `(SELECT ${value} AS "used" FROM (${steps}) WHERE ${when} GROUP BY "device")`;
-  const total = '"middle" + "rise" * 0.5';
-  const from = `${used('"rise"', '"rise" >= 0')}, ${used(total, `"rise" < 0 AND ${total} + "rise" < 0`)}`;
-  return `SELECT sum("used") FROM ${from} WHERE ${range} ${perDevice('1d')} ${LOCAL}`;
-}
+const PER_COUNTER = '"device", "metric", "unit"';
+const COUNTER_NAME = '$tag_device: $tag_metric';
+const dailySum = (field: string, ...more: string[]): string =>
+  `SELECT sum("${field}") FROM "$hours"."${MEASUREMENTS.consumption}" ${where(['site'], ...more)} GROUP BY time(1d), ${PER_COUNTER} fill(none) ${LOCAL}`;
 
 function target(query: string, selection: Pick<Selection, 'by' | 'name'>): Target {
   const alias = seriesName(selection.by && `$tag_${selection.by}`, selection);
@@ -150,26 +161,57 @@ export const influxql: Dialect = {
   series: (aggregate, selection) => target(series(aggregate, selection), selection),
   total: (aggregate, selection) => target(total(aggregate, selection), selection),
   daily(aggregate, selection) {
-    const from = withHourRollups(aggregate, selection, '$timeFilter', `${perDevice('1d')} ${LOCAL}`);
-    return target(`SELECT ${merged(aggregate)} FROM ${from} WHERE $timeFilter ${perDevice('1d')} ${LOCAL}`, selection);
+    const grouping = ` GROUP BY time(1d), "device" fill(none) ${LOCAL}`;
+    const from = sources([aggregate], selection, { grouping, levels: DAILY_LEVELS });
+    return target(`SELECT ${merged(aggregate)} FROM ${from} WHERE $timeFilter${grouping}`, selection);
   },
-  dailyConsumption: (selection) => target(dailyConsumption(selection), selection),
-  lastValues(metrics, scope) {
-    const recent = [`time > now() - ${LABEL_WINDOW}`, ...matching(scope)].join(' AND ');
-    const labels = `SELECT last("since"), "label", "location" FROM "${MEASUREMENTS.label}" WHERE ${recent}`;
-    // One query per field, since only a single selector returns the time of its point. Every reading has `tq`.
-    const values = ['tq', ...metrics].map(
-      (field) => `SELECT last("${field}") AS "${field}" FROM ${READING} ${where(scope)}`,
-    );
+  consumption: (field, isEnergy) =>
+    target(dailySum(field, `"unit" ${isEnergy ? '=' : '!='} 'kWh'`), {
+      name: `${COUNTER_NAME}${isEnergy ? '' : ' ($tag_unit)'}${field === 'exported' ? ', exported' : ''}`,
+    }),
+  flaggedDays: (flag, name) =>
+    target(`SELECT "sum" FROM (${dailySum(flag)}) WHERE "sum" > 0 GROUP BY ${PER_COUNTER} ${LOCAL}`, {
+      name: `${COUNTER_NAME}: ${name}`,
+    }),
+  quantity(name) {
+    const selection = { measurement: MEASUREMENTS.reading, field: name, scope: ['site'], by: 'device' } as const;
+    const columns = (kind: string): string => `mean(${NO_FIELD}) AS "none"\${${name}_${kind}:raw}`;
+    const from = subqueries(columns('raw'), columns('rollup'), ['site'], { grouping: groupBy(selection, 'none') });
+    // The other fields have a query of their own, so that most devices do not get an empty column for each of them.
+    const others = `SELECT mean(*) FROM ${from} WHERE $timeFilter${groupBy(selection, 'null')}`;
     return {
-      targets: [labels, ...values].map((select) => tableTarget(`${select} GROUP BY "device"`)),
-      transformations: [{ ...organize(['Time']), filter: { id: 'byRefId', options: 'A' } }, MERGE],
+      targets: [target(series('mean', selection), selection), target(others, { ...selection, name: '$col' })],
+      transformations: [
+        { id: 'renameByRegex', options: { regex: '(.*?): mean_(.*)', renamePattern: '$1: $2' } },
+        { id: 'filterFieldsByName', options: { exclude: { pattern: `(?:\${${name}_not:raw})` } } },
+      ],
     };
   },
+  last: (selection) => ({ targets: [target(lastUntil('${__to}', selection), selection)], timeField: 'Time' }),
+  states(selection) {
+    const [start, isState] = ['${__from} - ${__from} % $__interval_ms', `${HELD_DAYS} > 0`];
+    const range = `time >= (${start}) * 1000000 AND time <= \${__to}ms AND ${isState}`;
+    const grouping = groupBy(selection, 'none');
+    // A rollup may lag, so its row comes a millisecond before that of the raw readings, which then supersedes it.
+    const rollupGrouping = grouping.replace(INTERVAL, 'time($__interval, -1ms)');
+    const levels = selection.scope.includes('device') ? FINE_LEVELS : LEVELS;
+    const within = sources(['last'], selection, { grouping, rollupGrouping, levels, range });
+    const before = lastUntil(`${start} - 1`, selection, isState);
+    return target(`SELECT "last" FROM (${before}), ${within}${groupBy(selection)}`, selection);
+  },
+  lastValues: () => ({
+    targets: [
+      `SELECT "device", "row", "label", "location", "sensor", "live" ${fromSensors(`"quantity" != '-'`)}`,
+      `SELECT * FROM (SELECT last(${NO_FIELD}) * 0 AS "row" FROM ${RAW} WHERE time > now() GROUP BY "device")\${latest:raw} GROUP BY "device"`,
+    ].map(tableTarget),
+    transformations: [{ ...organize(['Time']), filter: { id: 'byRefId', options: 'A' } }, MERGE],
+  }),
   readingRate(counted, rest) {
     const selection = { ...rest, measurement: MEASUREMENTS.reading, field: PICKED };
-    // Counts all raw readings by `tq` (time quality), a field that each one has. Rollups can only count the picked metric.
-    const from = sources(['count'], selection, groupBy(selection, 'none'), counted === 'all' ? 'tq' : PICKED);
+    const grouping = groupBy(selection, 'none');
+    // Gateways write `tq` (time quality) with each reading. It has no rollups, so counting it is too slow for long ranges.
+    const all = `, (SELECT count("tq") AS "count" FROM ${RAW} ${where(rest.scope, MINUTES.when)}${grouping})`;
+    const from = sources(['count'], selection, { grouping }) + (counted === 'all' ? all : '');
     const perMinute = `${merged('count')} * 60000 / $__interval_ms`;
     return target(`SELECT ${perMinute} FROM ${from} WHERE $timeFilter${groupBy(selection, '0')}`, selection);
   },
@@ -182,8 +224,9 @@ export const influxql: Dialect = {
     const from = intervals(['min', 'mean', 'max'], { ...selection, by: 'device' });
     return {
       targets: [tableTarget(`SELECT ${columns} FROM ${from} GROUP BY "device"`)],
-      transformations: [organize(['Time'])],
-      description: 'Over the selected time range. Each interval has the same weight in the mean.',
+      transformations: [rangeColumns('lowest', 'mean', 'highest')],
+      description:
+        'Over the selected time range. Each interval has the same weight in the mean, whereas `lattice data export` weighs by time.',
     };
   },
   latestReadings: (scope) => ({
@@ -199,20 +242,32 @@ export const influxql: Dialect = {
   databases: () => undefined,
   tagValues(measurement, tag, scope) {
     // Without a time condition, InfluxDB 3 looks only at the last day. The extra day is for the table of current values.
-    const conditions = [FROM_DAY_BEFORE, ...matching(scope)].join(' AND ');
-    return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}" WHERE ${conditions}` };
+    const conditions = whereIn('time >= ${__from}ms - 1d AND time <= ${__to}ms', scope);
+    return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}" ${conditions}` };
   },
-  // Expired fields survive only in rollups. A metric such as `error_count` looks like a rollup field, but is still listed through
-  // its `_last` field.
-  numericMetrics: () => ({
-    query: `SHOW FIELD KEYS ${ifRollups(`FROM ${[READING, ...LEVELS.map(({ from }) => from)].join(', ')}`, `FROM ${READING}`)}`,
-    regex: `/^${ONLY_METRICS}(?!.*_(?:sum|count|min|max)$)(.+?)(?:_last)?$/`,
+  listed: (column, filters, pattern) => ({
+    query: `SELECT distinct("${column}") ${fromSensors(...filters.map((each) => `"${each}" =~ /^\${${each}:regex}$/`))}`,
+    regex: pattern === undefined ? '' : `/^${pattern}$/`,
   }),
-  readingVariables: (scope) => [
-    { name: 'minutes', query: 'SHOW RETENTION POLICIES', regex: '/^1m$/', usual: '1m' },
-    { name: 'hours', query: 'SHOW RETENTION POLICIES', regex: '/^1h$/', usual: '1h' },
-    { name: 'raw', query: `SELECT "tq" FROM ${READING} ${where(scope)} LIMIT 1`, usual: 'sync' },
-  ],
+  readingVariables: (scope) => ({
+    before: [
+      { name: 'minutes', query: 'SHOW RETENTION POLICIES', regex: '/^1m$/', usual: '1m' },
+      { name: 'hours', query: 'SHOW RETENTION POLICIES', regex: '/^1h$/', usual: '1h' },
+      {
+        name: 'version',
+        // InfluxDB 3 Core refuses queries of more than three days.
+        query: `SELECT last("version") FROM ${SENSORS} ${whereIn('time <= now()', ['site'])} ${unlessRollups('AND time > now() - 2d')}`,
+      },
+    ],
+    after: [
+      { name: 'raw', query: `SELECT count(${quoted(PICKED)}) FROM ${READING} ${where(scope)}` },
+      // gateway/sensor-list/clauses.ts describes these.
+      ...['latest', ...CHARTED.flatMap((name) => [`${name}_raw`, `${name}_rollup`, `${name}_not`])].map((name) => ({
+        name,
+        query: `SELECT "${name}" ${fromSensors()}`,
+      })),
+    ],
+  }),
   alerts(state, scope) {
     // Also selects the field `active`, since a query that selects only tags returns no rows.
     const from = `FROM "${ALERT_MEASUREMENT}" ${where(scope, `"state" = '${state}'`)}`;

@@ -1,12 +1,13 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import {
   ALERT_MEASUREMENT,
+  CURRENT,
   type Dialect,
-  LABEL_WINDOW,
+  HELD_DAYS,
   MERGE,
-  ONLY_METRICS,
   organize,
   PICKED,
+  rangeColumns,
   refIdOf,
   type Scope,
   type Selection,
@@ -19,12 +20,14 @@ import {
  * sample into an outage.
  */
 
-/** The window looks forward: Grafana rounds a range's end down to the interval, so looking back would miss the newest readings. */
-const INTERVAL = '[$__interval] offset -$__interval';
-const RANGE = '[$__range]';
-
-/** A window excludes its start and includes its end; this one is shifted to do the opposite, and looks forward. */
-const next = (hours: number): string => `[${hours}h] offset -${hours * 3_600_000 - 1}ms`;
+/**
+ * A window excludes its start and includes its end; this one is shifted to do the opposite. It looks forward: Grafana rounds a range's
+ * end down to the interval, so looking back would miss the newest readings.
+ */
+const FORWARD = 'offset 1ms-$__interval';
+const INTERVAL = `[$__interval] ${FORWARD}`;
+const RANGE = '[1ms$__range]';
+const DAY = '[1d] offset 1ms-1d';
 
 /** VictoriaMetrics has no databases: it stores the database's name as the label `db`. */
 const labels = (scope: Scope): string[] => ['db', ...scope].map((tag) => `${tag}="$${tag}"`);
@@ -53,50 +56,112 @@ function aggregated(aggregate: keyof typeof FUNCTIONS, selection: Selection, win
 
 const readings = (field: string, scope: Scope): Selection => ({ measurement: MEASUREMENTS.reading, field, scope });
 
-function target(expr: string, kind: 'range' | 'instant', selection: Pick<Selection, 'by' | 'name'>): Target {
-  const legendFormat = seriesName(selection.by && `{{${selection.by}}}`, selection);
+/** A field of the newest sensor list. */
+function sensors(field: string, ...more: string[]): string {
+  const last = (field: string, ...more: string[]): string =>
+    `last_over_time(${selector({ measurement: MEASUREMENTS.sensors, field, scope: ['site'] }, ...more)}[30d] @ now())`;
+  const current = `(${last('since', ...more)} >= scalar(${last('version')}))`;
+  return field === 'since' ? current : `(${last(field, ...more)} if ${current})`;
+}
+
+/** Adds the device's `label`, and by metric also its `title`. A series that is not in the sensor list gets its names instead. */
+function labelled(expr: string, isByMetric = false): string {
+  const [keys, added] = isByMetric ? ['device, metric', 'label, title'] : ['device', 'label'];
+  const joined = `q * on(${keys}) group_left(${added}) topk(1, ${sensors('since')}) by (${keys}) ^ 0`;
+  return `WITH (q = ${expr}) (${joined}) or on(${keys}) label_copy(q, "device", "label", "metric", "title")`;
+}
+
+/** Applies a function over time to each sensor of a quantity. The variable with the quantity's name lists its fields. */
+function ofQuantity(name: string, overTime: string, window: string): string {
+  const fields = `{${[`__name__=~"${MEASUREMENTS.reading}_$${name}"`, ...labels(['site'])].join(', ')}}`;
+  const named = `label_replace(${overTime}(${fields}${window}) keep_metric_names, "metric", "$1", "__name__", "${MEASUREMENTS.reading}_(.+)")`;
+  const join = (field: string): string => `on(device, metric) group_right() ${sensors(field, `quantity="${name}"`)}`;
+  const values = `max(${named}) by (device, metric)`;
+  return overTime === 'tlast_over_time'
+    ? `${values} * ${join('since')} ^ 0`
+    : `${values} * ${join('scale')} + ${join('shift')}`;
+}
+
+const dailySum = (field: string, ...more: string[]): string =>
+  `sum_over_time(${selector({ measurement: MEASUREMENTS.consumption, field, scope: ['site'] }, ...more)}${DAY})`;
+const SENSOR_NAME = '{{label}}: {{title}}';
+
+function target(query: string, kind: 'range' | 'instant', selection: Pick<Selection, 'by' | 'name'>): Target {
+  const [expr, by] = selection.by === 'device' ? [labelled(query), 'label'] : [query, selection.by];
+  const legendFormat = seriesName(by && `{{${by}}}`, selection);
   return { expr, editorMode: 'code', range: kind === 'range', instant: kind === 'instant', legendFormat };
 }
+
+const listed = (column: string, filters: string[], pattern = '(?<value>.*)') => ({
+  query: `query_result(count(${sensors('since', ...filters)}) by (${column}))`,
+  regex: `/="${pattern}"}/`,
+});
 
 /** For Grafana's Prometheus data source, on VictoriaMetrics. */
 export const metricsql: Dialect = {
   language: 'metricsql',
-  series: (aggregate, selection) => target(aggregated(aggregate, selection, INTERVAL), 'range', selection),
-  total: (aggregate, selection) => target(aggregated(aggregate, selection, RANGE), 'instant', selection),
-  daily: (aggregate, selection) => target(aggregated(aggregate, selection, next(24)), 'range', selection),
-  dailyConsumption(selection) {
-    const steps = `total = ${aggregated('max', selection, next(1))}, before = last_over_time(total[30d:1h] offset 1h)`;
-    const used = '(total - before >= 0) default (total < before / 2)';
-    return target(`WITH (${steps}) sum_over_time((${used})[1d:1h] offset -23h)`, 'range', selection);
+  series(aggregate, selection) {
+    const unlessState = selection.field === PICKED ? ` unless on() (vector(${HELD_DAYS}) > 0)` : '';
+    return target(aggregated(aggregate, selection, INTERVAL) + unlessState, 'range', selection);
   },
-  lastValues(metrics, scope) {
-    const written = selector({ measurement: MEASUREMENTS.label, field: 'since', scope });
-    const fields = `{${[`__name__=~"${MEASUREMENTS.reading}_(tq|${metrics.join('|')})"`, ...labels(scope)].join(', ')}}`;
+  total: (aggregate, selection) => target(aggregated(aggregate, selection, RANGE), 'instant', selection),
+  daily: (aggregate, selection) => target(aggregated(aggregate, selection, DAY), 'range', selection),
+  consumption(field, isEnergy) {
+    const sums = `${dailySum(field, `unit${isEnergy ? '=' : '!='}"kWh"`)} unless (${dailySum('unknown')} > 0)`;
+    const name = `${SENSOR_NAME}${isEnergy ? '' : ' ({{unit}})'}${field === 'exported' ? ', exported' : ''}`;
+    return target(labelled(sums, true), 'range', { name });
+  },
+  flaggedDays: (flag, name) =>
+    target(labelled(`${dailySum(flag)} > 0`, true), 'range', { name: `${SENSOR_NAME}: ${name}` }),
+  quantity: (name) => ({
+    targets: [target(ofQuantity(name, 'avg_over_time', INTERVAL), 'range', { name: '{{label}}: {{sensor}}' })],
+    transformations: [{ id: 'renameByRegex', options: { regex: '(.*): -', renamePattern: '$1' } }],
+  }),
+  last(selection) {
+    const window = `[${HELD_DAYS}d1ms$__range]`;
+    const time = target(`max(tlast_over_time(${selector(selection)}${window})) * 1000`, 'instant', {
+      name: 'measured',
+    });
+    return {
+      targets: [target(aggregated('last', selection, window), 'instant', selection), time],
+      timeField: 'measured',
+    };
+  },
+  states(selection) {
+    const held = aggregated('last', selection, `[${HELD_DAYS}d1ms] ${FORWARD}`);
+    return target(`${held} and on() (vector(${HELD_DAYS}) > 0)`, 'range', selection);
+  },
+  lastValues() {
+    const each = (overTime: string): string[] =>
+      CURRENT.map((name) => ofQuantity(name, overTime, `[${name === 'contact' || name === 'door' ? 30 : 1}d] @ now()`));
     const queries = [
-      `topk(1, max(tlast_over_time(${written}[${LABEL_WINDOW}] @ now())) by (device, label, location)) by (device)`,
-      `min(tlast_over_time(${fields}${RANGE}) keep_metric_names) by (device) * 1000`,
-      ...metrics.map((metric) => aggregated('last', { ...readings(metric, scope), by: 'device' }, RANGE)),
+      `max(${sensors('live', 'quantity!="-"')}) by (device, row, label, location, sensor)`,
+      `min(${each('tlast_over_time').join(', ')}) by (device, row) * 1000`,
+      ...each('last_over_time').map((values) => `max(${values}) by (device, row)`),
     ];
-    const names = ['Time', ...metrics].map((name, index) => [`Value #${refIdOf(index + 1)}`, name]);
+    const names = ['live', 'Time', ...CURRENT].map((name, index) => [`Value #${refIdOf(index)}`, name]);
     return {
       targets: queries.map((expr) => ({ ...target(expr, 'instant', {}), format: 'table' })),
       transformations: [MERGE, organize(['Time'], Object.fromEntries(names))],
     };
   },
   readingRate(counted, selection) {
-    const field = counted === 'all' ? 'tq' : PICKED;
-    const counts = aggregated('count', { ...selection, ...readings(field, selection.scope) }, INTERVAL);
+    const count = (field: string) =>
+      aggregated('count', { ...selection, ...readings(field, selection.scope) }, INTERVAL);
+    // Imported readings have no `tq`.
+    const counts = counted === 'all' ? `max(${count('tq')}, ${count(PICKED)}) by (device)` : count(PICKED);
     return target(`(${counts} * 60000 / $__interval_ms) default 0`, 'range', selection);
   },
   recentReadings: (scope) =>
     target(aggregated('count', readings('tq', scope), '[1m] @ now()'), 'instant', { name: 'readings' }),
   rangeByDevice: (selection) => ({
     targets: (['min', 'mean', 'max'] as const).map((aggregate) => ({
-      ...target(aggregated(aggregate, { ...selection, by: 'device' }, RANGE), 'instant', {}),
+      ...target(aggregated(aggregate, { ...selection, by: 'device' }, RANGE), 'instant', { by: 'device' }),
       format: 'table',
     })),
-    transformations: [MERGE, organize(['Time'], { 'Value #A': 'lowest', 'Value #B': 'mean', 'Value #C': 'highest' })],
-    description: 'Over the selected time range.',
+    transformations: [MERGE, rangeColumns('Value #A', 'Value #B', 'Value #C')],
+    description:
+      'Over the selected time range. Each reading has the same weight in the mean, whereas `lattice data export` weighs by time.',
   }),
   latestReadings(scope) {
     const expr = aggregated('last', readings(PICKED, scope), INTERVAL);
@@ -112,11 +177,16 @@ export const metricsql: Dialect = {
   texts: () => undefined,
   databases: (measurement) => ({ query: `label_values({__name__=~"${measurement}_.+"}, db)` }),
   tagValues: (measurement, tag, scope) => ({ query: `label_values(${anyField(measurement, scope)}, ${tag})` }),
-  numericMetrics: (scope) => ({
-    query: `label_values(${anyField(MEASUREMENTS.reading, scope)}, __name__)`,
-    regex: `/^${MEASUREMENTS.reading}_${ONLY_METRICS}(.+)$/`,
+  listed: (column, filters, pattern) =>
+    listed(
+      column,
+      filters.map((each) => `${each}="$${each}"`),
+      pattern,
+    ),
+  readingVariables: () => ({
+    before: [],
+    after: CURRENT.map((name) => ({ name, ...listed('metric', [`quantity="${name}"`]), usual: '$__all' })),
   }),
-  readingVariables: () => [],
   alerts(state, scope) {
     const transitions = selector({ measurement: ALERT_MEASUREMENT, field: 'active', scope }, `state="${state}"`);
     return {

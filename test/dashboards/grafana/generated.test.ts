@@ -89,7 +89,7 @@ describe('units', () => {
 
   it('leave text in tables as it is', () => {
     const tables = panels.filter(({ type }) => type === 'table');
-    expect(tables).toHaveLength(6);
+    expect(tables).toHaveLength(8);
     for (const table of tables)
       for (const text of ['101', '007', '12e3']) expect(shown(table, 'device', text), table.title).toBe(text);
   });

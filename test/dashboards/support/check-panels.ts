@@ -1,7 +1,7 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { messageOf } from '../../../core/errors/index.ts';
 import { DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
-import { type CheckOptions, choicesOf, replacer } from '../../../dashboards/grafana/templates.ts';
+import { type CheckOptions, replacer } from '../../../dashboards/grafana/templates.ts';
 
 export interface CheckSeries {
   columns: string[];
@@ -56,7 +56,7 @@ export async function checkPanels(query: RunQuery, options: CheckOptions): Promi
       const statement = replacer(values, options)(String(variable.query));
       const labels = { dashboard: dashboard.title ?? '', panel: `$${variable.name}`, refId: '', statement };
       const { result, series } = await run(query, labels);
-      const choices = choicesOf(textsOf(series), variable.regex);
+      const choices = [...choicesOf(textsOf(series), variable.regex).keys()];
       // Skips the results of hidden variables unless they fail: they probe which data the store has, and may be empty.
       if (!variable.hide || result.fault !== undefined) results.push({ ...result, values: choices.length });
       const preferred = [options.choices?.[variable.name], String(variable.current?.value)];
@@ -87,6 +87,19 @@ function countValues(series: readonly CheckSeries[]): number {
     }
   }
   return count;
+}
+
+/** A variable's choices as value and text, sorted by text: what matches its regex, or the regex's captures from that. */
+export function choicesOf(texts: readonly string[], regex: string | undefined): Map<string, string> {
+  const pattern = new RegExp(/^\/(.*)\/$/s.exec(regex ?? '')?.[1] ?? '');
+  const choices = texts
+    .map((text) => pattern.exec(text))
+    .filter((match) => match !== null)
+    .map((match) => {
+      const value = match.groups?.['value'] ?? match[1] ?? match.input;
+      return [value, match.groups?.['text'] ?? value] as const;
+    });
+  return new Map(choices.sort(([, one], [, other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1)));
 }
 
 /** SHOW TAG VALUES returns (key, value) and SELECT (time, value); other SHOW statements start with the name. */

@@ -1,13 +1,13 @@
 import { createRequire } from 'node:module';
-import type { DataFrame, FieldConfigSource } from '@grafana/data';
+import type { DataFrame, Field, FieldConfigSource, FieldOverrideContext } from '@grafana/data';
 import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import { vi } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { queryOnce } from '../../../core/store-client/index.ts';
 import { INTERVAL_MIN, METRICSQL_PARAMETERS } from '../../../dashboards/grafana/data-source.ts';
 import { refIdOf } from '../../../dashboards/grafana/dialects/dialect.ts';
-import { choicesOf, interpolate } from '../../../dashboards/grafana/templates.ts';
-import { textsOf } from './check-panels.ts';
+import { interpolate } from '../../../dashboards/grafana/templates.ts';
+import { choicesOf, textsOf } from './check-panels.ts';
 
 /* Loads a dashboard as Grafana's InfluxDB and Prometheus data sources do, according to their source code. */
 
@@ -63,6 +63,8 @@ interface Target {
   expr?: string;
   legendFormat?: string;
   instant?: boolean;
+  format?: string;
+  resultFormat?: string;
 }
 
 /** The simulated browser width in pixels, which Grafana uses as the maximum number of points of an annotation query. */
@@ -70,6 +72,9 @@ const WINDOW_WIDTH = 1920;
 
 export class DashboardView {
   readonly choices: Record<string, string[]> = {};
+  /** The texts of each picker's choices. */
+  readonly texts: Record<string, string[]> = {};
+  #zone = ZONE;
   readonly #values: Record<string, string> = {};
   readonly #dashboard: Dashboard;
   readonly #store: Store;
@@ -81,15 +86,30 @@ export class DashboardView {
     this.#range = range;
   }
 
-  static async open(dashboard: Dashboard, store: Store, range: Range, picks: Record<string, string> = {}) {
+  static async open(dashboard: Dashboard, store: Store, range: Range, picks: Record<string, string> = {}, zone = ZONE) {
     const view = new DashboardView(dashboard, store, range);
+    view.#zone = zone;
     for (const { type, name, query, regex, current } of dashboard.templating?.list ?? []) {
       if (type !== 'query') continue;
-      const choices = choicesOf(await view.#variable(String(query)), regex);
+      const texts = choicesOf(await view.#variable(String(query)), regex);
+      const choices = [...texts.keys()];
       view.choices[name] = choices;
-      view.#values[name] = choices.find((choice) => choice === (picks[name] ?? current?.value)) ?? choices[0] ?? '';
+      view.texts[name] = [...texts.values()];
+      const value = choices.find((choice) => choice === (picks[name] ?? current?.value)) ?? choices[0] ?? '';
+      // The Prometheus data source formats "All" as an escaped alternation.
+      const all = `(${choices.map((choice) => choice.replace(/[$^*{}[\]+?.()|]/g, '\\\\$&')).join('|')})`;
+      view.#values[name] = current?.value === '$__all' ? all : value;
+      view.#values[`${name}:text`] = texts.get(value) ?? '';
     }
     return view;
+  }
+
+  value(variable: string): string {
+    return this.#values[variable] ?? '';
+  }
+
+  intervalMs({ maxDataPoints, interval }: Panel): number {
+    return this.#expand('', this.#range, maxDataPoints, interval).stepMs;
   }
 
   get panels(): Panel[] {
@@ -113,17 +133,47 @@ export class DashboardView {
     return (await this.load(this.panel(title))).flat();
   }
 
-  /** A table's rows by column name, after Grafana's own transformations. */
-  async rows(title: string): Promise<Record<string, unknown>[]> {
-    const panel = this.panel(title);
-    const frames = (await this.load(panel)).flatMap((lines, index) => tableOf(lines, refIdOf(index)));
+  /** A panel's frames after Grafana's own transformations. */
+  async #frames(panel: Panel): Promise<DataFrame[]> {
+    const frames = (await this.load(panel)).flatMap((lines, index) => {
+      const { resultFormat, format = resultFormat } = (panel.targets?.[index] ?? {}) as Target;
+      return format === 'table' ? tableOf(lines, refIdOf(index)) : lines.map((line) => frameOf(line));
+    });
+    const transformations = JSON.parse(interpolate(JSON.stringify(panel.transformations ?? []), this.#values));
     // transformDataFrame reads a property of the browser's window.
     vi.stubGlobal('window', {});
-    const tables = await new Promise<DataFrame[]>((next, error) => {
-      transformDataFrame((panel.transformations ?? []) as never, frames).subscribe({ next, error });
+    return new Promise<DataFrame[]>((next, error) => {
+      transformDataFrame(transformations, frames).subscribe({ next, error });
     }).finally(() => vi.unstubAllGlobals());
-    const [table, ...others] = tables;
-    if (table === undefined || others.length > 0) throw new Error(`"${title}" has ${tables.length} tables`);
+  }
+
+  /** The series that a chart draws, under their names in its legend. */
+  async drawn(title: string): Promise<Line[]> {
+    const panel = this.panel(title);
+    return styled(panel, await this.#frames(panel), this.#values).flatMap((frame) => {
+      const [time, field] = frame.fields;
+      if (!time || !field?.values.some((value) => value !== null)) return [];
+      return { name: nameOf(field), tags: field.labels ?? {}, times: time.values, values: field.values };
+    });
+  }
+
+  /** The texts of a stat panel, by name. */
+  async stats(title: string): Promise<Record<string, string>> {
+    const panel = this.panel(title);
+    const hasTime = panel.options.reduceOptions.fields === '/.*/';
+    const fields = styled(panel, await this.#frames(panel), this.#values).flatMap(({ fields }) =>
+      fields.slice(hasTime ? 0 : 1),
+    );
+    return Object.fromEntries(
+      fields.map((field) => [nameOf(field), formattedValueToString(field.display!(field.values.at(-1)))]),
+    );
+  }
+
+  /** A table's rows by column name. */
+  async rows(title: string): Promise<Record<string, unknown>[]> {
+    const [table, ...others] = await this.#frames(this.panel(title));
+    if (others.length > 0) throw new Error(`"${title}" has ${others.length + 1} tables`);
+    if (table === undefined) return [];
     return Array.from({ length: table.length }, (_, row) => {
       const cells = table.fields.map((field) => [getFieldDisplayName(field, table), field.values[row]]);
       return Object.fromEntries(cells.filter(([, value]) => value !== null && value !== undefined));
@@ -152,6 +202,12 @@ export class DashboardView {
 
   async #variable(query: string): Promise<string[]> {
     const text = this.#expand(query, this.#range).text;
+    const [, expr] = /^query_result\((.+)\)$/.exec(text) ?? [];
+    if (expr !== undefined)
+      return (await this.#run({ expr, instant: true }, this.#range)).map(
+        ({ tags, values, times }) =>
+          `{${Object.entries(tags).map(([key, value]) => `${key}="${value}"`)}} ${values} ${times}`,
+      );
     const [, match, label] = /^label_values\((.+),\s*(\w+)\)$/.exec(text) ?? [];
     if (match === undefined) return textsOf(await this.#influx(text));
     const { fromMs, toMs } = this.#range;
@@ -166,7 +222,8 @@ export class DashboardView {
       timeFilter: `time >= ${fromMs}ms and time <= ${toMs}ms`,
       __from: String(fromMs),
       __to: String(toMs),
-      __timezone: ZONE.name,
+      __timezone: this.#zone.name,
+      '__from:date:ZZ': `${this.#zone.offsetMs < 0 ? '-' : '+'}${new Date(Math.abs(this.#zone.offsetMs)).toISOString().slice(11, 16).replace(':', '')}`,
       __interval: interval,
       __interval_ms: String(intervalMs),
       __range: `${Math.round((toMs - fromMs) / 1_000)}s`,
@@ -180,7 +237,7 @@ export class DashboardView {
       return (await this.#influx(text)).flatMap(({ tags = {}, columns, values }) => {
         const aliases = Object.fromEntries(Object.entries(tags).map(([key, value]) => [`tag_${key}`, value]));
         return columns.slice(1).map((column, index) => ({
-          name: interpolate(target.alias ?? column, { ...this.#values, ...aliases }),
+          name: interpolate(target.alias ?? column, { ...this.#values, ...aliases, col: column }),
           tags,
           times: values.map(([timeMs]) => Number(timeMs)),
           values: values.map((row) => row[index + 1]),
@@ -188,7 +245,7 @@ export class DashboardView {
       });
     }
     const aligned = (ms: number): number =>
-      (Math.floor((ms + ZONE.offsetMs) / stepMs) * stepMs - ZONE.offsetMs) / 1_000;
+      (Math.floor((ms + this.#zone.offsetMs) / stepMs) * stepMs - this.#zone.offsetMs) / 1_000;
     type Sample = [number, string];
     const { result } = await this.#prometheus<{ result: { metric: Line['tags']; value: Sample; values?: Sample[] }[] }>(
       target.instant ? 'query' : 'query_range',
@@ -226,14 +283,18 @@ export class DashboardView {
 const legend = (format: string, tags: Line['tags']): string =>
   format.replace(/\{\{(\w+)\}\}/g, (_, tag: string) => tags[tag] ?? '');
 
-/** The frame of a query in table format that has one row per series. */
+/** The frame of a query in table format. */
 function tableOf(lines: Line[], refId: string): DataFrame[] {
-  const rows = [...Map.groupBy(lines, ({ tags }) => JSON.stringify(tags)).values()].map(
-    (columns): Record<string, unknown> => ({
-      Time: columns[0]?.times[0],
-      ...columns[0]?.tags,
-      ...Object.fromEntries(columns.map(({ name, values, stepMs }) => [stepMs ? `Value #${refId}` : name, values[0]])),
-    }),
+  const rows = [...Map.groupBy(lines, ({ tags }) => JSON.stringify(tags)).values()].flatMap((columns) =>
+    columns[0]!.times.map(
+      (Time, row): Record<string, unknown> => ({
+        Time,
+        ...columns[0]?.tags,
+        ...Object.fromEntries(
+          columns.map(({ name, values, stepMs }) => [stepMs ? `Value #${refId}` : name, values[row]]),
+        ),
+      }),
+    ),
   );
   const fields = Object.entries(rows[0] ?? {}).map(([name, value]) => ({
     name,
@@ -243,14 +304,16 @@ function tableOf(lines: Line[], refId: string): DataFrame[] {
   return rows.length === 0 ? [] : [createDataFrame({ refId, fields })];
 }
 
-function frameOf({ name, times, values, stepMs }: Line, custom?: object): DataFrame {
+function frameOf({ name, tags, times, values, stepMs }: Line, custom?: object): DataFrame {
   return createDataFrame({
+    name,
     fields: [
       { name: 'Time', type: FieldType.time, values: times, config: stepMs === undefined ? {} : { interval: stepMs } },
       {
         name: 'Value',
         type: typeof values[0] === 'string' ? FieldType.string : FieldType.number,
         values,
+        labels: tags,
         config: { displayNameFromDS: name, custom },
       },
     ],
@@ -270,27 +333,35 @@ export function gapsOf(panel: Panel, line: Line): [fromMs: number, toMs: number]
   });
 }
 
-/** Registers the `unit` and `decimals` field options, which Grafana's application provides but @grafana/data does not. */
+/** Registers the field options that Grafana's application provides but @grafana/data does not. */
 const OPTIONS = new FieldConfigOptionsRegistry(() =>
-  ['unit', 'decimals'].map((id) => ({
+  ['unit', 'decimals', 'mappings', 'displayName'].map((id) => ({
     id,
     path: id,
     name: id,
     editor: () => null,
     override: () => null,
-    process: (value: unknown) => value,
+    process: (value: unknown, { replaceVariables }: FieldOverrideContext) =>
+      id === 'displayName' && value ? replaceVariables?.(String(value)) : value,
     shouldApply: () => true,
   })),
 );
 
-/** The text that a panel shows for a value of the named series. */
-export function shown(panel: Panel, name: string, value: number | string): string {
-  const [frame] = applyFieldOverrides({
-    data: [frameOf({ name, tags: {}, times: [0], values: [value] })],
+const nameOf = ({ config, name }: Field): string => config.displayName ?? config.displayNameFromDS ?? name;
+const theme = createTheme();
+
+function styled(panel: Panel, data: DataFrame[], values: Record<string, string> = {}): DataFrame[] {
+  return applyFieldOverrides({
+    data,
     fieldConfig: { overrides: [], ...panel.fieldConfig } as unknown as FieldConfigSource,
     fieldConfigRegistry: OPTIONS,
-    replaceVariables: (text) => text,
-    theme: createTheme(),
+    replaceVariables: (text) => interpolate(text, values),
+    theme,
   });
+}
+
+/** The text that a panel shows for a value of the named series. */
+export function shown(panel: Panel, name: string, value: number | string): string {
+  const [frame] = styled(panel, [frameOf({ name, tags: {}, times: [0], values: [value] })]);
   return formattedValueToString(frame!.fields[1]!.display!(value));
 }

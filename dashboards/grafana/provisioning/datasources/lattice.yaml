@@ -10,7 +10,7 @@ datasources:
     jsonData:
       version: InfluxQL
       dbName: $LATTICE_STORE_DATABASE
-      httpMode: GET
+      httpMode: POST
       timeInterval: 10s
     secureJsonData:
       password: $LATTICE_STORE_PASSWORD

@@ -1,0 +1,270 @@
+import { readFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { describeWithPeers, isInstalled } from '../../support/peers.ts';
+import { DashboardView, gapsOf, type Line, type Range, shown } from '../support/grafana-view.ts';
+import { PANEL_CHECKS } from '../support/panel-checks.ts';
+import {
+  DAY,
+  type Exported,
+  FAST,
+  HEALTH_SITE,
+  HISTORY,
+  HOUR,
+  IMPORT,
+  last,
+  MINUTE,
+  midnight,
+  NEPAL,
+  NOW_MS,
+  OUTAGE,
+  SeededSite,
+  SLOW,
+} from '../support/seeded-site.ts';
+
+const RECENT = { '15 minutes': last(15 * MINUTE), '30 days': last(30 * DAY), 'a year': last(365 * DAY) };
+const RANGES = {
+  ...RECENT,
+  '6 hours': last(6 * HOUR),
+  'an imported hour': IMPORT,
+  'parts of imported minutes': { fromMs: IMPORT.fromMs + 15_000, toMs: IMPORT.fromMs + 615_000 },
+  'an expired day': { fromMs: HISTORY.toMs - DAY, toMs: HISTORY.toMs },
+  'an expired hour': { fromMs: HISTORY.toMs - HOUR, toMs: HISTORY.toMs },
+};
+const SENSORS = [
+  [FAST, 'temperature'],
+  [SLOW, 'temperature'],
+  ['logger', 'temperature'],
+  ['attic', 'temperature'],
+  ['attic', 'contact'],
+  ['door', 'contact'],
+  ['tank', 'probe'],
+  ['freezer', 'DS18B20-1.temperature'],
+] as const;
+const NODE_BOARDS = ['gateways', 'brokers', 'time'];
+const RELEASED: Dashboard[] = JSON.parse(
+  gunzipSync(
+    readFileSync(new URL('../../compatibility/releases/0.3.0/dashboards.json.gz', import.meta.url)),
+  ).toString(),
+);
+
+const known = ({ values }: Line): unknown[] => values.filter((value) => value !== null);
+
+const [embedded, influx, victoria] = [
+  new SeededSite('embedded'),
+  new SeededSite('influx'),
+  new SeededSite('victoriametrics'),
+];
+// Starts early, since it mostly waits for writes to become visible. Its suite reports a failure.
+beforeAll(() => void (isInstalled('victoria-metrics') && victoria.start().catch(() => {})));
+afterAll(() => Promise.all([embedded, influx, victoria].map((site) => site.stop())));
+
+describe('dashboards over the embedded store', () => suite(embedded));
+describeWithPeers('dashboards over InfluxDB', ['influxd'], () => suite(influx));
+describeWithPeers('dashboards over VictoriaMetrics', ['victoria-metrics'], () => suite(victoria));
+
+function suite(site: SeededSite): void {
+  const isMetricsQl = site.driver === 'victoriametrics';
+  const current = isMetricsQl ? VICTORIAMETRICS_DASHBOARDS : DASHBOARDS;
+  const names = current.map(({ uid = '' }) => uid.replace(/.*-/, ''));
+  let days: Exported[];
+  let consumption: Exported[];
+
+  function open(name: string, range: Range, picks: Record<string, string> = {}, dashboards = current) {
+    const dashboard = dashboards.find(({ uid }) => uid === `lattice-${isMetricsQl ? 'vm-' : ''}${name}`)!;
+    return DashboardView.open(
+      dashboard,
+      site.reader,
+      range,
+      { device: FAST, ...(NODE_BOARDS.includes(name) && { site: HEALTH_SITE }), ...picks },
+      NEPAL,
+    );
+  }
+
+  async function compare(name: string, range: Range, picks: Record<string, string>): Promise<void> {
+    const view = await open(name, range, picks);
+    for (const [variable, value] of Object.entries(picks)) expect(view.choices[variable]).toContain(value);
+    for (const { title = '' } of view.panels) {
+      const check = PANEL_CHECKS[name]?.[title];
+      if (check === undefined) throw new Error(`"${title}" of ${name} has no entry in PANEL_CHECKS`);
+      await check({ view, title, range, isMetricsQl, readings: site.readings, days, consumption }).catch((error) => {
+        throw Object.assign(error, { message: `"${title}" for ${Object.values(picks)}: ${error.message}` });
+      });
+    }
+  }
+
+  async function expectData(boards: string[], range: Range, dashboards = current): Promise<void> {
+    for (const name of boards) {
+      const view = await open(name, name === 'daily' ? RECENT['30 days'] : range, {}, dashboards);
+      for (const panel of view.panels)
+        for (const lines of await view.load(panel))
+          expect(lines.flatMap(known).length, `${name}: ${panel.title}`).toBeGreaterThan(0);
+    }
+  }
+
+  beforeAll(async () => {
+    await site.start();
+    days = await site.exported('export --every 1d --metric temperature');
+    consumption = await site.exported('consumption --from 40d');
+    await site.until(async () => expect((await open('device', last(HOUR))).texts['device']).toContain('101 (plug)'));
+  });
+
+  it('has no dashboard without checks', () => expect(names).toEqual([...Object.keys(PANEL_CHECKS), ...NODE_BOARDS]));
+
+  it.each(Object.entries(RANGES))('Fleet shows the exported figures over %s', async (_, range) => {
+    for (const metric of ['temperature', 'contact']) await compare('fleet', range, { metric });
+  });
+
+  it.each(Object.entries(RANGES))('Device shows the exported figures over %s', async (_, range) => {
+    for (const [device, metric] of SENSORS) await compare('device', range, { device, metric });
+  });
+
+  it.each([5, 30, 365])('Daily shows the exported figures over %i days', async (count) => {
+    expect(consumption).toContainEqual(expect.objectContaining({ device: 'meter', ts: midnight(3), consumption: 12 }));
+    expect(consumption.find(({ device }) => device === 'heater')?.note).toContain('unknown-kind');
+    expect(consumption.find(({ device }) => device === 'grid')?.export).toBeGreaterThan(0);
+    await compare('daily', { fromMs: midnight(count), toMs: NOW_MS }, { metric: 'temperature' });
+  });
+
+  it.each(Object.entries(RECENT))('has node health and alerts over %s', async (_, range) => {
+    await expectData(NODE_BOARDS, range);
+    for (const name of names) {
+      const markers = (await (await open(name, range)).annotations()).map((all) =>
+        all.filter(([, rule]) => rule === 'too-warm'),
+      );
+      expect(markers).toEqual([[[NOW_MS - 10 * MINUTE, 'too-warm', FAST]], [[NOW_MS - 4 * MINUTE, 'too-warm', FAST]]]);
+    }
+    expect((await (await open('device', range, { device: SLOW })).annotations()).flat()).toEqual([]);
+  });
+
+  it.each(Object.entries(RECENT))("has data for every query of 0.3.0's dashboards over %s", async (_, range) => {
+    await expectData(names, range, RELEASED);
+    const rows = await (await open('fleet', range, {}, RELEASED)).rows('Current values');
+    expect(rows).toContainEqual(expect.objectContaining({ device: 'plug', label: '101', co2: 400, power: 0 }));
+  });
+
+  it("shows a node's outage as one gap in every chart", async () => {
+    let checked = 0;
+    for (const name of NODE_BOARDS) {
+      const view = await open(name, last(HOUR));
+      for (const panel of view.panels.filter(({ type }) => type === 'timeseries' || type === 'state-timeline'))
+        for (const line of (await view.load(panel)).flat()) {
+          checked++;
+          const errors = gapsOf(panel, line).map(([fromMs, toMs]) =>
+            Math.max(Math.abs(fromMs - OUTAGE.fromMs), Math.abs(toMs - OUTAGE.toMs)),
+          );
+          expect(
+            errors.map((ms) => ms < 30_000),
+            `${name}: ${panel.title}: ${line.name}`,
+          ).toEqual([true]);
+        }
+    }
+    expect(checked).toBeGreaterThan(50);
+    const rates = (await (await open('gateways', last(15 * MINUTE))).lines('Stored per second')).flatMap(known);
+    expect(rates.toSorted()[Math.floor(rates.length / 2)]).toBe(10);
+  });
+
+  it.each([6 * HOUR, 2 * DAY, 30 * DAY, 365 * DAY])(
+    'draws an hourly sensor as a line, and an outage of days as a gap, over %i ms',
+    async (spanMs) => {
+      for (const [name, title] of [
+        ['fleet', 'Temperature'],
+        ['device', '$metric'],
+      ] as const)
+        for (const device of spanMs < 30 * DAY ? [SLOW] : [SLOW, 'attic']) {
+          const view = await open(name, last(spanMs), { device });
+          const line = (await view.lines(title)).find(({ tags }) => (tags['device'] ?? device) === device)!;
+          expect(known(line).length).toBeGreaterThan(1);
+          expect(gapsOf(view.panel(title), line)).toHaveLength(device === SLOW ? 0 : 1);
+        }
+    },
+  );
+
+  it('lists current values by location and label, with the age of the oldest', async () => {
+    const view = await open('fleet', last(HOUR));
+    const rows = await view.rows('Current values');
+    const probe = { location: 'Cellar', label: 'Icebox', device: 'freezer', measured: expect.any(Number) };
+    expect(rows.filter(({ location }) => location !== '-')).toEqual([
+      {
+        location: 'Barn',
+        label: '101',
+        sensor: '-',
+        device: 'plug',
+        measured: NOW_MS - 5 * HOUR,
+        co2: 400,
+        moisture: 30,
+        power: 0,
+      },
+      { ...probe, sensor: 'DS18B20-1 temperature', temperature: -20 },
+      { ...probe, sensor: 'DS18B20-2 temperature', temperature: -21 },
+    ]);
+    expect(rows.filter((row) => !('measured' in row)).map(({ device }) => device)).toEqual(['silent']);
+    expect(rows.find(({ device }) => device === 'door')).toMatchObject({
+      measured: NOW_MS - 8 * HOUR,
+      contact: 1,
+      battery: 88,
+    });
+    const texts = Object.entries({ measured: NOW_MS - 5 * HOUR, temperature: 21, contact: 1, door: 1, battery: 88 });
+    expect(texts.map((cell) => shown(view.panel('Current values'), ...cell))).toEqual([
+      '5 hours ago',
+      '21.0 °C',
+      'Closed',
+      'on',
+      '88 %',
+    ]);
+  });
+
+  it('names devices and metrics by their labels, and opens on a metric that the device has', async () => {
+    const tank = await open('device', last(HOUR), { device: 'tank' });
+    expect(tank.texts['device']).toEqual([
+      '101 (plug)',
+      'attic',
+      'door',
+      'grid',
+      'heater',
+      SLOW,
+      FAST,
+      'Icebox (freezer)',
+      'logger',
+      'meter',
+      'oven',
+      'silent',
+      'tank',
+      'well',
+    ]);
+    expect(tank.texts['metric']).toEqual(['Level (L)']);
+    expect(await tank.stats('Maximum')).toEqual({ 'Level (L)': '700' });
+    expect((await tank.drawn('$metric'))[0]?.name).toBe('mean: Level (L)');
+    const hub = await open('device', last(HOUR), { metric: 'pressure' });
+    expect(hub.choices['metric']?.toSorted()).toEqual(['error_count', 'humidity', 'pressure', 'temperature']);
+    expect(await hub.stats('Minimum')).toEqual({ 'Air pressure': '1013.0 hPa' });
+    const legend = (await (await open('fleet', last(HOUR))).drawn('Temperature')).map(({ name }) => name);
+    expect(legend).toEqual(
+      expect.arrayContaining([FAST, isMetricsQl ? 'Icebox: DS18B20-1 temperature' : 'freezer: DS18B20-1.temperature']),
+    );
+  });
+
+  it('shows the age of the last value', async () => {
+    const stats = async (device: string, metric: string, spanMs: number) =>
+      (await open('device', last(spanMs), { device, metric })).stats('Last');
+    expect(await stats('silent', 'temperature', 7 * DAY)).toEqual({ Temperature: '7.0 °C', measured: '3 days ago' });
+    expect(await stats('door', 'contact', 6 * HOUR)).toEqual({ Contact: 'Closed', measured: '8 hours ago' });
+  });
+
+  if (isMetricsQl)
+    it('offers each database and its sites', async () => {
+      expect((await open('device', last(HOUR))).choices).toMatchObject({
+        db: ['lattice', 'other'],
+        site: ['home', 'zoo'],
+      });
+      expect((await open('device', last(HOUR), { db: 'other' })).choices['site']).toEqual(['home']);
+    });
+  else
+    it('needs no rollup policies, as on InfluxDB 2 and 3', async () => {
+      await site.dropRollups();
+      await compare('device', IMPORT, { device: 'logger', metric: 'temperature' });
+      await compare('fleet', last(6 * HOUR), { metric: 'temperature' });
+    });
+}
