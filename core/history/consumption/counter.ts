@@ -63,6 +63,8 @@ export class Counter {
   #days: TimeRange[] = [];
   /** Whether a daily total has passed midnight without restarting, as when the device's clock is behind. */
   #isRestartDue = false;
+  /** Without any doubt, `verdictAround` would scan its window for nothing. */
+  #hasDoubts = false;
   #check: { period: number; verdict: Verdict } | undefined;
 
   constructor(emit: (usage: Usage) => void, options: CounterOptions = {}) {
@@ -131,6 +133,7 @@ export class Counter {
       run: last?.run ?? 0,
       doubt: doubt && (wrong ?? []).reduce(mergeDoubts, doubt),
     };
+    this.#hasDoubts ||= doubt !== undefined;
     this.#kept.push(point);
     this.#unexplained.age++;
     return point;
@@ -231,7 +234,7 @@ export class Counter {
     to.note = found ?? to.note ?? (to.value === from.value ? this.#noteOfStandstill(at) : undefined);
     const period = Math.floor(to.timeMs / CHECK_MS);
     if (this.#check?.period !== period) {
-      this.#check = { period, verdict: this.#isNet ? undefined : verdictAround(this.#kept, at) };
+      this.#check = { period, verdict: this.#isNet || !this.#hasDoubts ? undefined : verdictAround(this.#kept, at) };
       if (this.#options.days === undefined) this.#check.verdict ??= verdictOfLevel(this.#kept, at, this.#isNet);
     }
     const { verdict } = this.#check;

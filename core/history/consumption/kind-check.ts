@@ -15,6 +15,8 @@ const DESCENT_MIN = 6;
 const NOISE = 0.002;
 /** A constant up to this value may be a steady load's amount. A larger one is taken for an idle meter. */
 const CONSTANT_MAX = 2;
+/** A total with this many steps in its window is no longer `unproven`. */
+const PROOF_STEPS = 8;
 
 export interface Fall {
   /** The accepted points, up to the one before the fall. */
@@ -80,7 +82,7 @@ export function verdictOfLevel(points: readonly Point[], center: number, isNet: 
     for (let at = center + Math.max(0, side); at > 0 && isInWindow(points, center, at); at += side) {
       const [from, to] = [points[at - 1] as Point, points[at] as Point];
       const change = to.value - from.value;
-      if (to.value < 0) return undefined;
+      if (to.value < 0 || (!isNet && steps >= PROOF_STEPS)) return undefined;
       top = Math.max(top, from.value, to.value);
       stepMax = Math.max(stepMax, change);
       risen += Math.max(0, change);
@@ -90,7 +92,8 @@ export function verdictOfLevel(points: readonly Point[], center: number, isNet: 
       if (change < 0 && !isCollapse(from, to)) fallen -= change;
     }
   }
-  if (falls === 0) return top > 0 && steps < 8 && top <= (3.5 * stepMax || CONSTANT_MAX) ? 'unproven' : undefined;
+  if (falls === 0)
+    return top > 0 && steps < PROOF_STEPS && top <= (3.5 * stepMax || CONSTANT_MAX) ? 'unproven' : undefined;
   // A net meter does not keep losing a quarter of its total in a day, or a fiftieth in a step.
   const fallenMax = top * Math.min(Math.max(1, days) / 4, steps / 50);
   return isNet && falls > 1 && fallen > Math.max(fallenMax, risen / 4) ? 'falling' : undefined;
