@@ -1,4 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { isDerived } from '../../../core/protocol/index.ts';
 import type { TimestampScaler } from './import-sources.ts';
 
 /** Part of an import: a DDL statement, or lines for one database and policy. */
@@ -71,6 +72,8 @@ export async function* bodiesOf(
         continue;
       }
       if (line === '' && !isInText) continue;
+      // Stored consumption is computed again: a file's figures may not match the readings that the store ends up with.
+      if (!isInText && isDerived(line.slice(0, line.indexOf(',')))) continue;
       characters += raw.length;
       // A string value may contain line breaks; a body must not end inside one.
       isInText = leavesTextOpen(line, isInText);

@@ -25,3 +25,9 @@ it.each([
     ['1h', 'm v=2 2'],
   ]);
 });
+
+it('omits stored consumption, but not a similar name or a text', async () => {
+  const derived = ['lattice_consumption,device=a amount=1 1', 'lattice_consumption_input,device=a checksum=1 1'];
+  const others = ['lattice_consumptions,device=a v=1 1', 'm s="a', ...derived, 'b" 1'];
+  expect(await piecesOf(OTHER, ...derived, ...others)).toEqual([['1h', others.join('\n')]]);
+});
