@@ -31,6 +31,10 @@ interface Visit {
 
 const keyOf = ({ device, metric, unit }: Tags): string => JSON.stringify([device, metric, unit]);
 
+/** Whether a store is set up to refuse the job's queries: by a write-only token or URL, or by InfluxDB 3 Core's limit on files. */
+const isUnreadable = (error: unknown): boolean =>
+  codeOf(error) === 'STORE_AUTH' || codeOf(error) === 'STORE_MISCONFIGURED' || /file limit/.test(messageOf(error));
+
 /** Finds the counters in each store, and updates their stored consumption, those that have waited longest first. */
 export class ConsumptionJob {
   readonly #options: ConsumptionJobOptions;
@@ -59,6 +63,7 @@ export class ConsumptionJob {
       const note = await this.#update(target, signal, hasBudget).catch((error) => {
         // A new site has no database until its first reading.
         if (/database not found/.test(messageOf(error))) return 'no readings';
+        if (!target.source.hasRollups && isUnreadable(error)) return `skipped: ${messageOf(error)}`;
         if (stores.includes(target)) errors.push(error);
         return messageOf(error);
       });

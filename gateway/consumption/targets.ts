@@ -43,6 +43,8 @@ export interface Target {
   source: SurveySource;
   /** Whether an acknowledged write may still be lost, or counted twice. */
   isVolatile: boolean;
+  /** The start of the store's retention of consumption, if that is known. Readings may be kept longer. */
+  keptFromMs?: number | undefined;
   list(table: Table): Promise<Tags[]>;
   read(table: Table, tags: Tags, range: TimeRange): Promise<Slots>;
   /** Makes a range of a series hold exactly `wanted`, and resolves with the slots that it had to write. */
@@ -109,6 +111,7 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
     name: member ?? store.name,
     source: influxQlSource(query, site, hasPolicies(config)),
     isVolatile: false,
+    keptFromMs: side && rollupKeepMs && Math.floor(context.clock.wallMs() - rollupKeepMs['1h']),
     read,
     async list(table) {
       const rest = `${where({ site })} GROUP BY "device", "metric", "site", "unit"`;

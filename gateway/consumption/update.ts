@@ -20,7 +20,7 @@ import { AMOUNTS, INPUTS, rounded, type Slots, type Tags, type Target } from './
 
 /** Raise this when the rules of consumption change, so that existing history is recomputed. */
 const RULES_VERSION = 1;
-/** A reading affects those within its window, which this many days with a changing value always cover. */
+/** How far a changed reading can affect consumption, in days on which the meter moved. It covers a `WINDOW` in both time and readings. */
 const REACH_DAYS = Math.max(WINDOW.spanMs / INPUTS.slotMs, WINDOW.readingsMin) + 1;
 const PAGE_SLOTS = 2_000;
 /** Replaces the checksum of a day that must be computed again. */
@@ -42,24 +42,32 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
   const days = query ? await daysOf(target.source, query.device, query.field) : [];
   const isMoving = ({ min, max }: Summary, at: number): boolean =>
     min !== max || max !== (query?.kind === 'amount' ? 0 : days[at - 1]?.last);
+  const kept = { ...ALL_TIME, fromMs: Math.max(ALL_TIME.fromMs, target.keptFromMs ?? ALL_TIME.fromMs) };
   const checksums: Slots = new Map();
   const ofSettings = crc32(JSON.stringify([RULES_VERSION, query]));
   for (const [at, day] of days.entries()) {
-    // More readings of an idle meter add nothing to its last day, so they cause no work.
-    const size = at < days.length - 1 || isMoving(day, at) ? [day.count, Number(day.sum).toPrecision(12)] : [];
+    if (day.timeMs < kept.fromMs) continue;
+    // More readings of an idle meter cause no work, unless they begin one of the site's days.
+    const isIdle = query && at === days.length - 1 && !isMoving(day, at);
+    const size = isIdle ? [await firstAfterMidnight(target, query, day)] : [day.count, Number(day.sum).toPrecision(12)];
     const text = [day.widthMs, day.min, day.max, day.last, ...size].join();
     checksums.set(day.timeMs, { checksum: crc32(text, checksums.get(day.timeMs)?.['checksum'] ?? ofSettings) });
   }
-  const stored = await target.read(INPUTS, tags, ALL_TIME);
+  const stored = await target.read(INPUTS, tags, kept);
   const changed = [...new Set([...checksums.keys(), ...stored.keys()])].filter(
     (ms) => (checksums.get(ms)?.['checksum'] ?? 0) !== (stored.get(ms)?.['checksum'] ?? 0),
   );
   if (changed.length === 0) return 0;
+  // If this update is interrupted and the edit is then undone, the old checksums would match beside the new figures.
+  if (!target.isVolatile && changed.some((ms) => ms !== days.at(-1)?.timeMs)) {
+    for (const ms of changed) stored.set(ms, { checksum: UNVERIFIED });
+    await target.replace(INPUTS, tags, kept, stored);
+  }
   const moving = [...new Set(days.filter(isMoving).map(({ timeMs }) => timeMs))];
   const spans = changed.map((dayMs): Span => {
     const before = moving.findLastIndex((ms) => ms < dayMs);
     const range = {
-      fromMs: moving[before - REACH_DAYS + 1] ?? ALL_TIME.fromMs,
+      fromMs: Math.max(kept.fromMs, moving[before - REACH_DAYS + 1] ?? kept.fromMs),
       toMs: moving[before + REACH_DAYS + 2] ?? ALL_TIME.toMs,
     };
     const { fromMs, toMs } = widened(range, query?.periods);
@@ -74,8 +82,18 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
         for (const ms of written) checksums.set(bucketStart(ms, INPUTS.slotMs), { checksum: UNVERIFIED });
     }
   }
-  await target.replace(INPUTS, tags, ALL_TIME, checksums);
+  await target.replace(INPUTS, tags, kept, checksums);
   return count;
+}
+
+/** The time of the first reading after the site's midnight that follows the start of a UTC day. */
+function firstAfterMidnight(
+  { source }: Target,
+  query: Required<Meter>['query'],
+  day: Summary,
+): Promise<number | undefined> {
+  const { device, field, periods } = query;
+  return source.firstMs({ ...ALL_TIME, device, fields: [field], fromMs: periods.at(day.timeMs - 1).toMs + 1 });
 }
 
 /** Splits each of the site's days into quarter hours. The pages cover the whole range, also where it has no consumption. */

@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ownLogin } from '../../../core/auth/index.ts';
 import { exportEvents, influxQlSource, metricsQlSource, periodsOf } from '../../../core/history/index.ts';
@@ -27,7 +30,6 @@ import { SEED } from '../../support/seed.ts';
 const DAYS = 50;
 const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
 const FIELDS = ['amount', 'exported', 'doubtful', 'unknown'];
-const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -49,6 +51,7 @@ async function siteOn(server: { url: string; stop(): unknown }, target: object, 
   const facts = new Map<string, { kind?: NumberKind | undefined; unit?: string }>();
   const describe = (device: string) => facts.get(device) ?? {};
   const flush = async () => victoria && (await fetch(`${server.url}/internal/force_flush`)).text();
+  const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
   const hooks = { wrap: (target: Target): Target => target, skippedMs: 0 };
   const newJob = () =>
     new ConsumptionJob({
@@ -124,6 +127,7 @@ async function siteOn(server: { url: string; stop(): unknown }, target: object, 
     store,
     facts,
     hooks,
+    rollupKeepMs,
     startMs,
     newJob,
     run,
@@ -138,6 +142,16 @@ async function siteOn(server: { url: string; stop(): unknown }, target: object, 
       }));
       expect((await store.write(points)).rejected).toEqual([]);
       await flush();
+    },
+    async rollUp() {
+      const [member] = rollupMembers(config, { clock });
+      cleanups.push(() => member!.close());
+      await member!.rollUp(() => ({
+        database: 'lattice',
+        nowMs: Date.now(),
+        isTimeDoubtful: false,
+        isExpiringOnly: false,
+      }));
     },
     async check(context: string) {
       const [want, have] = [await expected(), await stored()];
@@ -168,7 +182,7 @@ async function followsChanges(site: Site, rounds: number): Promise<void> {
     return { device: `m${at}`, kind, metric, readings, late };
   });
   for (let round = 0; round < rounds; round++) {
-    const actions = [];
+    const actions: unknown[] = [];
     for (const { device, kind, metric, readings, late } of meters) {
       const action =
         round === 0 ? 'live' : ['live', 'live', 'late', 'delete', 'kind', 'unit', 'gauge'][random.below(7)];
@@ -202,14 +216,10 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
   it('equals `data consumption` after each change, and after the readings expire', async () => {
     const site = await siteOn(await startEmbedded(), LOGIN, 'Asia/Kathmandu');
     await followsChanges(site, 8);
-    const [member] = rollupMembers(site.config, { clock });
-    cleanups.push(() => member!.close());
-    const rollUp = () =>
-      member!.rollUp(() => ({ database: 'lattice', nowMs: Date.now(), isTimeDoubtful: false, isExpiringOnly: false }));
-    await rollUp();
+    await site.rollUp();
     for (const rest of ['autogen ON lattice DURATION 1d', '"1m" ON lattice DURATION 30d'])
       await site.store.query(`ALTER RETENTION POLICY ${rest}`);
-    await rollUp();
+    await site.rollUp();
     expect(await site.store.query('SELECT count(*) FROM reading')).toEqual([]);
     await site.run();
     await site.check('expired');
@@ -222,7 +232,7 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     let pages = 0;
     site.hooks.wrap = (target) => ({
       ...target,
-      replace: (...page) => (++pages > 1 ? Promise.reject(new Error('disk full')) : target.replace(...page)),
+      replace: (...page) => (++pages > 2 ? Promise.reject(new Error('disk full')) : target.replace(...page)),
     });
     await expect(site.run()).rejects.toThrow('meter energy: disk full');
     const starts: number[] = [];
@@ -247,6 +257,45 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     expect(starts[0]).toBeGreaterThan(site.startMs + (DAYS - 21) * DAY_MS);
     const amounts = [...(await site.stored())].flatMap(([key, value]) => (key.endsWith('amount') ? value : []));
     expect(amounts).toEqual(Array(DAYS).fill(12));
+  });
+
+  it('repairs an interrupted update whose cause was undone', async () => {
+    const site = await siteOn(await startEmbedded(), LOGIN, 'UTC');
+    await site.write('meter', 'energy', nightly(3));
+    await site.run();
+    site.facts.set('meter', { kind: 'amount' });
+    site.hooks.wrap = (target) => ({
+      ...target,
+      async replace(table, ...rest) {
+        const written = await target.replace(table, ...rest);
+        return table.fields.includes('amount') ? Promise.reject(new Error('power cut')) : written;
+      },
+    });
+    await expect(site.run()).rejects.toThrow('power cut');
+    site.facts.clear();
+    site.hooks.wrap = (target) => target;
+    await site.run();
+    await site.check('undone');
+  });
+
+  it("gives an idle meter its 0 from the site's midnight on", async () => {
+    const site = await siteOn(await startEmbedded(), LOGIN, 'Pacific/Honolulu');
+    const readings = nightly(4).map(([ms], hour): Reading => [ms, 100 + Math.min(hour, 24)]);
+    for (const count of [71, 2, 1]) {
+      await site.write('idle', 'energy', readings.splice(0, count));
+      await site.run();
+      await site.check(`${count} more`);
+    }
+  });
+
+  it('skips the readings that outlast the hour rollups', async () => {
+    const site = await siteOn(await startEmbedded(), LOGIN, 'UTC');
+    site.rollupKeepMs['1h'] = 10 * DAY_MS;
+    await site.write('meter', 'energy', nightly(DAYS));
+    await site.run();
+    await site.rollUp();
+    expect((await site.stored()).get(`meter kWh ${site.startMs + (DAYS - 6) * DAY_MS} amount`)).toBe(12);
+    expect(await site.run()).toMatch(/ 0 quarter hours written$/);
   });
 
   it('takes turns beyond its time budget, but leaves no meter that is new, edited or overdue', async () => {
@@ -301,6 +350,20 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     await site.run();
     await site.check('changed while offline');
   });
+});
+
+it.each([
+  [{ driver: 'influx', bucket: 'sensors' }, 403, 'insufficient permissions'],
+  [{ driver: 'influx', bucket: 'sensors' }, 500, 'Query would exceed file limit of 432 parquet files'],
+  [{ driver: 'victoriametrics' }, 400, 'unsupported path requested'],
+])('does not fail on a store that is set up to refuse its queries: %o, HTTP %i', async (target, status, error) => {
+  const server = createServer((_, response) => response.writeHead(status).end(JSON.stringify({ error })));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const site = await siteOn({ url, stop: () => server.close().closeAllConnections() }, target, 'UTC');
+  expect(await site.run()).toMatch(/^skipped: /);
+  [status, error] = [503, 'down'];
+  await expect(site.run()).rejects.toThrow('HTTP 503');
 });
 
 describeWithPeers(`stored consumption in InfluxDB (seed ${SEED})`, ['influxd'], () => {
