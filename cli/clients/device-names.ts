@@ -27,10 +27,8 @@ export async function ownName(
     const endpoints = loadEndpoints(resolve(data));
     const params = { site: site ?? endpoints.site, device: name };
     const ask = (at: { http: string }) => findAtGateways(endpoints, DEVICES.name, { at, params });
-    const unchecked = () => ({
-      ownName: name,
-      warning: `No gateway responded; assuming that ${name} was not renamed.`,
-    });
+    const warning = endpoints.gateways[0] && `No gateway responded; assuming that ${name} was not renamed.`;
+    const unchecked = () => ({ ownName: name, warning });
     const found = isNew ? undefined : await Promise.any(endpoints.gateways.map(ask)).catch(unchecked);
     if (found?.warning) gatewayWarnings.report?.(found.warning);
     if (found !== undefined || params.site !== endpoints.site) return found?.ownName ?? name;
