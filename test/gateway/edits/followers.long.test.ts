@@ -1,12 +1,13 @@
 import { setTimeout } from 'node:timers/promises';
 import type { MqttClient } from 'mqtt';
 import { connectAsync } from 'mqtt';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { queryStore } from '../../../cli/clients/store-query.ts';
 import { fullStatus } from '../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
+import { testNameChanges } from './name-changes.ts';
 
 let node: TestMesh;
 let client: MqttClient;
@@ -134,3 +135,5 @@ it('gives a replaced sensor and its successor each its own calibration during a 
     );
   await soon(stored).toMatchObject([{ values: [[0, sent, 1, 1]] }]);
 });
+
+describe('after every kind of change of name', () => testNameChanges(() => node));

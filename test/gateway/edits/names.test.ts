@@ -35,3 +35,12 @@ it("keeps a hub's device apart from a device of another hub that was given its n
   expect(pairs.map(([, name]) => names.distinct(name))).toEqual(['barn.lamp-namesake', 'fan-namesake', 'barn.door']);
   for (const [own] of pairs) expect(names.distinct(own)).toBe(own);
 });
+
+it('gives a name that 0.3.0 gave to two devices to the later one', () => {
+  const edits = [move(1, 'a', 'x', ['a', 'x']), move(2, 'b', 'y', ['b', 'y']), move(3, 'x', 'y')];
+  for (const earlier of [edits, [edits[1]!, edits[0]!, edits[2]!]]) {
+    const names = new DeviceNames({ edits: [...earlier, move(4, 'y', 'x', ['b', 'x'])] });
+    expect([names.ownName('x'), names.renamed[0]]).toEqual(['b', ['b', 'x']]);
+    expect(['x', 'y', 'z'].map((name) => names.successorOf(name))).toEqual([undefined, 'x', undefined]);
+  }
+});

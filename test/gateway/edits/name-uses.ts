@@ -1,0 +1,191 @@
+/*
+ * Every command and route that takes a device or a pattern, with a way to try it. In the texts, $name is the name under test, $own
+ * the name in the device's topics, $level a value that only this device reports, and $tag a word that is unique to this attempt.
+ */
+
+export interface Use {
+  /** A command line, in which `+` is a space within an argument, or `METHOD PATH BODY`. Paths under /api are the console's. */
+  run: string;
+  /** A regular expression that proves that the right device was reached. */
+  shows: string;
+  /** Where to look for the proof, if not in the output: `MQTT` for the broker's traffic, or another request. */
+  in?: string;
+  before?: string;
+  /** Only for devices that have a login and Lattice's own topics. */
+  isNative?: true;
+  /** Repeats a removal, so the device is unknown by now. */
+  isRepeat?: true;
+  /** The result for a name that nobody has, if it is not a warning with the nearest name. `false`: any name is valid. */
+  unknown?: string | false;
+}
+
+const DEVICE = '/devices/home/$name';
+const TOPIC = 'mesh/v1/home/$own';
+const native = { isNative: true } as const;
+const level = (run: string, more?: Partial<Use>): Use => ({ run, shows: '\\b$level\\b', ...more });
+const desired = (run: string, more?: Partial<Use>): Use => ({
+  run,
+  shows: `${TOPIC}/shadow/\\S+ .*$tag`,
+  in: 'MQTT',
+  ...more,
+});
+const called = (run: string, more?: Partial<Use>): Use => ({
+  run,
+  shows: `${TOPIC}/cmd .*$tag`,
+  in: 'MQTT',
+  ...native,
+  ...more,
+});
+const removes = (run: string, more?: Partial<Use>): Use => called(run, { shows: `${TOPIC}/removed`, ...more });
+const labelled = (run: string): Use => ({ run, shows: '"$name",{"label":"$tag"', in: 'GET /device-labels' });
+const setting = (run: string, shows = '$tag'): Use => ({ run, shows: `$level.*${shows}`, in: `GET ${DEVICE}` });
+const covers = (run: string): Use => ({ run, shows: '"devices":\\["$name"\\].*"warnings":\\[\\]' });
+const pinned = (run: string, shows: string): Use => ({ run, shows, in: 'GET /boards' });
+const fromConsole = (run: string, unknown: string): Use => level(`GET /api/${run}`, { unknown });
+const TILE = '"item":{"kind":"tile","device":"$name"}';
+const CHART = '"item":{"kind":"chart","device":"$name","metric":"level"}';
+const RELEASE = { before: 'artifact put $tag $file' };
+
+/** In the order in which they are tried: some depend on the ones before them. */
+export const USES: Use[] = [
+  level('device show $name --json'),
+  level(`GET ${DEVICE}`),
+  { run: `GET ${DEVICE}/name`, shows: '"ownName":"$own","warning":""' },
+  level(`GET /api/gateway${DEVICE}`),
+  labelled('device set $name --label $tag'),
+  labelled(`POST ${DEVICE}/label {"label":"$tag"}`),
+  labelled(`POST /api/gateway${DEVICE}/label {"label":"$tag"}`),
+  level('query last(level)+where+device+=+"$name" --json'),
+  level('GET /query?q=last(level)+where+device="$name"'),
+  level('data export --device $name'),
+  level('POST /data/export {"device":["$name"]}'),
+  { run: 'data consumption --device $name --metric level --counter', shows: '$name' },
+  fromConsole('devices?ids=$name', '"rows":\\[\\]'),
+  fromConsole('mesh?ids=$name', '"rows":\\[\\]'),
+  fromConsole('stream?ids=$name&device=$name', '^(?![^]*"level")'),
+  fromConsole('tiles?ids=$name', '\\[\\]'),
+  fromConsole('history?device=$name&metric=level', '"points":\\[\\]'),
+  {
+    run: 'GET /api/history/consumption?device=$name&metric=level',
+    shows: '"periods":\\[\\[',
+    unknown: '"periods":\\[\\]',
+  },
+  { run: `GET ${DEVICE}/rejections`, shows: `${TOPIC}/state`, ...native },
+  { run: `POST ${DEVICE}/trace {"id":"$uuid","end":true}`, shows: `${TOPIC}/state`, ...native },
+  { run: 'trace $name --timeout 1s --json', shows: `${TOPIC}/state`, ...native },
+
+  desired('fleet set $name/mode $tag'),
+  desired('POST /v1/fleet/changes {"changes":[{"site":"home","device":"$name","settings":{"mode":"$tag"}}]}'),
+  desired('shadow set $name mode $tag'),
+  desired(`POST ${DEVICE}/shadow {"state":{"desired":{"mode":"$tag","limit":$level}}}`),
+  level('fleet get $name'),
+  level('GET /v1/fleet/desired/home/$name'),
+  level('shadow get $name'),
+  level(`GET ${DEVICE}/shadow`),
+  { run: 'shadow watch $name', shows: '"of $own"' },
+  { run: 'shadow settle $name mode 1', shows: 'no conflict on mode of $own\\.' },
+  { run: `POST ${DEVICE}/shadow/settle {"setting":"mode","value":1}`, shows: 'no conflict on mode of $own\\.' },
+  desired('rollout start $tag --device $name*', { ...RELEASE, unknown: 'No live device matches $name\\*' }),
+  desired(
+    'POST /rollouts {"name":"$tag","devices":["home/$name"],"first":["home/$name"],"waves":[],"failingMax":0,"patienceMs":600000}',
+    RELEASE,
+  ),
+
+  called('device call $name $tag --timeout-s $timeout'),
+  called(`POST ${DEVICE}/call {"method":"$tag","timeoutS":$timeout}`),
+  called('device switch $name:$tag on'),
+  called(`POST ${DEVICE}/switch {"state":"on","output":"$tag"}`),
+  { run: `GET ${DEVICE}/switch`, shows: '"switch":"$name:', ...native },
+  called('automation add $tag --when level>0 --device $name --switch $name:$tag'),
+  {
+    run: 'POST /automations {"name":"a$level","when":"level@$name > 0","onEnter":["call $name ping"]}',
+    shows: '$name',
+  },
+  level('automation test a$level --value level@$name=$level'),
+  {
+    ...called('POST /automations/a$level/test {"values":[["level@$name","1"]],"run":"enter"}'),
+    shows: `${TOPIC}/cmd .*ping`,
+  },
+
+  covers('alert add r$level --when level>$level --device $name --json'),
+  covers('POST /alerts/rules {"name":"r$level","when":"level > $level","devices":["$name"],"replace":true}'),
+  covers('alert edit r$level --device $name --json'),
+  covers('POST /alerts/rules/r$level {"devices":["$name"]}'),
+  level('GET /alerts/metric?device=$name&metric=level'),
+  fromConsole('history/alerts?device=$name&metric=level', '"firings":\\[\\]'),
+  level('alert history --device $name --json'),
+  level('GET /alerts/history?device=$name'),
+  { run: 'alert silence r$level --for 1h --device $name --json', shows: '"silences":\\[{"device":"$name"' },
+  {
+    run: 'POST /alerts/rules/r$level/silence {"forMs":1000,"device":"$name"}',
+    shows: '"silences":\\[{"device":"$name"',
+  },
+
+  level('metric list $name --json'),
+  level('GET /device-metrics?device=$name'),
+  setting('metric set $name level --label $tag'),
+  setting(`POST ${DEVICE}/metrics {"metric":"level","label":"$tag"}`),
+  level('metric clear $name level --json'),
+  level('metric add $name one --formula level@$name+*+1 --json', { unknown: false }),
+  level(`POST ${DEVICE}/metrics/add {"metric":"two","formula":"level * 1"}`, { unknown: false }),
+  { run: 'metric remove $name one', shows: 'Removed one of $name' },
+  { run: `POST ${DEVICE}/metrics/remove {"metric":"two"}`, shows: '"device":"$name"' },
+
+  pinned(`POST /boards {"name":"$tag",${TILE}}`, `${TILE},"isRemoved":false`),
+  pinned(`POST /boards/$board/pin {${CHART}}`, `${CHART},"isRemoved":false`),
+  { run: `POST /boards/$board/move {${CHART},"position":0}`, shows: '^{}' },
+  pinned(`POST /boards/$board/unpin {${CHART}}`, `^(?!.*${CHART})`),
+
+  {
+    run: 'store import $file --device $name',
+    shows: 'imported',
+    in: 'POST /data/export {"device":["$name"]}',
+    unknown: false,
+  },
+  { run: 'data delete --device $name --metric level --value $level --dry-run --json', shows: '"devices":\\["$name"' },
+  { run: 'POST /data/delete {"device":["$name"],"value":$level,"dryRun":true}', shows: '"devices":\\["$name"' },
+  { run: 'device rename $name $tag --dry-run', shows: 'its topics as $own\\.' },
+  { run: `POST ${DEVICE}/rename {"to":"$tag","dryRun":true}`, shows: 'its topics as $own\\.' },
+  { run: 'device merge $name spare --interleave --dry-run', shows: 'appears as $name\\.' },
+  { run: `POST ${DEVICE}/merge {"to":"spare","interleave":true,"dryRun":true}`, shows: 'appears as $name\\.' },
+
+  { run: 'device add $name', shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
+  { run: `POST ${DEVICE} {}`, shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
+  {
+    run: 'device acl $name --subscribe $tag',
+    shows: '"$own",(?:"record":)?{[^}]*$tag',
+    in: 'GET /v1/admin/accounts',
+    ...native,
+  },
+  { run: 'device rotate $name --json', shows: '"username":"$own"', ...native },
+  { run: `POST ${DEVICE}/rotate {}`, shows: '"username":"$own"', ...native },
+  { run: 'device lock-out $name --undo', shows: `${TOPIC}/access`, in: 'MQTT' },
+  removes('device remove $name --yes'),
+  removes(`DELETE ${DEVICE}`, { isRepeat: true }),
+  removes(`DELETE /api/gateway${DEVICE}`, { isRepeat: true }),
+];
+
+/** These take the name in a login or a topic, which no rename changes. */
+export const OWN_NAMES = [
+  'flash',
+  'decode',
+  'time serve',
+  'input add',
+  'POST /inputs/add',
+  'POST /v1/admin/device-passwords',
+  'POST /v1/admin/device-certificates',
+  'GET /v1/store/probes',
+];
+
+/** These mention devices, or have a field such as `ids`, but name no device of the site. */
+export const NO_NAMES = [
+  'up',
+  'serve',
+  'sim',
+  'detect',
+  'key rotate',
+  'device list',
+  'POST /dead-letters/replay',
+  'POST /dead-letters/discard',
+  'POST /gaps/acknowledge',
+];
