@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
-import { callGateways, findAtGateways } from '../../core/gateway-client/index.ts';
+import { callGateways } from '../../core/gateway-client/index.ts';
 import { gatewayWarnings } from '../../core/gateway-client/warnings.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
@@ -26,13 +26,14 @@ export async function ownName(
   try {
     const endpoints = loadEndpoints(resolve(data));
     const params = { site: site ?? endpoints.site, device: name };
-    const ask = (at: { http: string }) => findAtGateways(endpoints, DEVICES.name, { at, params });
+    const ask = (at: { http: string }) => callGateways(endpoints, DEVICES.name, { at, params });
     const warning = endpoints.gateways[0] && `No gateway responded; assuming that ${name} was not renamed.`;
-    const unchecked = () => ({ ownName: name, warning });
+    // Only a network failure has a cause. Gateways of 0.3.0 respond, but have only the list of renames.
+    const unchecked = ({ errors }: AggregateError) =>
+      errors.every(({ cause }) => cause) ? { ownName: name, warning } : undefined;
     const found = isNew ? undefined : await Promise.any(endpoints.gateways.map(ask)).catch(unchecked);
     if (found?.warning) gatewayWarnings.report?.(found.warning);
     if (found !== undefined || params.site !== endpoints.site) return found?.ownName ?? name;
-    // Gateways of 0.3.0 have only the list.
     const renamed = await renamedDevices(endpoints);
     if (isNew && renamed.has(name))
       gatewayWarnings.report?.(`Readings sent as ${name} are stored under ${renamed.get(name)}.`);

@@ -43,7 +43,9 @@ it('locks a device out also while no gateway answers, and defers the audit entry
   const out = await site.run('device lock-out cellar --issued-since 7');
   expect(out).toMatchObject({
     code: 0,
-    stderr: expect.stringMatching(/^The audit entry \(device\.lock-out\) is deferred/),
+    stderr: expect.stringMatching(
+      /^Warning: .* cellar was not renamed\.\nThe audit entry \(device\.lock-out\) is deferred/,
+    ),
   });
   expect(accessTold().at(-1)).toBe('{"issuedSince":7}');
 });
