@@ -1,4 +1,5 @@
 import { RE2JS } from 're2js';
+import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { durationAt } from './duration.ts';
 import { REGEX_SIZE_MAX, regexSize } from './limits.ts';
@@ -24,6 +25,7 @@ const WHOLE_MAX = 2n ** 63n - 1n;
 /** Tokenizes on demand, since only the parser knows whether `/` starts a regular expression. */
 export class Lexer {
   readonly #text: string;
+  readonly #regexes = new Map<string, RE2JS>();
   #at = 0;
   #regexSize = 0;
   #peeked: Token | undefined;
@@ -74,7 +76,7 @@ export class Lexer {
       );
     }
     try {
-      return RE2JS.compile(source);
+      return getOrCreate(this.#regexes, source, () => RE2JS.compile(source));
     } catch (error) {
       // influxd reports the position of the preceding character.
       throw this.fault(messageOf(error), start - 1);

@@ -3,6 +3,7 @@ import type { Dimension, Expr, Fill, MeasurementSource, SelectField, SelectState
 import type { Cursor } from './cursor.ts';
 import { SUBQUERY_NESTING_MAX } from './limits.ts';
 import { parseExpr } from './parse-expr.ts';
+import { zoneOffsetNs } from './time-zone.ts';
 
 export function parseSelect(cursor: Cursor, depth = 0): SelectStatement {
   if (depth > SUBQUERY_NESTING_MAX) {
@@ -185,7 +186,7 @@ function parseTimeZone(cursor: Cursor): string | undefined {
   if (token.type !== 'string') return cursor.failWith('expected string argument in tz()');
   cursor.expectSymbol(')');
   try {
-    new Intl.DateTimeFormat('en', { timeZone: token.value });
+    zoneOffsetNs(token.value, 0n);
   } catch {
     return cursor.failWith(`unable to find time zone ${token.value}`);
   }

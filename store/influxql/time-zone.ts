@@ -1,3 +1,5 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+
 const NS_PER_MS = 1_000_000n;
 const NS_PER_MINUTE = 60_000_000_000n;
 /** Zone offsets change only on quarter-hour boundaries. */
@@ -5,10 +7,9 @@ const MS_PER_STEP = 900_000;
 const MS_PER_DAY = 86_400_000;
 const CACHE_MAX = 10_000;
 
-const cache = new Map<string, bigint>();
-/** Cached: creating a formatter costs about 50 times as much as using it. */
-const formats = new Map<string, Intl.DateTimeFormat>();
-const FORMATS_MAX = 100;
+/** Cached: creating a formatter costs about 50 times as much as using it. Offsets are keyed by quarter hour. */
+const zones = new Map<string, { format: Intl.DateTimeFormat; offsets: Map<number, bigint> }>();
+const ZONES_MAX = 10;
 
 /** The time zone's offset from UTC at a timestamp; positive east of UTC. */
 export function zoneOffsetNs(zone: string, timeNs: bigint): bigint {
@@ -21,25 +22,19 @@ export function zoneOffsetNs(zone: string, timeNs: bigint): bigint {
 }
 
 function offsetAtMs(zone: string, ms: number): bigint {
-  const key = `${zone} ${ms}`;
-  const known = cache.get(key);
+  if (zones.size > ZONES_MAX) zones.clear();
+  const { format, offsets } = getOrCreate(zones, zone, () => ({
+    format: new Intl.DateTimeFormat('en', { timeZone: zone, timeZoneName: 'longOffset' }),
+    offsets: new Map<number, bigint>(),
+  }));
+  const known = offsets.get(ms / MS_PER_STEP);
   if (known !== undefined) return known;
-  const parts = formatOf(zone).formatToParts(ms);
+  const parts = format.formatToParts(ms);
   const name = parts.find((part) => part.type === 'timeZoneName')?.value ?? 'GMT';
   const match = /([+-])(\d\d):(\d\d)/.exec(name);
   const minutes = match === null ? 0 : Number(`${match[1]}1`) * (Number(match[2]) * 60 + Number(match[3]));
   const offset = BigInt(minutes) * NS_PER_MINUTE;
-  if (cache.size >= CACHE_MAX) cache.clear();
-  cache.set(key, offset);
+  if (offsets.size >= CACHE_MAX) offsets.clear();
+  offsets.set(ms / MS_PER_STEP, offset);
   return offset;
-}
-
-function formatOf(zone: string): Intl.DateTimeFormat {
-  let format = formats.get(zone);
-  if (format === undefined) {
-    format = new Intl.DateTimeFormat('en', { timeZone: zone, timeZoneName: 'longOffset' });
-    if (formats.size >= FORMATS_MAX) formats.clear();
-    formats.set(zone, format);
-  }
-  return format;
 }

@@ -18,6 +18,8 @@ import { subsetOf } from './tags.ts';
 
 /** Memory target for one batch of groups. */
 const BATCH_BYTES = 4 * 1024 * 1024;
+/** Local batches are this much smaller, so that they are garbage before V8's young generation fills. */
+const LOCAL_DIVISOR = 32;
 const ROWS_BYTES = 1024 * 1024;
 /** Batch size for remote groups of unknown size, since each batch costs a request. */
 const REMOTE_GROUPS = 16;
@@ -55,7 +57,7 @@ export function tableOf(statement: SelectStatement, options: Options, run: Run, 
         yield* rawBatches(first, builder);
         continue;
       }
-      const isSplit = isFiner && !isOrdered && !fitsOneBatch(leaves) && leaves.every(isSeparable);
+      const isSplit = isFiner && !isOrdered && leaves.some(isLarge) && leaves.every(isSeparable);
       const own = isSplit ? { ...options, dimensions: options.groupBy } : options;
       for (const only of await split(leaves, own.dimensions, sign)) {
         yield await run.reader.step(() => builder.compute(sources, own, { ...run, only }));
@@ -71,6 +73,7 @@ function leavesOf(
   run: Run,
   { calls } = new RowBuilder(statement),
 ): Leaf[] {
+  if (options.condition?.type === 'boolean' && !options.condition.value) return [];
   const isPaged = [options.rows, options.series].some(({ limit, offset }) => limit + offset > 0);
   const own = {
     options,
@@ -92,14 +95,13 @@ function leavesOf(
   return leaves;
 }
 
-function fitsOneBatch(leaves: readonly Leaf[]): boolean {
-  return leaves.every(({ run, measurement, groupsMax }) => (run.series ?? measurement.series()).length <= groupsMax);
-}
+const seriesOf = ({ run, measurement }: Leaf): readonly Series[] => run.series ?? measurement.series();
+const isLarge = (leaf: Leaf): boolean => seriesOf(leaf).length > leaf.groupsMax;
 
 /** Whether a subquery's own groups are independent. As in influxd, limits and the order of equal timestamps span all of them. */
-function isSeparable({ measurement, options, run, isPaged, isMerged }: Leaf): boolean {
-  if (isPaged || !isMerged) return !isPaged;
-  const ids = (run.series ?? measurement.series()).map((series) => groupId(series, options.groupBy));
+function isSeparable(leaf: Leaf): boolean {
+  if (leaf.isPaged || !leaf.isMerged) return !leaf.isPaged;
+  const ids = seriesOf(leaf).map((series) => groupId(series, leaf.options.groupBy));
   return new Set(ids).size === ids.length;
 }
 
@@ -107,8 +109,9 @@ const groupId = ({ tags }: Series, keys: readonly string[]): string => subsetOf(
 
 /** Splits the leaves' series into batches of whole groups, by the tags `keys`. */
 async function split(leaves: readonly Leaf[], keys: readonly string[], sign: number): Promise<Batch[]> {
-  const size = Math.min(...leaves.map(({ groupsMax }) => groupsMax));
-  if (keys.length === 0 || fitsOneBatch(leaves)) {
+  const divisor = leaves.some(({ measurement }) => asRemote(measurement)) ? 1 : LOCAL_DIVISOR;
+  const size = Math.ceil(Math.min(...leaves.map(({ groupsMax }) => groupsMax)) / divisor);
+  if (keys.length === 0 || leaves.every((leaf) => seriesOf(leaf).length <= size)) {
     return [new Map(leaves.map(({ source, measurement, run }) => [source, { measurement, series: run.series }]))];
   }
   const groups = new Map<string, [Leaf, Series][]>();

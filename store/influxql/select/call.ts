@@ -11,7 +11,7 @@ import type { Options, Run } from './options.ts';
 import { bySeries, type Point, type Stream } from './points.ts';
 import { checkKind, type FoldRequest, foldSources, readSources } from './sources.ts';
 import { sortedKeys } from './tags.ts';
-import { windowOf } from './windows.ts';
+import { windowCursor } from './windows.ts';
 
 export const SELECTORS: ReadonlySet<string> = new Set(['first', 'last', 'min', 'max', 'percentile', 'top', 'bottom']);
 const NS_PER_S = 1_000_000_000n;
@@ -109,14 +109,15 @@ async function computeTransform(call: CallExpr, options: Options, scope: CallSco
   const unitNs = isRate ? (unitOf(call) ?? options.interval?.lengthNs ?? NS_PER_S) : (unitOf(call) ?? 1n);
   const settings = { kind: input.kind, unitNs, isDescending: options.isDescending, size: numberOf(call.args[1]) };
   scope.run.reader.hold(input.points.length * BYTES.point);
+  // A batch has one measurement name, so the tags identify a series.
   const transformers = new Map<string, Transformer>();
   const points: Point[] = [];
   for (const point of input.points) {
     if (point.value === null) continue;
-    const key = `${point.name}\0${point.tags.id}`;
-    const transformer = getOrCreate(transformers, key, () => transformerFor(call.name, settings));
+    const transformer = getOrCreate(transformers, point.tags.id, () => transformerFor(call.name, settings));
     const step = transformer(point as Step);
-    if (step !== undefined) points.push({ ...point, ...step, beside: [] });
+    if (step !== undefined)
+      points.push({ name: point.name, tags: point.tags, timeNs: step.timeNs, value: step.value, beside: [] });
   }
   const keepsKind = call.name.endsWith('difference') || call.name === 'cumulative_sum';
   return { kind: keepsKind ? input.kind : call.name === 'elapsed' ? 'integer' : 'float', points };
@@ -166,11 +167,10 @@ function perWindow(call: CallExpr, stream: Stream, options: Options, { isSelecto
  * shared.
  */
 function moveToWindowStarts(points: readonly Point[], options: Options): void {
-  let window = { startNs: 1n, endNs: 0n };
+  const windowAt = windowCursor(options);
   for (const point of points) {
-    const { timeNs } = point;
-    if (timeNs < window.startNs || timeNs >= window.endNs) window = windowOf(options, timeNs);
-    point.timeNs = window.startNs === TIME_MIN_NS ? 0n : window.startNs;
+    const { startNs } = windowAt(point.timeNs);
+    point.timeNs = startNs === TIME_MIN_NS ? 0n : startNs;
   }
 }
 

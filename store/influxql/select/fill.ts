@@ -56,7 +56,8 @@ class Filler {
       if (next === undefined || (isDescending ? next.timeNs < timeNs : next.timeNs > timeNs)) {
         reader.hold(rowBytes(first.beside));
         filled.push({
-          ...first,
+          name: first.name,
+          tags: first.tags,
           timeNs,
           value: this.#gap(timeNs, previous, next),
           beside: first.beside.map(() => null),
@@ -68,6 +69,7 @@ class Filler {
       }
       if (filled.length > this.#bucketsMax) throw tooMany(filled.length, this.#bucketsMax);
       timeNs += isDescending ? -this.#lengthNs : this.#lengthNs;
+      if (timeZone === undefined) continue;
       const nextZone = offsetAt(timeZone, timeNs - 1n);
       if (nextZone === zone) continue;
       if (magnitude(zone - nextZone) < this.#lengthNs) timeNs += zone - nextZone;

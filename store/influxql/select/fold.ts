@@ -6,7 +6,7 @@ import { BYTES, valueBytes } from '../sizes.ts';
 import type { Options } from './options.ts';
 import type { Point } from './points.ts';
 import { subsetOf, type Tags } from './tags.ts';
-import { windowOf } from './windows.ts';
+import { type Window, windowCursor } from './windows.ts';
 
 /** An aggregation group: its measurement and tags, and the result series that it belongs to. */
 export interface Place {
@@ -31,8 +31,8 @@ interface Cell {
 
 interface Cells {
   all: Cell[];
-  /** Accumulators still receiving points, by window start. */
-  open: Map<bigint, Accumulator> | undefined;
+  /** Positions in `all` by window start. Built only once points arrive out of order, since BigInt keys are slow. */
+  index: Map<bigint, number> | undefined;
 }
 
 export type Sink = (value: FieldValue, timeNs: bigint, row: unknown) => void;
@@ -58,22 +58,24 @@ export class Fold {
   /** Returns a sink for one series. It caches the window, which consecutive points usually share. */
   sink(place: Place, origin: Origin): Sink {
     const rowBytes = this.#options.beside.length === 0 ? 0 : BYTES.point + BYTES.value * this.#options.beside.length;
-    let window = { startNs: 1n, endNs: 0n };
-    let accumulator: Accumulator | undefined;
+    const windowAt = windowCursor(this.#options);
+    let window: Window | undefined;
+    let cells: Cells | undefined;
+    let at = -1;
+    let accumulator: Accumulator;
     return (value, timeNs, row) => {
-      if (accumulator === undefined || timeNs < window.startNs || timeNs >= window.endNs) {
-        window = windowOf(this.#options, timeNs);
-        const { startNs } = window;
-        const cells = this.#cellsAt(place);
-        cells.open ??= new Map();
-        accumulator = cells.open.get(startNs);
-        if (accumulator === undefined) {
+      const next = windowAt(timeNs);
+      if (next !== window) {
+        window = next;
+        cells ??= this.#cellsAt(place);
+        at = positionOf(cells, window.startNs, at + 1);
+        if (at === cells.all.length) {
           this.#reader.hold(BYTES.window + BYTES.point + rowBytes + valueBytes(value));
-          accumulator = this.#create();
-          cells.open.set(startNs, accumulator);
-          cells.all.push({ place, startNs, result: accumulator });
+          cells.index?.set(window.startNs, at);
+          cells.all.push({ place, startNs: window.startNs, result: this.#create() });
           this.held++;
         }
+        accumulator = (cells.all[at] as Cell).result as Accumulator;
       }
       const before = accumulator.held ?? 0;
       accumulator.add(value, timeNs, row, origin);
@@ -105,7 +107,7 @@ export class Fold {
     const inOrder = [...series].sort(([a], [b]) => sign * compareBytes(a, b));
     const points: Point[] = [];
     for (const [, groups] of inOrder) {
-      const cells = groups.flatMap(({ all }) => all);
+      const cells = groups.length === 1 ? (groups[0] as Cells).all : groups.flatMap(({ all }) => all);
       cells.sort(
         (a, b) =>
           sign * (a.startNs < b.startNs ? -1 : a.startNs > b.startNs ? 1 : 0) ||
@@ -123,11 +125,20 @@ export class Fold {
     let cells = this.#cells.get(id);
     if (cells === undefined) {
       this.#reader.hold(BYTES.window);
-      cells = { all: [], open: undefined };
+      cells = { all: [], index: undefined };
       this.#cells.set(id, cells);
     }
     return cells;
   }
+}
+
+/** The position of a window's cell, or the end of the list if it has none. */
+function positionOf(cells: Cells, startNs: bigint, guess: number): number {
+  const { all } = cells;
+  if (guess < all.length && (all[guess] as Cell).startNs === startNs) return guess;
+  if (all.length === 0 || (cells.index === undefined && startNs > (all.at(-1) as Cell).startNs)) return all.length;
+  cells.index ??= new Map(all.map((cell, at) => [cell.startNs, at]));
+  return cells.index.get(startNs) ?? all.length;
 }
 
 function pointOf({ place: { name, tags }, startNs }: Cell, { value, timeNs, beside }: Outcome): Point {

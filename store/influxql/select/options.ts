@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, Fill, MeasurementSource, Page, RefExpr, SelectStatement } from '../ast.ts';
 import type { QueryContext } from '../context.ts';
@@ -86,12 +87,16 @@ export function optionsOf(statement: SelectStatement, { nowNs }: QueryContext): 
   };
 }
 
+/** Each planned subquery's own options and end, which every batch needs. */
+const planned = new WeakMap<SelectStatement, [Options, bigint]>();
+
 /** A subquery inherits the outer query's time range, order and grouping. */
 export function optionsWithin(statement: SelectStatement, outer: Options, context: QueryContext): Options {
-  const inner = optionsOf(statement, context);
-  const time = splitTime(statement.where, context.nowNs, statement.timeZone);
+  const [inner, endNs] = getOrCreate(planned, statement, (): [Options, bigint] => [
+    optionsOf(statement, context),
+    splitTime(statement.where, context.nowNs, statement.timeZone).toNs ?? TIME_MAX_NS,
+  ]);
   const fromNs = inner.fromNs > outer.fromNs ? inner.fromNs : outer.fromNs;
-  const endNs = time.toNs ?? TIME_MAX_NS;
   const toNs = endNs < outer.toNs ? endNs : outer.toNs;
   const hasCalls = statement.fields.some(({ expr }) => hasCall(expr));
   return {

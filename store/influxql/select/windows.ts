@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
 import { zoneOffsetNs } from '../time-zone.ts';
 import type { Options } from './options.ts';
@@ -35,6 +36,29 @@ export function windowOf(grid: Grid, timeNs: bigint): Window {
     if (magnitude(endChange) < lengthNs && applies) endNs += endChange;
   }
   return { startNs: startNs + offsetNs, endNs: endNs + offsetNs };
+}
+
+/** A window, the arguments that it was computed for, and the window that was needed next. */
+type Visit = Window & { timeNs?: bigint; timeZone?: string | undefined; next?: Visit | undefined };
+const visits = new WeakMap<object, Visit>();
+
+/** `windowOf` for a sequence of timestamps. Most series visit the same windows, so it first tries the previous sequence's. */
+export function windowCursor(grid: Grid): (timeNs: bigint) => Window {
+  const { timeZone } = grid;
+  const start = getOrCreate(visits, grid.interval ?? grid, (): Visit => ({ startNs: 1n, endNs: 0n }));
+  let at = start;
+  return (timeNs) => {
+    if (timeNs < at.endNs) {
+      if (timeNs >= at.startNs) return at;
+      at = start;
+    }
+    if (at.next?.timeNs !== timeNs || at.next.timeZone !== timeZone) {
+      const { startNs, endNs } = windowOf(grid, timeNs);
+      at.next = { startNs, endNs, timeNs, timeZone, next: at.next?.next };
+    }
+    at = at.next;
+    return at;
+  };
 }
 
 export function offsetAt(timeZone: string | undefined, timeNs: bigint): bigint {

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { type FoldRange, type Grid, isExact } from '../vector/index.ts';
 import { offsetAt, windowOf } from './windows.ts';
 
@@ -9,12 +10,19 @@ export interface GridRange extends FoldRange {
 const DAY_NS = 86_400_000_000_000n;
 const WINDOWS_MAX = 50_000;
 const DAYS_MAX = 40_000n;
+/** Cached by a statement's interval, since each of its batches asks again. */
+const known = new WeakMap<Grid, Map<string, GridRange[] | undefined>>();
 
 /**
  * Splits a range at windows that a DST change resizes, so that each part is a uniform grid and can use columns and rollups.
  * Undefined if windows are too many or overlap.
  */
 export function zonedGrids(interval: Grid, timeZone: string, range: FoldRange): GridRange[] | undefined {
+  const ranges = getOrCreate(known, interval, () => new Map<string, GridRange[] | undefined>());
+  return getOrCreate(ranges, `${timeZone} ${range.fromNs} ${range.toNs}`, () => split(interval, timeZone, range));
+}
+
+function split(interval: Grid, timeZone: string, range: FoldRange): GridRange[] | undefined {
   if (range.toNs - range.fromNs > DAYS_MAX * DAY_NS) return undefined;
   const steady = steadyGrid(interval, timeZone, range);
   if (steady !== undefined) return [{ ...range, grid: steady }];

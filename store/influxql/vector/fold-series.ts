@@ -41,7 +41,7 @@ export async function foldSeries(
     for (const part of read) if (!(await foldPart(fold, measurement, one, part, passed))) return undefined;
   }
   const windows = calls.map((_, call) => {
-    const results = [...fold.results(call)];
+    const results = fold.results(call);
     hold(results.length * BYTES.result);
     return results;
   });

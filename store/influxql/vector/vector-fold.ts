@@ -25,6 +25,7 @@ export class VectorFold {
   readonly #grid: Grid | undefined;
   readonly #windows = new Map<number, Fold[]>();
   readonly #hold: (bytes: number) => void;
+  #windowBytes = 0;
   #eraGrid: { era: number; grid: EraGrid } | undefined;
 
   /** foldsFor must support every call. `hold` reserves memory, and may throw. */
@@ -80,11 +81,13 @@ export class VectorFold {
     });
   }
 
-  *results(call: number): Generator<VectorWindow> {
-    for (const [window, folds] of this.#windows) {
-      const result = (folds[call] as Fold).result();
-      if (result !== undefined) yield { ...result, window };
-    }
+  results(call: number): VectorWindow[] {
+    const results: VectorWindow[] = [];
+    this.#windows.forEach((folds, window) => {
+      const { value, timeNs } = (folds[call] as Fold).result() ?? {};
+      if (value !== undefined) results.push(timeNs === undefined ? { value, window } : { value, timeNs, window });
+    });
+    return results;
   }
 
   #eachWindow(run: Run, take: (folds: readonly Fold[], from: number, to: number) => void): void {
@@ -110,7 +113,8 @@ export class VectorFold {
     let folds = this.#windows.get(window);
     if (folds === undefined) {
       folds = this.#calls.map(({ create }) => create());
-      this.#hold(folds.reduce((sum, { bytes = 0 }) => sum + FOLD_BYTES + bytes, BYTES.window - FOLD_BYTES));
+      this.#windowBytes ||= folds.reduce((sum, { bytes = 0 }) => sum + FOLD_BYTES + bytes, BYTES.window - FOLD_BYTES);
+      this.#hold(this.#windowBytes);
       this.#windows.set(window, folds);
     }
     return folds;
