@@ -157,12 +157,12 @@ function encodeRow(
   epochUnitNs: bigint | undefined,
   timeZone: string | undefined,
 ): unknown[] {
-  const encoded: unknown[] = [];
+  const encoded: unknown[] = row.slice();
   for (let column = 0; column < row.length; column++) {
     const value = row[column];
-    if (typeof value !== 'bigint') encoded.push(value);
-    else if (!isTimed || column > 0) encoded.push(exactNumber(value));
-    else encoded.push(epochUnitNs === undefined ? rfc3339(value, timeZone) : exactNumber(value / epochUnitNs));
+    if (typeof value !== 'bigint') continue;
+    if (!isTimed || column > 0) encoded[column] = exactNumber(value);
+    else encoded[column] = epochUnitNs === undefined ? rfc3339(value, timeZone) : exactNumber(value / epochUnitNs);
   }
   return encoded;
 }

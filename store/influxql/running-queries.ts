@@ -173,7 +173,7 @@ export class RunningQueries {
   async #wait(query: RunningQuery, clock: Clock, leftMs: number): Promise<void> {
     const { usedBytes, restartBytes } = query;
     const busy = this.#evict(query);
-    const queueBytes = this.#queue.keys().reduce((sum, { heldBytes }) => sum + heldBytes, query.heldBytes);
+    const queueBytes = [...this.#queue.keys()].reduce((sum, { heldBytes }) => sum + heldBytes, query.heldBytes);
     if (restartBytes === undefined || leftMs <= 0 || queueBytes > QUEUE_SHARE * this.#bytesMax) throw busy;
     query.stopped = undefined;
     query.usedBytes = restartBytes;

@@ -6,6 +6,7 @@ import { isTransform } from '../functions/index.ts';
 import { TIME_MIN_NS } from '../plan/index.ts';
 import { asRemote } from '../remote.ts';
 import { BYTES } from '../sizes.ts';
+import { planDense } from './dense.ts';
 import { FieldReader } from './field-reader.ts';
 import { pageFilter } from './limit.ts';
 import { groupsOf, measurementsIn } from './measurement.ts';
@@ -20,6 +21,8 @@ import { subsetOf } from './tags.ts';
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Local batches are this much smaller, so that they are garbage before V8's young generation fills. */
 const LOCAL_DIVISOR = 32;
+/** The fast path builds a group's rows without yielding. */
+const DENSE_COLUMNS_MAX = 64;
 const ROWS_BYTES = 1024 * 1024;
 /** Batch size for remote groups of unknown size, since each batch costs a request. */
 const REMOTE_GROUPS = 16;
@@ -49,7 +52,7 @@ export function tableOf(statement: SelectStatement, options: Options, run: Run, 
   const sign = options.isDescending ? -1 : 1;
   async function* batches(): AsyncGenerator<Row[]> {
     const byName = Map.groupBy(leavesOf(statement, options, run, builder), ({ measurement }) => measurement.name);
-    for (const [, leaves] of [...byName].sort(([a], [b]) => sign * compareBytes(a, b))) {
+    for (const [name, leaves] of [...byName].sort(([a], [b]) => sign * compareBytes(a, b))) {
       const [first] = leaves as [Leaf];
       const isFiner = options.groupBy.length > options.dimensions.length;
       const isRaw = builder.calls.length === 0 && leaves.length === 1 && sources.includes(first.source);
@@ -59,8 +62,16 @@ export function tableOf(statement: SelectStatement, options: Options, run: Run, 
       }
       const isSplit = isFiner && !isOrdered && leaves.some(isLarge) && leaves.every(isSeparable);
       const own = isSplit ? { ...options, dimensions: options.groupBy } : options;
-      for (const only of await split(leaves, own.dimensions, sign)) {
-        yield await run.reader.step(() => builder.compute(sources, own, { ...run, only }));
+      const isLocal = !leaves.some(({ measurement }) => asRemote(measurement));
+      const isPlain = isLocal && run.reader.columns <= DENSE_COLUMNS_MAX && !leaves.some(({ isPaged }) => isPaged);
+      const dense = isPlain ? planDense(statement, builder, own, run) : undefined;
+      const size = Math.ceil(Math.min(...leaves.map(({ groupsMax }) => groupsMax)) / (isLocal ? LOCAL_DIVISOR : 1));
+      for (const only of await split(leaves, own.dimensions, dense ? 1 : size, sign)) {
+        const [batch, [part]] = [{ ...run, only }, only.values()];
+        const tags = subsetOf((key) => part?.series?.[0]?.tags.get(key), own.dimensions);
+        yield await run.reader.step(
+          async () => (await dense?.(batch, { name, tags })) ?? builder.compute(sources, own, batch),
+        );
       }
     }
   }
@@ -108,10 +119,8 @@ function isSeparable(leaf: Leaf): boolean {
 const groupId = ({ tags }: Series, keys: readonly string[]): string => subsetOf((key) => tags.get(key), keys).id;
 
 /** Splits the leaves' series into batches of whole groups, by the tags `keys`. */
-async function split(leaves: readonly Leaf[], keys: readonly string[], sign: number): Promise<Batch[]> {
-  const divisor = leaves.some(({ measurement }) => asRemote(measurement)) ? 1 : LOCAL_DIVISOR;
-  const size = Math.ceil(Math.min(...leaves.map(({ groupsMax }) => groupsMax)) / divisor);
-  if (keys.length === 0 || leaves.every((leaf) => seriesOf(leaf).length <= size)) {
+async function split(leaves: readonly Leaf[], keys: readonly string[], size: number, sign: number): Promise<Batch[]> {
+  if (keys.length === 0 || (size > 1 && leaves.every((leaf) => seriesOf(leaf).length <= size))) {
     return [new Map(leaves.map(({ source, measurement, run }) => [source, { measurement, series: run.series }]))];
   }
   const groups = new Map<string, [Leaf, Series][]>();

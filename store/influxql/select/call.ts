@@ -174,7 +174,7 @@ function moveToWindowStarts(points: readonly Point[], options: Options): void {
   }
 }
 
-function unitOf(call: CallExpr): bigint | undefined {
+export function unitOf(call: CallExpr): bigint | undefined {
   const unit = call.args[1];
   return unit?.type === 'duration' ? unit.ns : undefined;
 }

@@ -129,7 +129,10 @@ async function gridsOf(
   return filled.fromNs > filled.toNs ? [] : zonedGrids(interval, timeZone, filled);
 }
 
-function callOf(measurement: Measurement, { name, ref, size }: ColumnRequest): VectorCall | undefined {
+export function callOf(
+  measurement: Measurement,
+  { name, ref, size }: Omit<ColumnRequest, 'fold'>,
+): VectorCall | undefined {
   const field: Field | undefined = ref.cast === 'tag' ? undefined : measurement.fields.get(ref.name);
   if (field === undefined || kindOfRef(ref) !== field.type) return undefined;
   return foldsFor(name, field.type) === undefined ? undefined : { name, field, size };

@@ -5,6 +5,7 @@ import type { QueryContext } from '../context.ts';
 import { isTransform } from '../functions/index.ts';
 import { splitTime, TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
 import type { Reader } from '../reader.ts';
+import type { FoldRange } from '../vector/index.ts';
 import type { Table } from './table.ts';
 import { sortedKeys } from './tags.ts';
 
@@ -41,7 +42,7 @@ export interface Run {
   /** The current batch, if the statement is computed in batches. A source without an entry has no series in it. */
   only?: Batch;
   /** The batch's series of the measurement that is being read. */
-  series?: readonly Series[] | undefined;
+  series?: Series[] | undefined;
 }
 
 /** The statement's time range, extended by the windows that its functions look back over. */
@@ -52,7 +53,7 @@ export function readingRange(statement: SelectStatement, options: Options): Pick
   return isDescending ? { fromNs, toNs: toNs + extraNs } : { fromNs: fromNs - extraNs, toNs };
 }
 
-export function rangeWithin({ fromNs, toNs }: Options, run: Run): { fromNs: bigint; toNs: bigint } {
+export function rangeWithin({ fromNs, toNs }: FoldRange, run: FoldRange): FoldRange {
   return { fromNs: fromNs > run.fromNs ? fromNs : run.fromNs, toNs: toNs < run.toNs ? toNs : run.toNs };
 }
 

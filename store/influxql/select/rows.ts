@@ -37,6 +37,7 @@ export class RowBuilder {
   readonly #isWritten: boolean;
   /** The last row's values, for fill(previous). */
   readonly #values: Values;
+  readonly #read = (column: Compiled<Values>): ResultValue => shown(column.read(this.#values));
   #series: Point | undefined;
 
   constructor(statement: SelectStatement) {
@@ -80,6 +81,17 @@ export class RowBuilder {
     return this.#assemble([new Scanner(points, [undefined, ...this.#besideSlots], options)], options, run);
   }
 
+  /** Row `at` of a statement that has only functions, from a column for each. Without `gaps`, an empty row is undefined. */
+  valuesAt(columns: readonly (number[] | undefined)[], at: number, gaps?: Values): Values | undefined {
+    let isEmpty = gaps === undefined;
+    for (let call = 0; call < columns.length; call++) {
+      const value = columns[call]?.[at] ?? Number.NaN;
+      isEmpty &&= Number.isNaN(value);
+      this.#values[call] = Number.isNaN(value) ? (gaps?.[call] ?? null) : value;
+    }
+    return isEmpty ? undefined : this.#compiled.map(this.#read);
+  }
+
   async #assemble(scanners: readonly Scanner[], options: Options, { reader }: Run): Promise<Row[]> {
     const rows: Row[] = [];
     const values = this.#values;
@@ -91,7 +103,7 @@ export class RowBuilder {
       this.#series = head;
       for (const scanner of scanners) scanner.take(head, values);
       const { name, tags, timeNs } = head;
-      const row = { name, tags, timeNs, values: this.#compiled.map((column) => shown(column.read(values))) };
+      const row = { name, tags, timeNs, values: this.#compiled.map(this.#read) };
       // Only aggregate rows count toward the row limit here; raw rows were counted when read.
       reader.hold(rowBytes(row.values), this.calls.length > 0 ? 1 : 0);
       if (rows.push(row) % turnRows === 0) await reader.passed(0);

@@ -46,7 +46,9 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
           });
         }
         last = row;
-        (series.at(-1) as ResultSeries).values.push([row.timeNs, ...row.values]);
+        // Most charts have one column, and a spread allocates room for many.
+        const values = row.values.length === 1 ? [row.timeNs, row.values[0] ?? null] : [row.timeNs, ...row.values];
+        (series.at(-1) as ResultSeries).values.push(values);
         bytes += rowBytes(row.values);
       }
       reader.hold(bytes, rows.length);
