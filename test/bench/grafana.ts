@@ -17,7 +17,9 @@ const SPANS_MS = { '1 hour': HOUR_MS, '30 days': 30 * DAY_MS, '1 year': 365 * DA
 const LINES_PER_WRITE = 20_000;
 const ROUNDS_MAX = 9;
 /** A case starts no further round after this long. */
-const CASE_MS = 4_000;
+const CASE_MS = 3_000;
+/** A load from influxd is cut short after this long, or after twice Lattice's time if that is longer. */
+const PEER_MS_MAX = 10_000;
 const IDLE_CPU_MS_PER_S = 60;
 /** The benchmark writes the points of these jobs itself. */
 const JOBS = { rollups: 'off', retention: 'off', consumption: 'off' };
@@ -65,10 +67,10 @@ await runIn(tmpdir(), 'bench-grafana', async (folder) => {
     for (const [span, spanMs] of Object.entries(SPANS_MS)) {
       const requests = await requestsOf(dashboard, { fromMs: endMs - spanMs, toMs: endMs }, (q) => ask(peer, q));
       const title = `${dashboard.title}, ${span}`;
-      process.stderr.write(`${title}\n`);
-      figures.push(
-        await compare(title, own, peer, requests).catch((error) => figureOf(title, 0, 'ms', messageOf(error), false)),
-      );
+      const failed = (error: unknown): OwnFigure => figureOf(title, 0, 'ms', messageOf(error), false);
+      const figure = await compare(title, own, peer, requests).catch(failed);
+      process.stderr.write(`${title}: ${figure.value} ms, ${figure.goal}\n`);
+      figures.push(figure);
     }
   }
   await Promise.all([node.stop(), influxd.stop()]);
@@ -82,6 +84,10 @@ async function fill(targets: readonly Target[]): Promise<void> {
       await ask(target, `CREATE RETENTION POLICY "${level}" ON ${target.db} DURATION INF REPLICATION 1`);
   }
   for (const day of daysOf({ sensors, meters, endMs })) await Promise.all(targets.map((target) => write(target, day)));
+  await idle(targets);
+}
+
+async function idle(targets: readonly Target[]): Promise<void> {
   const totalMs = (): number => targets.reduce((sum, { pid }) => sum + cpuMs(pid), 0);
   for (let beforeMs = 0, seconds = 0; totalMs() - beforeMs > IDLE_CPU_MS_PER_S && seconds < sensors / 5; seconds++) {
     beforeMs = totalMs();
@@ -103,16 +109,27 @@ async function write({ name, url, db, authorization }: Target, day: Lines): Prom
   }
 }
 
-async function ask({ url, db, authorization }: Target, q: string): Promise<string> {
+async function ask({ url, db, authorization }: Target, q: string, signal: AbortSignal | null = null): Promise<string> {
   const body = new URLSearchParams({ q });
-  return (await fetch(`${url}/query?db=${db}&epoch=ms`, { method: 'POST', headers: { authorization }, body })).text();
+  return (
+    await fetch(`${url}/query?db=${db}&epoch=ms`, { method: 'POST', headers: { authorization }, body, signal })
+  ).text();
 }
 
 async function compare(title: string, own: Target, peer: Target, requests: Requests): Promise<OwnFigure> {
   const [ours, theirs]: [Load[], Load[]] = [[], []];
   for (const untilMs = performance.now() + CASE_MS; ours.length < ROUNDS_MAX && performance.now() < untilMs; ) {
-    ours.push(await load(own, requests));
-    theirs.push(await load(peer, requests));
+    const one = await load(own, requests);
+    const cutMs = Math.round(Math.max(PEER_MS_MAX, 2 * one.ms));
+    const signal = AbortSignal.timeout(cutMs);
+    ours.push(one);
+    try {
+      theirs.push(await load(peer, requests, signal));
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      await idle([peer]);
+      return figureOf(title, Math.round(one.ms), 'ms', `at most influxd's, which is over ${cutMs} (${one.rows} rows)`);
+    }
   }
   const both = (key: keyof Load): number[] =>
     [ours, theirs].map((loads) => Math.round(median(loads.map((one) => one[key]))));
@@ -122,11 +139,11 @@ async function compare(title: string, own: Target, peer: Target, requests: Reque
 }
 
 /** Throws if a query fails. */
-async function load(target: Target, { variables, panels }: Requests): Promise<Load> {
+async function load(target: Target, { variables, panels }: Requests, signal?: AbortSignal): Promise<Load> {
   const [startMs, startCpuMs] = [performance.now(), cpuMs(target.pid)];
   const texts: string[] = [];
-  for (const q of variables) texts.push(await ask(target, q));
-  texts.push(...(await Promise.all(panels.map((q) => ask(target, q)))));
+  for (const q of variables) texts.push(await ask(target, q, signal));
+  texts.push(...(await Promise.all(panels.map((q) => ask(target, q, signal)))));
   const spent = { ms: performance.now() - startMs, cpuMs: cpuMs(target.pid) - startCpuMs, rows: 0 };
   for (const [at, text] of texts.entries()) {
     const response = JSON.parse(text);
