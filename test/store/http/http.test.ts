@@ -205,8 +205,8 @@ describe('the HTTP API of the embedded store', () => {
       expect((await sendLines(server.url, db, lines.slice(at, at + 400).join('\n'))).status).toBe(204);
     }
     for (const q of [
-      // Nine series with 90 windows each, most of them empty.
-      'SELECT mean(v) FROM m WHERE time >= 0 AND time < 90s GROUP BY time(1s), s LIMIT 1',
+      // Nine series with 90 windows each, most of them empty. They merge into one result series, so all are held at once.
+      'SELECT * FROM (SELECT mean(v) FROM m WHERE time >= 0 AND time < 90s GROUP BY time(1s), s fill(0)) LIMIT 1',
       'SELECT mean(v) FROM m GROUP BY time(1s) fill(none) LIMIT 1',
       'SELECT mean(v) FROM m WHERE w >= 0 GROUP BY time(1s) fill(none) LIMIT 1',
       'SELECT mode(v) FROM m',
