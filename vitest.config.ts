@@ -44,8 +44,8 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
 ];
 
 const SHARED = {
-  globalSetup: ['test/support/install-peers.ts'],
-  setupFiles: ['test/support/seed.ts'],
+  globalSetup: ['test/support/install-peers.ts', 'test/support/startup-snapshot.ts'],
+  setupFiles: ['test/support/seed.ts', 'test/support/compile-cache.ts'],
   // Timeouts only end a test that hangs; they leave room for a busy machine.
   testTimeout: 180_000,
   hookTimeout: 180_000,

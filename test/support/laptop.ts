@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ENTRY, run } from './mesh.ts';
+import { withSnapshot } from './startup-snapshot.ts';
 
 /** Runs commands in an empty folder with its own saved logins. A command line is split at spaces. */
 export class Laptop {
@@ -31,7 +32,10 @@ export class Laptop {
 
   /** Starts a long-running command, and resolves once its standard output matches. */
   start(line: string, ready: RegExp): Promise<{ stdout: string; output(): string; kill(): Promise<unknown> }> {
-    const child = spawn(process.execPath, [ENTRY, ...line.split(' ')], { cwd: this.folder, env: this.#env });
+    const child = spawn(process.execPath, [ENTRY, ...line.split(' ')], {
+      cwd: this.folder,
+      env: withSnapshot(this.#env),
+    });
     const closed = once(child, 'close');
     this.#running.set(child, closed);
     const kill = (): Promise<unknown> => {

@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { entryOf } from '../../bin/launcher/entry.js';
 import { type Endpoints, endpointsSchema } from '../../core/local-mesh/index.ts';
 import { freePortBase } from './free-port.ts';
+import { withSnapshot } from './startup-snapshot.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The unbundled entry point, for tests that hook into a dependency, which the bundle would inline. */
@@ -17,7 +18,7 @@ export const ENTRY = entryOf(ROOT);
 
 /** Runs the CLI to completion. */
 export async function lattice(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
-  const child = spawn(process.execPath, [ENTRY, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, [ENTRY, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: withSnapshot() });
   return collect(child);
 }
 
@@ -28,7 +29,8 @@ export async function run(
   input?: string | Uint8Array,
   options: Pick<SpawnOptions, 'cwd' | 'env'> = {},
 ): Promise<{ code: number | null; stdout: string; stderr: string }> {
-  const child = spawn(program, args, { ...options, stdio: ['pipe', 'pipe', 'pipe'] });
+  const env = program === process.execPath && args[0] === ENTRY ? withSnapshot(options.env) : options.env;
+  const child = spawn(program, args, { ...options, env, stdio: ['pipe', 'pipe', 'pipe'] });
   child.stdin?.end(input);
   return collect(child);
 }
@@ -85,10 +87,11 @@ export class TestMesh {
 
   /** Starts or restarts the mesh on the same data and ports. */
   async up(...args: string[]): Promise<void> {
+    const env = { ...process.env, ...this.env };
     const child = spawn(
       this.node,
       [this.entry, this.command, '--json', '--data', this.dataDir, '--port-base', String(this.portBase), ...args],
-      { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...this.env } },
+      { stdio: ['ignore', 'pipe', 'pipe'], env: this.node === process.execPath ? withSnapshot(env) : env },
     );
     this.#child = child;
     let stderr = '';
