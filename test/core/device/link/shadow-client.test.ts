@@ -191,3 +191,16 @@ it('keeps its settings while the site has no desired state, until they are delet
   await world.set({ mode: null }).settle();
   expect(world.settings.current).toEqual(DEFAULTS);
 });
+
+it('gets a deletion that a gateway did not send before its restart, or failed to send', async () => {
+  const world = await World.start();
+  await world.set({ mode: 'eco', min: 1 }).settle();
+  world.set({ mode: null }).restartGateway();
+  await world.settle();
+  expect(world.settings.current.mode).toBe('auto');
+  world.isPublishFailing = true;
+  await world.set({ min: null }).settle();
+  world.isPublishFailing = false;
+  await world.settle();
+  expect(world.settings.current).toEqual(DEFAULTS);
+});
