@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { InfluxMapping } from '../../../../cli/commands/store/influx-mapping.ts';
+import { hasForeignLines, InfluxMapping } from '../../../../cli/commands/store/influx-mapping.ts';
 import { FileReport } from '../../../../core/data-files/index.ts';
 
 it("makes no reading of an unplugged probe's error value", () => {
@@ -11,4 +11,9 @@ it("makes no reading of an unplugged probe's error value", () => {
     'reading,device=a,site=home temperature=-18 2',
   ]);
   expect(report.warnings.join()).toContain('unplugged');
+});
+
+it('does not convert an exported sensor list into readings', () => {
+  expect(hasForeignLines('lattice_sensors,site=home row=0 1')).toBe(false);
+  expect(hasForeignLines('sensors,site=home row=0 1')).toBe(true);
 });
