@@ -197,6 +197,8 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
     '$metric by device': history,
     async '$metric range by device'(each) {
       says(each, `Each ${each.isMetricsQl ? 'reading' : 'interval'} has the same weight`);
+      // The rollups of an unfinished interval of several hours lack its last hour.
+      const isApproximate = !each.isMetricsQl && each.view.intervalMs(each.view.panel(each.title)) > 60 * MINUTE;
       const columns = ['lowest', 'mean', 'highest'].map((word) => `${word}: ${each.view.value('metric')}`);
       const shown = (await each.view.rows(each.title)).map((row) => [row['device'], columns.map((name) => row[name])]);
       const expected = [...byDevice(within(picked(each), each.range))].map(([device, rows]) => {
@@ -204,7 +206,10 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
         const means = each.isMetricsQl
           ? values
           : [...byInterval(each, rows, 0).values()].map(valuesOf).map(REDUCERS.mean);
-        return [device, [REDUCERS.min(values), near(REDUCERS.mean(means)), REDUCERS.max(values)]];
+        return [
+          device,
+          [REDUCERS.min(values), expect.closeTo(REDUCERS.mean(means), isApproximate ? 0 : 6), REDUCERS.max(values)],
+        ];
       });
       expect(Object.fromEntries(shown)).toEqual(Object.fromEntries(expected));
     },
