@@ -100,7 +100,7 @@ function variablesOf(dialect: Dialect, { measurement, scope, panels }: BoardSpec
   };
   const { before, after } = dialect.readingVariables(scope);
   const device = scope.filter((tag) => tag === 'device');
-  const labelled = '(?<value>.*?)~~(?<text>.*)';
+  const labelled = '(?<value>.*?)(?:~~(?<text>.*))?';
   // A metric's label belongs to one device, so the picker for all devices shows names.
   const metrics = device.length > 0 ? dialect.listed('metric_choice', device, labelled) : dialect.listed('metric', []);
   const held = { name: 'held', ...dialect.listed('held', [...device, 'metric']) };

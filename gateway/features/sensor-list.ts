@@ -3,13 +3,14 @@ import { openSource } from '../api/index.ts';
 import { SensorListWriter } from '../sensor-list/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
-/** The leader stores each sensor's label, unit and quantity, for Grafana. */
+/** The leader, or without consensus the first gateway, stores each sensor's label, unit and quantity, for Grafana. */
 export const sensorList: Feature = { name: 'sensor-list', start };
 
 function start({ config, clock, log, cluster, devices, state, store, copies }: Site): Running | undefined {
   if (outputOf(config.store).language === undefined) return undefined;
   const { site } = config;
   const { labels, entryIn } = devices;
+  const known = cluster.agreement ? labels : { isLoaded: true, labelOf: () => undefined };
   const names = () => state.devices.names();
   const outputs = [store, ...copies]
     .map((store, at) => ({ store, descriptor: outputOf(config.copies[at - 1] ?? config.store) }))
@@ -18,16 +19,18 @@ function start({ config, clock, log, cluster, devices, state, store, copies }: S
   let writer: SensorListWriter | undefined;
   labels.onChange(() => writer?.wake());
   state.settings.onChange(() => writer?.wake());
-  const unsubscribe = cluster.agreement?.onLeadership((token) => {
+  const onLeadership = (token: number | undefined): void => {
     tenure?.abort();
     if (token === undefined) return;
     tenure = new AbortController();
     const { source, readers } = openSource({ site, store: config.store, clock });
     for (const reader of readers) tenure.signal.addEventListener('abort', () => reader.close());
-    writer = new SensorListWriter({ site, names, entryIn, labels, source, outputs, clock, log });
+    writer = new SensorListWriter({ site, names, entryIn, labels: known, source, outputs, clock, log });
     void labels.load();
     void writer.run(tenure.signal);
-  });
+  };
+  const unsubscribe = cluster.agreement?.onLeadership(onLeadership);
+  if (cluster.agreement === undefined && config.id === config.members.toSorted()[0]) onLeadership(0);
   return {
     onDevice: () => void writer?.wake(),
     onHistoryEdited: (edited) => writer?.wake(edited),

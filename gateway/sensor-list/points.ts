@@ -3,6 +3,10 @@ import type { OutputDescriptor } from '../../core/store-client/index.ts';
 import { clausesOf } from './clauses.ts';
 import type { Sensor } from './sensors.ts';
 
+/** A field with the name of any measurement's tag would break statements such as `DELETE WHERE device = 'x'`. */
+const prefixed = (fields: Point['fields']): Point['fields'] =>
+  Object.fromEntries(Object.entries(fields).map(([name, value]) => [`list_${name}`, value]));
+
 /**
  * One version of a site's sensor list; `since` is its time in Unix seconds. The last point marks it as complete, and dashboards
  * read only the newest complete version. With InfluxQL the list is a single series, so it takes none from the devices' limit.
@@ -11,7 +15,7 @@ export function sensorPoints(site: string, sensors: Sensor[], since: number, out
   const hasStrings = output.language !== 'metricsql';
   // How long a state holds without a reading. InfluxDB 3 Core refuses queries of more than three days.
   const heldDays = hasStrings && !output.hasRollups ? 2 : 30;
-  const rows = sensors.map(({ scale, shift, row, unit, isState, isLive, ...names }) => {
+  const rows = sensors.map(({ scale, shift, row, unit, isState, isLive, ...names }): Pick<Point, 'tags' | 'fields'> => {
     const { device, label, metric, title } = names;
     const texts = {
       ...names,
@@ -27,7 +31,8 @@ export function sensorPoints(site: string, sensors: Sensor[], since: number, out
   });
   const end = { tags: { site }, fields: { version: since, ...(hasStrings && clausesOf(site, sensors, heldDays)) } };
   return [...rows, end].map((point, at) => ({
-    ...point,
+    tags: point.tags,
+    fields: hasStrings ? prefixed(point.fields) : point.fields,
     measurement: MEASUREMENTS.sensors,
     timeNs: BigInt(since) * 1_000_000_000n + BigInt(hasStrings ? at : 0),
   }));

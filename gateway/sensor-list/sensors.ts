@@ -29,12 +29,18 @@ export interface Sensor {
   isLive: boolean;
 }
 
-/** `stored` names the metrics that the device has in the store. */
-export function sensorsOf(device: string, entry?: DeviceEntry, set?: DeviceLabel, stored: string[] = []): Sensor[] {
+/** `stored` names the metrics that the device has in the store, and `analog` those known to have values besides 0 and 1. */
+export function sensorsOf(
+  device: string,
+  entry?: DeviceEntry,
+  set?: DeviceLabel,
+  stored: string[] = [],
+  analog: string[] = [],
+): Sensor[] {
   const live = Object.keys(entry?.metrics ?? {}).filter((metric) => typeof entry?.metrics[metric] !== 'string');
   const sensors = [...new Set([...live, ...stored])].sort().map((metric) => {
     const value = own(entry?.metrics, metric) ?? undefined;
-    const isState = isHeldState(metric, value ?? 0, entry);
+    const isState = isHeldState(metric, analog.includes(metric) ? Number.NaN : (value ?? 0), entry);
     const found = isState ? undefined : quantityOf(metric, entry);
     // Conversions are linear, so two values determine one. A battery in volts has none.
     const [now, low = 50, high = 100] = [Number(value ?? 50), 50, 100].map((each) => found?.convert(each));

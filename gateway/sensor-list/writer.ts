@@ -1,10 +1,11 @@
 import { hash } from 'node:crypto';
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
-import type { Source } from '../../core/history/index.ts';
+import { ALL_TIME, type Source } from '../../core/history/index.ts';
 import { type DeviceLabel, isFieldName, isMeshName } from '../../core/protocol/index.ts';
 import type { OutputDescriptor } from '../../core/store-client/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
+import { isHeldState } from '../alerts/core/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
 import { sensorPoints } from './points.ts';
@@ -25,7 +26,7 @@ export interface SensorListOptions {
   names: () => Iterable<{ site: string; device: string }>;
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   labels: { isLoaded: boolean; labelOf: (device: string) => DeviceLabel | undefined };
-  source: Pick<Source, 'devices' | 'fields'>;
+  source: Pick<Source, 'devices' | 'fields' | 'rows'>;
   outputs: { store: Pick<TimeSeriesStore, 'write'>; descriptor: OutputDescriptor }[];
   clock: Clock;
   log: Logger;
@@ -35,7 +36,7 @@ export interface SensorListOptions {
 export class SensorListWriter {
   readonly #options: SensorListOptions;
   readonly #written = new Map<string, { digest: string; atMs: number }>();
-  #stored = new Map<string, { metrics: string[]; dueMs: number }>();
+  #stored = new Map<string, { metrics: string[]; analog?: string[]; dueMs: number }>();
   #woken = new AbortController();
 
   constructor(options: SensorListOptions) {
@@ -68,11 +69,10 @@ export class SensorListWriter {
     for (const [site, live] of new Map([[ownSite, []], ...Map.groupBy(names(), (entry) => entry.site)])) {
       const stored = site === ownSite ? this.#stored : undefined;
       const devices = [...new Set([...live.map(({ device }) => device), ...(stored?.keys() ?? [])])].sort();
-      const sensors = devices
-        .slice(0, DEVICES_MAX)
-        .flatMap((name) =>
-          sensorsOf(name, entryIn(site, name), stored && labels.labelOf(name), stored?.get(name)?.metrics),
-        );
+      const sensors = devices.slice(0, DEVICES_MAX).flatMap((name) => {
+        const { metrics, analog } = stored?.get(name) ?? {};
+        return sensorsOf(name, entryIn(site, name), stored && labels.labelOf(name), metrics, analog);
+      });
       count += devices.length;
       const [digest, atMs] = [hash('sha1', JSON.stringify(sensors)), clock.wallMs()];
       const writes = outputs.map(async ({ store, descriptor }, index) => {
@@ -105,8 +105,17 @@ export class SensorListWriter {
       known.metrics = fields.flatMap(([field, isNumber]) =>
         isNumber && isFieldName(field) && !NO_METRIC.test(field) ? field : [],
       );
+      known.analog = await this.#analogOf(name, known.metrics).catch(() => []);
       known.dueMs = clock.monotonicMs() + INTERVAL_MS.lookup * Math.ceil(names.length / LOOKUPS_PER_CHECK);
     }
+  }
+
+  /** The metrics that are named like states, such as `valve_open`, but have other values on their first page of readings. */
+  async #analogOf(device: string, metrics: string[]): Promise<string[]> {
+    const fields = metrics.filter((metric) => isHeldState(metric, 0));
+    for await (const rows of fields.length === 0 ? [] : this.#options.source.rows({ ...ALL_TIME, device, fields }))
+      return fields.filter((_, at) => rows.some((row) => ![0, 1].includes(Number(row[at + 1]))));
+    return [];
   }
 
   readonly #report = (error: unknown): undefined =>

@@ -13,7 +13,11 @@ import { freePorts } from '../support/free-port.ts';
 export const OPERATOR = { username: 'ann', password: 'right' };
 
 /** Starts a single-member gateway on this broker without a store. */
-export async function gatewayAt(brokerPort: number, features?: Parameters<typeof startGateway>[2]) {
+export async function gatewayAt(
+  brokerPort: number,
+  features?: Parameters<typeof startGateway>[2],
+  overrides: object = {},
+) {
   const dataDir = await mkdtemp(join(tmpdir(), 'lattice-gateway-'));
   cleanup(() => rm(dataDir, { recursive: true, force: true }));
   const [port, dead] = (await freePorts(2)) as [number, number];
@@ -35,6 +39,7 @@ export async function gatewayAt(brokerPort: number, features?: Parameters<typeof
       listen: { port },
       members: [{ name: 'gateway-1', address: `127.0.0.1:${port}` }],
     },
+    ...overrides,
   });
   const deps = { clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }) };
   const gateway = await startGateway(config, deps, features);

@@ -30,7 +30,7 @@ function currentValues(dialect: Dialect) {
   return table({
     title: 'Current values',
     description:
-      'The last values of the past 24 hours, or 30 days for doors, whatever the time range. "measured" is the age of the oldest value in the row.',
+      'The last values of the past 24 hours, or 30 days for doors, whatever the time range. Expired readings are left out. "measured" is the age of the oldest value in the row.',
     targets,
     transformations: [
       ...transformations,

@@ -42,14 +42,15 @@ const DAILY_LEVELS = [
 const INTERVAL = 'time($__interval)';
 const LOCAL = "tz('${__timezone:raw}')";
 const SENSORS = `"${MEASUREMENTS.sensors}"`;
+const listField = (name: string): string => `"list_${name}"`;
 /** A field that no reading has. It starts a list that a variable continues, and that may otherwise be empty. */
 const NO_FIELD = '"~raw"';
 
 /**
- * A clause that applies only to a store without rollup policies. Empty variables end the block comment early, which exposes the
+ * A clause that applies only if the variables are empty. They then end the block comment early, which exposes the
  * clause and comments out the rest of the line.
  */
-const unlessRollups = (clause: string): string => `/* *\${minutes:raw}\${hours:raw}/ ${clause} -- */`;
+const ifEmpty = (variables: string, clause: string): string => `/* *${variables}/ ${clause} -- */`;
 
 type Aggregate = 'mean' | 'min' | 'max' | 'last' | 'count';
 
@@ -201,7 +202,7 @@ export const influxql: Dialect = {
   },
   lastValues: () => ({
     targets: [
-      `SELECT "device", "row", "label", "location", "sensor", "live" ${fromSensors(`"quantity" != '-'`)}`,
+      `SELECT ${['device', 'row', 'label', 'location', 'sensor', 'live'].map((name) => `${listField(name)} AS "${name}"`).join(', ')} ${fromSensors(`${listField('quantity')} != '-'`)}`,
       `SELECT * FROM (SELECT last(${NO_FIELD}) * 0 AS "row" FROM ${RAW} WHERE time > now() GROUP BY "device")\${latest:raw} GROUP BY "device"`,
     ].map(tableTarget),
     transformations: [{ ...organize(['Time']), filter: { id: 'byRefId', options: 'A' } }, MERGE],
@@ -220,13 +221,13 @@ export const influxql: Dialect = {
     return target(`SELECT count("tq") FROM ${READING} WHERE ${conditions}`, { name: 'readings' });
   },
   rangeByDevice(selection) {
-    const columns = 'min("min") AS "lowest", mean("mean") AS "mean", max("max") AS "highest"';
-    const from = intervals(['min', 'mean', 'max'], { ...selection, by: 'device' });
+    // Separate queries, since InfluxDB runs a subquery again for each column that reads it.
+    const mean = `SELECT mean("mean") FROM ${intervals(['mean'], selection)}${groupBy(selection)}`;
     return {
-      targets: [tableTarget(`SELECT ${columns} FROM ${from} GROUP BY "device"`)],
-      transformations: [rangeColumns('lowest', 'mean', 'highest')],
+      targets: [total('min', selection), mean, total('max', selection)].map(tableTarget),
+      transformations: [organize(['Time']), MERGE, rangeColumns('min', 'mean', 'max')],
       description:
-        'Over the selected time range. Each interval has the same weight in the mean, whereas `lattice data export` weighs by time.',
+        'Over the selected time range. Each interval has the same weight in the mean, whereas `lattice data export` weighs by time. The means of the first and last intervals are approximate.',
     };
   },
   latestReadings: (scope) => ({
@@ -245,10 +246,16 @@ export const influxql: Dialect = {
     const conditions = whereIn('time >= ${__from}ms - 1d AND time <= ${__to}ms', scope);
     return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}" ${conditions}` };
   },
-  listed: (column, filters, pattern) => ({
-    query: `SELECT distinct("${column}") ${fromSensors(...filters.map((each) => `"${each}" =~ /^\${${each}:regex}$/`))}`,
-    regex: pattern === undefined ? '' : `/^${pattern}$/`,
-  }),
+  listed(column, filters, pattern = '(?<value>.*)') {
+    const query = `SELECT distinct(${listField(column)}) ${fromSensors(...filters.map((each) => `${listField(each)} =~ /^\${${each}:regex}$/`))}`;
+    if (column === 'held') return { query };
+    // A site without a list, such as one that was only imported, gets the names in the store.
+    const [names, guard] =
+      column === 'device_choice'
+        ? [influxql.tagValues(MEASUREMENTS.reading, 'device', ['site']).query, '']
+        : [`SHOW FIELD KEYS FROM ${READING}`, '(?!(?:seq|boot|tq|[^~]*(?:_text|~raw))$)'];
+    return { query: `${ifEmpty('${version:raw}', names)} ${query}`, regex: `/^${guard}${pattern}$/` };
+  },
   readingVariables: (scope) => ({
     before: [
       { name: 'minutes', query: 'SHOW RETENTION POLICIES', regex: '/^1m$/', usual: '1m' },
@@ -256,7 +263,7 @@ export const influxql: Dialect = {
       {
         name: 'version',
         // InfluxDB 3 Core refuses queries of more than three days.
-        query: `SELECT last("version") FROM ${SENSORS} ${whereIn('time <= now()', ['site'])} ${unlessRollups('AND time > now() - 2d')}`,
+        query: `SELECT last(${listField('version')}) FROM ${SENSORS} ${whereIn('time <= now()', ['site'])} ${ifEmpty('${minutes:raw}${hours:raw}', 'AND time > now() - 2d')}`,
       },
     ],
     after: [
@@ -264,7 +271,7 @@ export const influxql: Dialect = {
       // gateway/sensor-list/clauses.ts describes these.
       ...['latest', ...CHARTED.flatMap((name) => [`${name}_raw`, `${name}_rollup`, `${name}_not`])].map((name) => ({
         name,
-        query: `SELECT "${name}" ${fromSensors()}`,
+        query: `SELECT ${listField(name)} ${fromSensors()}`,
       })),
     ],
   }),

@@ -52,7 +52,7 @@ describe('the generated files of Grafana', () => {
   it('has only panels, variables and annotations that InfluxDB 3 answers', () => {
     // Its only retention policy is named after the database.
     const replaced = replacer(
-      { site: 'home', device: 'd', metric: 'co2', minutes: '', hours: '', raw: 'sync' },
+      { site: 'home', device: 'd', metric: 'co2', minutes: '', hours: '', raw: 'sync', version: '1' },
       { nowMs: 1e12 },
     );
     const queries = DASHBOARDS.flatMap(({ panels = [], templating, annotations }) => [

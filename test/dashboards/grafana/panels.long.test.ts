@@ -37,6 +37,8 @@ const SENSORS = [
   [FAST, 'temperature'],
   [SLOW, 'temperature'],
   ['logger', 'temperature'],
+  // A percentage with the name of a state.
+  ['logger', 'valve_open'],
   ['attic', 'temperature'],
   ['attic', 'contact'],
   ['door', 'contact'],
@@ -252,6 +254,23 @@ function suite(site: SeededSite): void {
     expect(await stats('silent', 'temperature', 7 * DAY)).toEqual({ Temperature: '7.0 °C', measured: '3 days ago' });
     expect(await stats('door', 'contact', 6 * HOUR)).toEqual({ Contact: 'Closed', measured: '8 hours ago' });
   });
+
+  if (!isMetricsQl) {
+    it('offers the devices and fields of a site without a sensor list', async () => {
+      const view = await open('device', last(HOUR), { site: 'zoo' });
+      expect(view.texts['device']).toEqual([FAST]);
+      expect(view.choices['metric']?.filter((name) => /^(?:tq|seq|mode|probe)/.test(name))).toEqual(['probe']);
+      expect(await view.stats('Maximum')).toEqual({ temperature: '99.0 °C' });
+      expect(await (await open('fleet', last(HOUR), { site: 'zoo' })).drawn('$metric by device')).toHaveLength(1);
+    });
+
+    it('keeps the sensor list out of statements that select by tag in all measurements', async () => {
+      for (const tag of ['device', 'metric', 'label', 'location', 'sensor', 'version']) {
+        await site.query(`DROP SERIES WHERE "${tag}" = 'nobody'`);
+        expect(await site.query(`SHOW TAG VALUES WITH KEY = "site" WHERE "${tag}" = 'nobody'`)).toEqual([]);
+      }
+    });
+  }
 
   if (isMetricsQl)
     it('offers each database and its sites', async () => {

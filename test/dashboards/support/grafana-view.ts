@@ -137,7 +137,7 @@ export class DashboardView {
   async #frames(panel: Panel): Promise<DataFrame[]> {
     const frames = (await this.load(panel)).flatMap((lines, index) => {
       const { resultFormat, format = resultFormat } = (panel.targets?.[index] ?? {}) as Target;
-      return format === 'table' ? tableOf(lines, refIdOf(index)) : lines.map((line) => frameOf(line));
+      return format === 'table' ? tableOf(lines, refIdOf(index), !resultFormat) : lines.map((line) => frameOf(line));
     });
     const transformations = JSON.parse(interpolate(JSON.stringify(panel.transformations ?? []), this.#values));
     // transformDataFrame reads a property of the browser's window.
@@ -283,8 +283,8 @@ export class DashboardView {
 const legend = (format: string, tags: Line['tags']): string =>
   format.replace(/\{\{(\w+)\}\}/g, (_, tag: string) => tags[tag] ?? '');
 
-/** The frame of a query in table format. */
-function tableOf(lines: Line[], refId: string): DataFrame[] {
+/** The frame of a query in table format. Only Prometheus returns one for an empty result, and only InfluxDB sets display names. */
+function tableOf(lines: Line[], refId: string, isPrometheus: boolean): DataFrame[] {
   const rows = [...Map.groupBy(lines, ({ tags }) => JSON.stringify(tags)).values()].flatMap((columns) =>
     columns[0]!.times.map(
       (Time, row): Record<string, unknown> => ({
@@ -296,12 +296,13 @@ function tableOf(lines: Line[], refId: string): DataFrame[] {
       }),
     ),
   );
-  const fields = Object.entries(rows[0] ?? {}).map(([name, value]) => ({
+  const fields = Object.entries(rows[0] ?? { Time: 0, [`Value #${refId}`]: 0 }).map(([name, value]) => ({
     name,
     type: name === 'Time' ? FieldType.time : typeof value === 'string' ? FieldType.string : FieldType.number,
     values: rows.map((row) => row[name]),
+    config: isPrometheus || name === 'Time' ? {} : { displayNameFromDS: name },
   }));
-  return rows.length === 0 ? [] : [createDataFrame({ refId, fields })];
+  return rows.length === 0 && !isPrometheus ? [] : [createDataFrame({ refId, fields })];
 }
 
 function frameOf({ name, tags, times, values, stepMs }: Line, custom?: object): DataFrame {

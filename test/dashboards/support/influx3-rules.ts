@@ -3,7 +3,7 @@
  * iox_query_influxql/src/plan in influxdata/influxdb. It checks forms only, and is no parser.
  */
 export function influx3Fault(statement: string): string | undefined {
-  const text = statement.replace(/\/\*.*?\*\/|--.*/g, ' ');
+  const text = statement.replace(/\/\*.*?\*\/|--.*/g, ' ').trim();
   const sources = [...text.matchAll(/FROM ((?:"[^"]*"[.,]? ?)+)/g)].flatMap(([, list = '']) =>
     list.trim().split(/, ?/),
   );

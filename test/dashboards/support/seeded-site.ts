@@ -85,7 +85,7 @@ function messages(freezer: string): Message[] {
     state('plug', NOW_MS - 2 * HOUR, { power: 0, relay: false }),
     state('silent', NOW_MS - 3 * DAY, { temperature: 7 }),
     // The meter counts 12 kWh a day, and reads 0 for an hour each night. The well's is reset once.
-    ...times({ fromMs: midnight(6), toMs: NOW_MS }, 30 * MINUTE).flatMap((ms, at) => [
+    ...times({ fromMs: midnight(6), toMs: midnight(0) - 6 * HOUR }, 30 * MINUTE).flatMap((ms, at) => [
       state('meter', ms, { energy: at % 48 === 4 || at % 48 === 5 ? 0 : 8_000 + at / 4 }),
       state('grid', ms, { energy: 500 + Math.abs((at % 48) - 24) + at / 8, $declare: { roles: { energy: 'net' } } }),
       // Despite its name, this is no total.
@@ -102,7 +102,7 @@ function importedLines(): string {
   const line = (device: string, ms: number, fields: string): string =>
     `reading,site=${SITE},device=${device} ${fields} ${ms}000000`;
   return [
-    ...times(IMPORT, 10_000).map((ms, at) => line('logger', ms, `temperature=${at % 7}`)),
+    ...times(IMPORT, 10_000).map((ms, at) => line('logger', ms, `temperature=${at % 7},valve_open=${at % 100}`)),
     ...times(HISTORY, HOUR, HISTORY_OUTAGE).flatMap((ms, at) => [
       line('attic', ms + MINUTE, `temperature=${at},roof.temperature=1,contact=1,energy=${100 + at}`),
       line(
@@ -244,6 +244,11 @@ export class SeededSite {
       );
     }
     await job('consumption');
+  }
+
+  /** Runs a statement as the site's own account. */
+  query(statement: string) {
+    return this.#store.query(statement);
   }
 
   async dropRollups(): Promise<void> {

@@ -1,11 +1,15 @@
 import { pino } from 'pino';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Point } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
+import { sensorList } from '../../../gateway/features/sensor-list.ts';
 import { SensorListWriter } from '../../../gateway/sensor-list/index.ts';
 import { sensorsOf } from '../../../gateway/sensor-list/sensors.ts';
+import type { Site } from '../../../gateway/wiring/index.ts';
+import { SITE, startBroker } from '../../broker/support/harness.ts';
+import { gatewayAt } from '../lone-gateway.ts';
 
 const entryOf = (metrics: DeviceEntry['metrics']) => ({ metrics }) as DeviceEntry;
 
@@ -27,6 +31,7 @@ test('writes each change as one series, after an outage too, and an unchanged li
     entryIn: (_, device) => (device === 'live' ? entryOf({ co2: clock.monotonicMs() }) : undefined),
     labels: { isLoaded: true, labelOf: () => undefined },
     source: {
+      async *rows() {},
       devices: async () => stored,
       fields: async () => new Map(['co2', 'co2~raw', 'seq'].map((name) => [name, true])),
     },
@@ -40,7 +45,7 @@ test('writes each change as one series, after an outage too, and an unchanged li
       await new Promise(setImmediate);
     }
     for (const { tags } of points) expect(tags).toEqual({ site: 'home' });
-    return points.splice(0).map(({ fields }) => fields['device'] ?? 'end');
+    return points.splice(0).map(({ fields }) => fields['list_device'] ?? 'end');
   };
   expect(await after(2)).toEqual([]);
   isDown = false;
@@ -49,6 +54,21 @@ test('writes each change as one series, after an outage too, and an unchanged li
   expect(await after(2)).toEqual(['imported', 'live', 'end']);
   expect(await after(350)).toEqual([]);
   expect(await after(20)).toEqual(['imported', 'live', 'end']);
+});
+
+test('a gateway without consensus writes the list', async () => {
+  const written = Promise.withResolvers<Point>();
+  const start = (site: Site) => {
+    vi.spyOn(site.state.devices, 'names').mockReturnValue([{ site: SITE, device: 'lamp' }] as never);
+    vi.spyOn(site.devices, 'entryIn').mockReturnValue(entryOf({ power: 9 }));
+    vi.spyOn(site.store, 'write').mockImplementation(async ([point]) => {
+      if (point?.measurement === 'lattice_sensors') written.resolve(point);
+      return { rejected: [] };
+    });
+    return sensorList.start(site);
+  };
+  await gatewayAt((await startBroker()).port, [{ ...sensorList, start }], { agreement: undefined });
+  expect((await written.promise).fields).toMatchObject({ list_device: 'lamp', list_quantity: 'power' });
 });
 
 test.each([
