@@ -108,6 +108,7 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
       down(error) {
         publisher.linkDown();
         live?.linkDown();
+        time.linkDown();
         events.down(error);
       },
       refused: events.refused,

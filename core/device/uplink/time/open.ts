@@ -15,8 +15,9 @@ import { Timestamps } from './timestamps.ts';
 export interface ShimTime {
   readonly timestamps: Timestamps;
   readonly hears: readonly TopicKind[];
-  /** Call on connect: starts time sync, and limits the wait for it to `waitMsMax`. */
+  /** Call on connect: starts time sync, and limits the wait for it to `waitMsMax` of connected time. */
   linkUp(): void;
+  linkDown(): void;
   /** Handles a message on one of the time sync topics in `hears`. */
   heard(payload: Uint8Array): void;
   stop(): Promise<void>;
@@ -60,6 +61,7 @@ export async function openShimTime(
   let isStopped = false;
   let writing: Promise<void> = Promise.resolve();
   let timeout: Timer | undefined;
+  let [upMs, waitMs] = [0, config.time.waitMsMax];
 
   const onNote = (note: FollowerNote): void => {
     logNote(log, note);
@@ -86,8 +88,14 @@ export async function openShimTime(
     hears: config.time.mode === 'mqtt' ? ['now'] : [],
     linkUp() {
       if (transport === undefined || isStopped) return;
-      timeout ??= clock.setTimer(config.time.waitMsMax, () => timestamps.stopWaiting());
+      upMs = clock.monotonicMs();
+      timeout ??= clock.setTimer(Math.max(0, waitMs), () => timestamps.stopWaiting());
       transport.clock.start();
+    },
+    linkDown() {
+      if (timeout !== undefined) waitMs -= clock.monotonicMs() - upMs;
+      timeout?.cancel();
+      timeout = undefined;
     },
     heard: (payload) => transport?.heard(payload),
     async stop() {
