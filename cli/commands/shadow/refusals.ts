@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { oneLine } from '../../../core/command/output.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
 import { isSame, mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
@@ -21,11 +22,15 @@ export async function warnOfRefusals(
 ): Promise<void> {
   const warn = (text: string): unknown => process.stderr.write(`Warning: ${site}/${device} ${oneLine(text, 400)}\n`);
   const pollsMin = isSame(patch, mergePatch({}, patch)) ? 0 : DELETION_POLLS;
+  const call = { params: { site, device } };
+  // The change is already made, so a failed read must not fail the command.
+  const entry = pollsMin > 0 ? await callSite(options, DEVICES.get, call).catch(() => undefined) : undefined;
+  if (entry?.availability === 'offline') return void warn('is offline. It gets the change when it reconnects.');
   for (let polls = 0; ; polls++, await sleep(POLL_MS)) {
-    // The change is already made, so a failed read must not fail the command.
-    const shadow = await callSite(options, SHADOWS.get, { params: { site, device } }).catch(() => undefined);
-    if (shadow?.state.reported === undefined) return;
+    const shadow = await callSite(options, SHADOWS.get, call).catch(() => undefined);
+    if (shadow === undefined) return;
     const { reported, delta = {} } = shadow.state;
+    if (reported === undefined) return void warn('has not reported any settings yet, so it may not apply them.');
     const isLast = polls === POLLS_MAX;
     const refused = (REFUSALS.safeParse(reported['refused']).data ?? []).filter((one) =>
       one.version === undefined ? isLast && one.setting in delta : one.version >= version,

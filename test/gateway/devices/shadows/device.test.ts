@@ -74,4 +74,12 @@ test('the command line names the setting that a library device refuses, and a de
   expect(warned.mock.calls.join()).not.toContain('refused');
   await shadowSet(options, 'gh', ['min', 'null']);
   await eventually(() => expect(device.settings).toEqual({ min: 10, max: 30 }));
+
+  await shadowSet(options, 'plug', ['min', '4']);
+  expect(warned.mock.calls.join()).toContain('plug has not reported any settings');
+  await device.close();
+  await eventually(async () => {
+    await shadowSet(options, 'gh', ['max', 'null']);
+    expect(warned.mock.calls.join()).toContain('gh is offline');
+  });
 });
