@@ -110,7 +110,7 @@ export class AccountAdmin extends AccountEditor {
       const holder = directory.users.has(name) ? `There is a user named ${name}` : `${own} has been renamed to ${name}`;
       if (directory.users.has(name) || own !== name)
         throw new LatticeError('ACCOUNT_EXISTS', `${holder}.`, {
-          remedy: own === name ? 'Give the device another name.' : `To replace it, use the name ${own}.`,
+          remedy: own === name ? 'Give the device another name.' : `To replace it, use --name ${name} --reprovision.`,
         });
     }
   }

@@ -17,7 +17,7 @@ export async function renamedDevices(endpoints: Endpoints): Promise<Map<string, 
   return new Map((await listedEdits(endpoints))?.renamed);
 }
 
-/** The name in a device's login and topics, which a rename does not change. Warns if no device has the name, unless it is to be new. */
+/** The name in a device's login and topics, which a rename does not change. Warns if no device has the name, unless it may be new. */
 export async function ownName(
   { data, site }: { data: string; site?: string | undefined },
   name: string,
@@ -35,9 +35,10 @@ export async function ownName(
     if (found?.warning) gatewayWarnings.report?.(found.warning);
     if (found !== undefined || params.site !== endpoints.site) return found?.ownName ?? name;
     const renamed = await renamedDevices(endpoints);
-    if (isNew && renamed.has(name))
-      gatewayWarnings.report?.(`Readings sent as ${name} are stored under ${renamed.get(name)}.`);
-    return ownNameIn(renamed, name);
+    const own = ownNameIn(renamed, name);
+    if (isNew && renamed.has(own))
+      gatewayWarnings.report?.(`Readings sent as ${own} are stored under ${renamed.get(own)}.`);
+    return own;
   } catch (error) {
     // A command that was given a broker needs no data folder.
     if (error instanceof LatticeError) return name;

@@ -97,6 +97,9 @@ Examples:
       }
       if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
       const { lockOut } = await import('./device/lock-out.ts');
+      const { ownName } = await import('../clients/device-names.ts');
+      const isOneOfSite = options.count === 1 && (options.siteKeyFile ?? options.passwordFile) === undefined;
+      const own = isOneOfSite ? await ownName(options, options.name, true) : options.name;
       const all: FlashOptions = {
         ...options,
         ...(isContext(options.data) && {
@@ -104,6 +107,9 @@ Examples:
         }),
         checkNames: async (names) =>
           (await import('../clients/account-admin.ts')).AccountAdmin.assertDeviceNames(options.data, names),
+        // A renamed device's new card gets its login and topics.
+        ...(options.reprovision &&
+          own !== options.name && { name: own, presentName: options.name, checkNames: async () => {} }),
         lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
       };
       return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);

@@ -31,6 +31,8 @@ export interface FlashOptions extends IdentityOptions, InputOptions {
   allowVirtual: boolean;
   /** Revokes the credentials of the previous device with this name. */
   reprovision: boolean;
+  /** Set if the device has been renamed; `name` is then the name in its login. */
+  presentName?: string;
   dryRun: boolean;
   yes: boolean;
   json: boolean;
@@ -181,13 +183,13 @@ function checkReprovision({ passwordFile, siteKeyFile }: FlashOptions): void {
 /** Revokes the device's passwords issued before this identity's. */
 async function lockOutBefore(
   { site, node, password }: NodeIdentity,
-  { data, lockOut }: Pick<FlashOptions, 'data' | 'lockOut'>,
+  { data, lockOut, presentName = node }: FlashOptions,
 ): Promise<void> {
   const issuedSince = Number(password.split('.')[0]);
   try {
     await lockOut({ data, site, device: node }, issuedSince);
   } catch (cause) {
-    const again = `lattice device lock-out ${node} --site ${site} --issued-since ${issuedSince} --data ${data}`;
+    const again = `lattice device lock-out ${presentName} --site ${site} --issued-since ${issuedSince} --data ${data}`;
     const detail = `The card for ${node} is ready, but the old identity still has access (${messageOf(cause)}). Lock it out with: ${again}\n`;
     throw new LatticeError(codeOf(cause), detail, { cause });
   }

@@ -37,8 +37,8 @@ function serve(route: Route, site: Site): void {
     clock,
     feed: site.broker.feed,
     unreadAtGateways: (sampled) => site.inspector.unread(sampled),
-    fieldsOf: (name) => {
-      const device = site.devices.entry(name);
+    fieldsOf: (own) => {
+      const device = site.devices.entry(site.devices.nameOf(own));
       return device?.input === 'rule' ? [] : Object.keys(device?.metrics ?? {});
     },
     explain: (message, addedRules) =>
@@ -53,7 +53,11 @@ function serve(route: Route, site: Site): void {
     <T>(rule: InputRule, change: () => Promise<T>): Promise<T> =>
       auditedRequest(admin, request, { topic: rule.topic, format: rule.format, options: ruleOptions(rule) }, change);
   route(INPUTS.list, (_, request) => inputs.list(userOf(request)));
-  route(INPUTS.add, ({ body }, request) => inputs.add(userOf(request), body, auditOf(request)));
+  route(INPUTS.add, ({ body }, request) => {
+    // A rule holds the device's own name, so that it follows later renames.
+    if (typeof body.rule['device'] === 'string') body.rule['device'] = site.devices.ownName(body.rule['device']);
+    return inputs.add(userOf(request), body, auditOf(request));
+  });
   route(INPUTS.remove, ({ body }, request) => inputs.remove(userOf(request), body.topic, auditOf(request)));
   route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
     const inputsConfig = withRules(config, site.readings.intake.addedRules);

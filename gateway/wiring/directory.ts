@@ -61,7 +61,8 @@ export function deviceDirectory(
     let all: ReturnType<typeof allNames> | undefined;
     for (const text of new Set(given)) {
       const [name = '', site = ownSite] = text.split('/').reverse();
-      if (use === 'own' && nameOf(name) !== name) return `Readings sent as ${name} are stored under ${nameOf(name)}.`;
+      const own = ownName(name);
+      if (use === 'own' && nameOf(own) !== own) return `Readings sent as ${own} are stored under ${nameOf(own)}.`;
       if (use === 'own' || found.length >= WARNINGS_MAX || name === '*' || isProbe(name) || has(name, site)) continue;
       const successor = namesIn(site)?.successorOf(name);
       if (successor !== undefined) found.push(`${name} is now named ${successor}.`);

@@ -8,6 +8,7 @@ import {
   explainMessage,
 } from '../../../core/inputs/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { ownName } from '../../clients/device-names.ts';
 import { addedRules } from '../../clients/inputs.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
@@ -22,7 +23,8 @@ export async function decode(topic: string, text: string, options: DecodeCommand
   if (topic === '' || /[+#]/.test(topic)) throw new LatticeError('USAGE', 'Give a topic without wildcards.');
   const payload = text === '-' ? await buffer(process.stdin) : Buffer.from(text);
   // Treats the built-in `operator` as no account, since no settings file lists it.
-  const account = options.account === 'operator' ? '' : (options.account ?? '');
+  const given = options.account === 'operator' ? '' : (options.account ?? '');
+  const account = given && options.config === undefined ? await ownName(options, given, true) : given;
   const message = { topic, payload, account, receivedMs: Math.round(systemClock.wallMs()) };
   const added = options.config === undefined ? await addedRules(options.data).catch(() => []) : [];
   const result = explainMessage(message, siteDecoding(options.data, options.config, added));

@@ -6,6 +6,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
 import { hostService } from '../../../core/process/index.ts';
 import { NtpServer } from '../../../gateway/clock-sync/ntp/index.ts';
+import { ownName } from '../../clients/device-names.ts';
 import { DEPS } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 
@@ -56,7 +57,7 @@ export async function serveTime(options: ServeTimeOptions): Promise<number> {
   });
 }
 
-async function sourceOf({ data, server, device, password }: ServeTimeOptions) {
+export async function sourceOf({ data, server, device, password }: ServeTimeOptions) {
   if (server !== undefined) {
     if (password === undefined) throw new LatticeError('USAGE', '--server needs the --password of --device.');
     const servers = server.map((text) => {
@@ -70,5 +71,6 @@ async function sourceOf({ data, server, device, password }: ServeTimeOptions) {
   const { gateways } = loadEndpoints(dataDir);
   // Under `lattice up`, gateways serve time on the UDP port with the same number as their HTTP port.
   const servers = gateways.map(({ http }) => ({ host: hostOf(http), port: Number(new URL(http).port) }));
-  return { servers, device, password: await siteKeysOf(dataDir).devicePassword(device) };
+  const own = await ownName({ data }, device, true);
+  return { servers, device: own, password: await siteKeysOf(dataDir).devicePassword(own) };
 }

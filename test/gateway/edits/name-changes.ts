@@ -1,16 +1,20 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { randomUUID } from 'node:crypto';
+import { generateKeyPairSync, randomUUID, X509Certificate } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { connectAsync, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
+import { siteKeysOf } from '../../../cli/clients/site-keys.ts';
+import { sourceOf } from '../../../cli/commands/time/serve.ts';
 import { createProgram } from '../../../cli/program.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { overrideExits } from '../../../core/command/options.ts';
 import { errorLine } from '../../../core/errors/index.ts';
 import { WARNING_HEADER } from '../../../core/gateway-client/index.ts';
+import { BOOT_FILES, makePiImage } from '../../firmware-shim/flash/pi-image.ts';
 import type { TestMesh } from '../../support/mesh.ts';
+import { ARE_PEERS_REQUIRED, isInstalled } from '../../support/peers.ts';
 import { USES, type Use } from './name-uses.ts';
 
 /** Each kind of change: its moves, and then the present name of each own name. A third word is what a merge keeps. */
@@ -37,11 +41,20 @@ const STRANGERS = [
 
 /** The limit for each user. */
 const TRACES_MAX = 8;
+const CAN_FLASH = ARE_PEERS_REQUIRED || ['mcopy', 'mkfs.fat', 'sfdisk'].every(isInstalled);
+/** The ELF header of an arm64 program. */
+const NODE = Buffer.from(`7f454c46${'00'.repeat(14)}b700`.padEnd(128, '0'), 'hex');
 
 /** Tries every use of a name after every kind of change. Commands run in this process, for all devices at once. */
 export function testNameChanges(mesh: () => TestMesh): void {
   const printed = new AsyncLocalStorage<{ text: string }>();
-  const shared = { board: '', file: '' };
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const shared = {
+    board: '',
+    file: '',
+    card: '',
+    key: JSON.stringify(publicKey.export({ type: 'spki', format: 'pem' })),
+  };
   let [traffic, csrfToken, attempts] = ['', '', 0];
   let client: MqttClient;
   let hub: MqttClient;
@@ -73,6 +86,7 @@ export function testNameChanges(mesh: () => TestMesh): void {
       text += Buffer.from(chunk);
       if (/^data: .*\n\n/m.test(text)) break;
     }
+    if (text.startsWith('{"cert"')) return new X509Certificate(JSON.parse(text).cert).subject;
     return text + (response.headers.get(WARNING_HEADER) ?? '');
   }
 
@@ -80,6 +94,11 @@ export function testNameChanges(mesh: () => TestMesh): void {
     if (/^[A-Z]/.test(line)) return line === 'MQTT' ? traffic : request(line);
     const program = createProgram('');
     overrideExits(program);
+    // `time serve` runs until a signal, so here it only prints the login that it would use.
+    const time = program.commands.find((each) => each.name() === 'time')!;
+    time.commands
+      .find((each) => each.name() === 'serve')!
+      .action(async (options) => void process.stdout.write(JSON.stringify(await sourceOf(options))));
     const words = [...line.split(' ').map((word) => word.replaceAll('+', ' ')), '--data', mesh().dataDir];
     const fault = await printed
       .run(output, () => program.parseAsync(words, { from: 'user' }))
@@ -88,7 +107,15 @@ export function testNameChanges(mesh: () => TestMesh): void {
   }
 
   async function attempt(use: Use, subject: { name: string; own?: string; level: number }, advice?: string) {
-    const values = { ...shared, ...subject, tag: `t${++attempts}x`, uuid: randomUUID(), timeout: advice ? 1 : 60 };
+    const password = await siteKeysOf(mesh().dataDir).devicePassword(subject.own ?? subject.name);
+    const values = {
+      ...shared,
+      ...subject,
+      password,
+      tag: `t${++attempts}x`,
+      uuid: randomUUID(),
+      timeout: advice ? 1 : 60,
+    };
     const fill = (text: string): string => text.replace(/\$([a-z]+)/g, (_, key: 'name') => values[key]);
     const [line, proof] = [fill(use.run), new RegExp(fill(advice ?? use.shows), use.in === 'MQTT' ? '' : 's')];
     if (use.before) await run(fill(use.before));
@@ -142,7 +169,11 @@ export function testNameChanges(mesh: () => TestMesh): void {
     });
     ({ csrfToken } = JSON.parse(await run('GET /api/session')));
     shared.board = JSON.parse(await run('POST /boards {"name":"All"}')).id;
-    shared.file = join(mesh().dataDir, 'history.csv');
+    const at = (name: string): string => join(mesh().dataDir, name);
+    if (CAN_FLASH) await makePiImage(at('pi.img'), BOOT_FILES['cloud-init']);
+    await Promise.all([writeFile(at('card.img'), ''), writeFile(at('arm64'), NODE)]);
+    shared.card = `${at('pi.img')} ${at('card.img')} --node-binary ${at('arm64')} --cache ${at('downloads')} --broker mqtt://127.0.0.1 --dry-run --json`;
+    shared.file = at('history.csv');
     await writeFile(shared.file, `time,imported\n${new Date(Date.now() - 60_000).toISOString()},1\n`);
     await run('POST /alerts/rules {"name":"high","when":"level > 7000"}');
     const { url, username, password } = JSON.parse(await run('POST /devices/home/zb {"kind":"zigbee2mqtt"}'));
@@ -191,8 +222,12 @@ export function testNameChanges(mesh: () => TestMesh): void {
     await run('device set pi --location Well');
     expect(await run('device show pump-2')).toContain('Well');
     await run('POST /devices/home/pi/label {"location":""}');
-    expect(await run('input add extra --device left --sample {"a":1} --dry-run')).toContain('stored under right');
+    expect(await run('input add extra --device pi --sample {"a":1} --dry-run')).toContain('stored under pump-2');
     expect(await run('device remove pi --yes')).toContain('ACCOUNT_NOT_FOUND');
+  });
+
+  it.runIf(CAN_FLASH)("flashes no second device under a renamed one's name", async () => {
+    expect(await run(`flash ${shared.card} --name left`)).toMatch(/ACCOUNT_EXISTS.*--name left --reprovision/s);
   });
 
   it('imports under a former name that a new device has taken', async () => {
@@ -215,7 +250,7 @@ export function testNameChanges(mesh: () => TestMesh): void {
   });
 
   for (const use of USES)
-    it(use.run, async () => {
+    it.runIf(CAN_FLASH || !use.run.startsWith('flash'))(use.run, async () => {
       const subjects = SUBJECTS.filter(({ own }) => !(use.isNative && own.includes('.')));
       const { unknown } = use;
       traffic = '';

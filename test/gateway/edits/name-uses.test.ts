@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { createProgram } from '../../../cli/program.ts';
 import { APIS } from '../../docs/reference/routes.ts';
 import { fieldsOf, jsonSchemaOf } from '../../docs/reference/schema.ts';
-import { NO_NAMES, OWN_NAMES, USES } from './name-uses.ts';
+import { NO_NAMES, USES } from './name-uses.ts';
 
 const MENTION = /device|sensor|pattern|formula|condition|question|\w@\w+=/i;
 const FIELD = /\b(\w*devices?|ids|q|when|formula|values|switch)$/i;
@@ -30,7 +30,7 @@ const routes = Object.entries({ ...APIS.gateway.routes, ...APIS.console.routes }
 
 it('lists every command and route that takes a device', () => {
   const found = [...commandsOf(createProgram('')), ...routes];
-  const listed = [...USES.map(({ run }) => run), ...OWN_NAMES, ...NO_NAMES];
+  const listed = [...USES.map(({ run }) => run), ...NO_NAMES];
   const isOf = (name: string, run: string): boolean =>
     new RegExp(`^${name.replace('*', '\\S+').replace(/{\w+}/g, '[^/ ]+')}([ ?]|$)`).test(run);
   expect(found.filter((name) => !listed.some((run) => isOf(name, run)))).toEqual([]);

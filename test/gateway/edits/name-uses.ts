@@ -42,6 +42,8 @@ const setting = (run: string, shows = '$tag'): Use => ({ run, shows: `$level.*${
 const covers = (run: string): Use => ({ run, shows: '"devices":\\["$name"\\].*"warnings":\\[\\]' });
 const pinned = (run: string, shows: string): Use => ({ run, shows, in: 'GET /boards' });
 const fromConsole = (run: string, unknown: string): Use => level(`GET /api/${run}`, { unknown });
+/** These also take the name of a device that is yet to come. */
+const anyName = (run: string, shows: string, more?: Partial<Use>): Use => ({ run, shows, unknown: false, ...more });
 const TILE = '"item":{"kind":"tile","device":"$name"}';
 const CHART = '"item":{"kind":"chart","device":"$name","metric":"level"}';
 const RELEASE = { before: 'artifact put $tag $file' };
@@ -149,6 +151,22 @@ export const USES: Use[] = [
   { run: 'device merge $name spare --interleave --dry-run', shows: 'appears as $name\\.' },
   { run: `POST ${DEVICE}/merge {"to":"spare","interleave":true,"dryRun":true}`, shows: 'appears as $name\\.' },
 
+  anyName('flash $card --name $name --reprovision', '"node":"$own"', native),
+  anyName('time serve --device $name', '"device":"$own","password":"$password"', native),
+  anyName('decode zigbee2mqtt/lamp {"level":1} --account $name', 'home/$own\\.lamp', native),
+  // The prefix keeps the rule from overwriting the device's own `level`.
+  anyName('input add $tag --device $name --sample {"level":1} --dry-run', 'home/$own\n.*$tag\\.level'),
+  anyName('POST /inputs/add {"rule":{"topic":"$tag","device":"$name"},"sample":"1","dryRun":true}', '"device":"$own"'),
+  // Commands call these two with a name that they have already resolved.
+  anyName('POST /v1/admin/device-passwords {"device":"$own"}', '"$password"', native),
+  anyName(
+    'POST /v1/admin/device-certificates {"device":"$own","issue":1,"validDays":1,"publicKey":$key}',
+    'CN=$own\\b',
+    native,
+  ),
+  // Only `lattice doctor` sends probes, under names of its own.
+  anyName('GET /v1/store/probes?device=$name', '^{"marks":\\[\\],"buckets":0}$'),
+
   { run: 'device add $name', shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
   { run: `POST ${DEVICE} {}`, shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
   {
@@ -163,18 +181,6 @@ export const USES: Use[] = [
   removes('device remove $name --yes'),
   removes(`DELETE ${DEVICE}`, { isRepeat: true }),
   removes(`DELETE /api/gateway${DEVICE}`, { isRepeat: true }),
-];
-
-/** These take the name in a login or a topic, which no rename changes. */
-export const OWN_NAMES = [
-  'flash',
-  'decode',
-  'time serve',
-  'input add',
-  'POST /inputs/add',
-  'POST /v1/admin/device-passwords',
-  'POST /v1/admin/device-certificates',
-  'GET /v1/store/probes',
 ];
 
 /** These mention devices, or have a field such as `ids`, but name no device of the site. */
