@@ -13,9 +13,9 @@ export const GATE_LIMITS: GateLimits = { stayMs: 30_000, withinMs: 600_000 };
 export class HealthGate {
   readonly #limits: GateLimits;
   readonly #startedMs: number;
-  /** The current connection's start time, and the count of acknowledged readings then. */
-  #up: { sinceMs: number; acknowledged: number } | undefined;
-  #wasUp = false;
+  #upSinceMs: number | undefined;
+  /** The count at the first connection. A reconnection keeps it, since a slow sensor may have no second reading in time. */
+  #acknowledged: number | undefined;
   /** Set if no broker was reachable at some time, which excuses a missed deadline. */
   sawOutage = false;
 
@@ -26,27 +26,27 @@ export class HealthGate {
 
   /** `acknowledged`: the readings that brokers have acknowledged since startup. */
   linkUp(nowMs: number, acknowledged: number): void {
-    this.#up = { sinceMs: nowMs, acknowledged };
-    this.#wasUp = true;
+    this.#upSinceMs = nowMs;
+    this.#acknowledged ??= acknowledged;
   }
 
   linkDown(): void {
-    this.#up = undefined;
+    this.#upSinceMs = undefined;
   }
 
   get isUp(): boolean {
-    return this.#up !== undefined;
+    return this.#upSinceMs !== undefined;
   }
 
   /** The verdict, once there is one. */
   look(nowMs: number, acknowledged: number): UpdateEvent | undefined {
     const { stayMs, withinMs } = this.#limits;
-    const hasStayed = this.#up !== undefined && nowMs - this.#up.sinceMs >= stayMs;
-    if (hasStayed && acknowledged > (this.#up?.acknowledged ?? 0)) return { type: 'well' };
+    const hasStayed = this.#upSinceMs !== undefined && nowMs - this.#upSinceMs >= stayMs;
+    if (hasStayed && acknowledged > (this.#acknowledged ?? 0)) return { type: 'well' };
     if (nowMs - this.#startedMs < withinMs) return undefined;
     if (this.sawOutage) return { type: 'postponed' };
     const within = `within ${Math.round(withinMs / 1_000)} s`;
-    if (!this.#wasUp) return { type: 'unwell', reason: `The release did not connect ${within}.` };
+    if (this.#acknowledged === undefined) return { type: 'unwell', reason: `The release did not connect ${within}.` };
     const reason = hasStayed ? 'No reading was acknowledged' : 'The release did not stay connected';
     return { type: 'unwell', reason: `${reason} ${within}.` };
   }
