@@ -4,7 +4,7 @@ import {
   UPDATE_SETTING,
   updateReportSchema,
 } from '../../../core/device/updates/index.ts';
-import type { ShadowState } from '../../../core/protocol/index.ts';
+import { type ShadowState, SIMULATOR } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
 import type { Outcome, Plan, Progress } from './core/index.ts';
 
@@ -16,6 +16,7 @@ export interface Evidence extends Partial<Pick<DeviceEntry, 'availability' | 'la
   nowMs: number;
 }
 
+const SHIM = 'lattice-shim';
 /** Allows for the delivery of a reading and the replication of its time. */
 const LAG_MS = 15_000;
 /** A rollout does not wait for the next reading of a device with a longer interval. */
@@ -29,16 +30,14 @@ export function canUpdate({ meta, state }: Evidence, name: string): boolean {
   const report = updateReportSchema.safeParse(state[UPDATE_SETTING]).data;
   if (report !== undefined) return (report.name ?? name) === name;
   const refusal = [state['refused']].flat().find((one) => (one as ShadowState | null)?.['setting'] === RELEASE_SETTING);
-  return refusal === undefined
-    ? meta?.manufacturer === 'lattice-shim'
-    : JSON.stringify(refusal).includes(`runs ${name},`);
+  return refusal === undefined ? meta?.manufacturer === SHIM : JSON.stringify(refusal).includes(`runs ${name},`);
 }
 
 /** A device is updated if it says so and its readings confirm it. */
 export function outcomeIn(
   device: Evidence,
   { name, version, isForAll }: Pick<Plan, 'name' | 'version' | 'isForAll'>,
-  { attempt }: Pick<Progress, 'attempt'>,
+  { attempt, phase }: Pick<Progress, 'attempt' | 'phase'>,
 ): Outcome {
   const { data: report } = updateReportSchema.safeParse(device.state[UPDATE_SETTING]);
   // Ignores reports about another artifact.
@@ -54,7 +53,9 @@ export function outcomeIn(
     return { is: isUpdated ? 'updated' : 'waiting', isInstalled: true, hasMovedOn };
   }
   const isOver = report.state === 'refused' || report.state === 'returned';
-  if (!isOver || report.version !== version || report.attempt !== attempt) return { is: 'waiting', hasMovedOn };
+  // A device that was updated before a resume falls back under its earlier attempt. Until the end, that may precede a retry.
+  const isCurrent = report.attempt === attempt || phase === 'done';
+  if (!isOver || report.version !== version || !isCurrent) return { is: 'waiting', hasMovedOn };
   return { is: 'failed', reason: `${report.code ?? ''} ${report.reason ?? ''}`.trim() };
 }
 
@@ -64,8 +65,9 @@ function isReporting(device: Evidence, stayMs: number): boolean {
   const doneMs = device.changedMs[UPDATE_SETTING] ?? nowMs;
   const quietMs = Number(state['publishIntervalMs'] ?? (state['deadBand'] ? DEAD_BAND_MS : 0));
   const intervalMs = Math.max(Number(state['intervalMs']), quietMs);
-  // Other firmware states no interval, and may sleep between readings.
-  if (Number.isNaN(intervalMs)) return lastSeenMs >= doneMs + stayMs;
+  // Other firmware may sleep between readings, even if it states an interval.
+  const staysConnected = [SHIM, SIMULATOR].includes(device.meta?.manufacturer ?? '');
+  if (!staysConnected || Number.isNaN(intervalMs)) return lastSeenMs >= doneMs + stayMs;
   if (availability === 'offline' || nowMs - lastSeenMs > 2 * intervalMs + LAG_MS) return false;
   const stayedMs = Math.max(doneMs, availabilityChangedMs) + stayMs;
   return intervalMs > SLOW_MS ? nowMs >= stayedMs && lastSeenMs >= doneMs - LAG_MS : lastSeenMs >= stayedMs;

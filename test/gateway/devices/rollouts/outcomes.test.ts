@@ -4,11 +4,13 @@ import { deviceMetaSchema, mergePatch, type ShadowState } from '../../../../core
 import { systemRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { MemoryReleases } from '../../../../device-sim/updates/memory-releases.ts';
+import { FIRST_PROGRESS } from '../../../../gateway/devices/rollouts/core/index.ts';
 import { canUpdate, type Evidence, outcomeIn } from '../../../../gateway/devices/rollouts/index.ts';
 
 /** A device that reported its update at 100 s, and is still reporting at 140 s. */
 const device = (state: ShadowState, other: Partial<Evidence> = {}): Evidence => ({
   state,
+  meta: deviceMetaSchema.parse({ name: 'pi', manufacturer: 'lattice-shim' }),
   changedMs: { update: 100_000 },
   availability: 'online',
   availabilityChangedMs: 102_000,
@@ -26,6 +28,7 @@ it.each<[string, ShadowState, Partial<Evidence>, string]>([
   ['has restarted', restarted(9), SOON, 'updated'],
   ['restarted only its previous release', restarted(8), SOON, 'waiting'],
   ['is offline', {}, { availability: 'offline' }, 'waiting'],
+  ['is other firmware that sleeps', {}, { meta: undefined, availability: 'offline' }, 'updated'],
   ['reports between crashes', {}, { availabilityChangedMs: 135_000 }, 'waiting'],
   ['hangs after its first reading', {}, { lastSeenMs: 102_000 }, 'waiting'],
   ['falls silent later', {}, { nowMs: 200_000 }, 'waiting'],
@@ -33,7 +36,16 @@ it.each<[string, ShadowState, Partial<Evidence>, string]>([
   ['reports hourly, but not at its restart', { intervalMs: 3_600_000 }, { lastSeenMs: 70_000 }, 'waiting'],
   ['stays within a dead-band', { deadBand: { t: 1 } }, { lastSeenMs: 102_000 }, 'updated'],
 ])('judges a device that says "done" and %s', (_, state, other, is) => {
-  expect(outcomeIn(device({ ...DONE, ...state }, other), { name: 'shim', version: 9 }, { attempt: 1 }).is).toBe(is);
+  expect(outcomeIn(device({ ...DONE, ...state }, other), { name: 'shim', version: 9 }, FIRST_PROGRESS).is).toBe(is);
+});
+
+it('counts the fallback of a device that was updated before the rollout was resumed', () => {
+  const outcomeAt = (phase: 'watching' | 'done') => {
+    const update = { version: 9, attempt: 1, state: 'returned', reason: 'It crashed.' };
+    return outcomeIn(device({ update }), { name: 'shim', version: 9 }, { attempt: 2, phase });
+  };
+  expect(outcomeAt('done')).toEqual({ is: 'failed', reason: 'It crashed.' });
+  expect(outcomeAt('watching').is).toBe('waiting');
 });
 
 it('knows which devices can update', () => {
@@ -72,8 +84,8 @@ it('does not count a device running another program as updated, whatever its ver
     onFault: () => {},
   });
   const outcomeOf = (name: string, version: number) =>
-    outcomeIn(device(mergePatch({}, camera.reported())), { name, version }, { attempt: 1 }).is;
+    outcomeIn(device(mergePatch({}, camera.reported())), { name, version }, FIRST_PROGRESS).is;
   expect([outcomeOf('camera', 9), outcomeOf('shim', 3)]).toEqual(['updated', 'waiting']);
   // Older devices do not report which release they run.
-  expect(outcomeIn(device(DONE), { name: 'shim', version: 9 }, { attempt: 1 }).is).toBe('updated');
+  expect(outcomeIn(device(DONE), { name: 'shim', version: 9 }, FIRST_PROGRESS).is).toBe('updated');
 });
