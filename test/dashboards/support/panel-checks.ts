@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { DashboardView, Line, Range } from './grafana-view.ts';
-import { DAY, type Exported, MINUTE, NOW_MS } from './seeded-site.ts';
+import { DAY, type Exported, HOUR, MINUTE, NOW_MS } from './seeded-site.ts';
 
 /* For each panel of readings, the figures that it must show, from the output of `data export` and `data consumption`. */
 
@@ -197,19 +197,20 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
     '$metric by device': history,
     async '$metric range by device'(each) {
       says(each, `Each ${each.isMetricsQl ? 'reading' : 'interval'} has the same weight`);
-      // The rollups of an unfinished interval of several hours lack its last hour.
-      const isApproximate = !each.isMetricsQl && each.view.intervalMs(each.view.panel(each.title)) > 60 * MINUTE;
+      if (!each.isMetricsQl) says(each, 'first and last intervals are approximate');
+      // An interval's mean is halfway between those of its readings and of its rollups, which lack the unfinished hour.
+      const isHourly = each.view.intervalMs(each.view.panel(each.title)) >= HOUR;
+      const rolledUpMs = isHourly ? Math.floor(each.range.toMs / HOUR) * HOUR : 0;
+      const meanOf = (rows: Exported[]): number => {
+        const parts = [rows, rows.filter(({ ts }) => ts < rolledUpMs)].filter(({ length }) => length > 0);
+        return REDUCERS.mean(parts.map(valuesOf).map(REDUCERS.mean));
+      };
       const columns = ['lowest', 'mean', 'highest'].map((word) => `${word}: ${each.view.value('metric')}`);
       const shown = (await each.view.rows(each.title)).map((row) => [row['device'], columns.map((name) => row[name])]);
       const expected = [...byDevice(within(picked(each), each.range))].map(([device, rows]) => {
         const values = valuesOf(rows);
-        const means = each.isMetricsQl
-          ? values
-          : [...byInterval(each, rows, 0).values()].map(valuesOf).map(REDUCERS.mean);
-        return [
-          device,
-          [REDUCERS.min(values), expect.closeTo(REDUCERS.mean(means), isApproximate ? 0 : 6), REDUCERS.max(values)],
-        ];
+        const means = each.isMetricsQl ? values : [...byInterval(each, rows, 0).values()].map(meanOf);
+        return [device, [REDUCERS.min(values), near(REDUCERS.mean(means)), REDUCERS.max(values)]];
       });
       expect(Object.fromEntries(shown)).toEqual(Object.fromEntries(expected));
     },
