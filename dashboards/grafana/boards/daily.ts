@@ -11,6 +11,10 @@ export function daily(dialect: Dialect): Dashboard {
   const extreme = (word: string, aggregate: 'min' | 'max') =>
     dailyChart({
       title: `${word} ${PICKED} per day`,
+      ...(dialect.language === 'influxql' && {
+        description:
+          'In a time zone that is offset by 30 or 45 minutes, a range with over 9 million readings uses only finished hours, each on the day on which it starts.',
+      }),
       targets: [dialect.daily(aggregate, { ...readings, field: PICKED, name: PICKED })],
       hasMetricUnits: true,
       width: 12,

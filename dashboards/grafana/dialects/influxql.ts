@@ -35,9 +35,12 @@ const FINE_LEVELS = [
   HOURS,
 ];
 /** An hour's rollup straddles midnight in a zone such as +0530. */
+const SPLITS_HOURS = '(${__from:date:ZZ}) % 100 != 0';
+/** `$total` counts the readings in such a zone. Reading more of them by the minute would exceed the store's limit on rows. */
+const IS_FEW = '0${total} <= 9000000';
 const DAILY_LEVELS = [
-  { ...MINUTES, when: '(${__from:date:ZZ}) % 100 != 0' },
-  { ...HOURS, when: '(${__from:date:ZZ}) % 100 = 0' },
+  { ...MINUTES, when: `${SPLITS_HOURS} AND ${IS_FEW}` },
+  { ...HOURS, when: `(${SPLITS_HOURS.replace('!=', '=')} OR ${IS_FEW.replace('<=', '>')})` },
 ];
 const INTERVAL = 'time($__interval)';
 const LOCAL = "tz('${__timezone:raw}')";
@@ -79,6 +82,8 @@ interface SourceOptions {
   grouping: string;
   rollupGrouping?: string;
   levels?: typeof LEVELS;
+  /** Conditions for reading the raw readings. */
+  rawWhen?: string[];
   /** The time condition, and an expression for its last millisecond. Default: the dashboard's range. */
   range?: string;
   end?: string;
@@ -91,7 +96,10 @@ function subqueries(raw: string, rollup: string, scope: Scope, options: SourceOp
     const isWhole = `time <= (${end} - ${bucketMs - 1}) * 1000000`;
     return `(SELECT ${rollup} FROM ${from} ${whereIn(range, scope, isWhole, when)}${rollupGrouping})`;
   });
-  return [`(SELECT ${raw} FROM ${RAW} ${whereIn(range, scope)}${grouping})`, ...rollups].join(', ');
+  return [
+    `(SELECT ${raw} FROM ${RAW} ${whereIn(range, scope, ...(options.rawWhen ?? []))}${grouping})`,
+    ...rollups,
+  ].join(', ');
 }
 
 /** `subqueries` with a column named after each aggregate. */
@@ -117,7 +125,10 @@ function total(aggregate: Exclude<Aggregate, 'mean'>, selection: Selection): str
   if (measurement !== MEASUREMENTS.reading)
     return `SELECT ${aggregate}(${quoted(field)}) FROM "${measurement}" ${where(scope)}${grouping}`;
   if (aggregate === 'count') return `SELECT sum("count") FROM ${intervals(['count'], selection)}${grouping}`;
-  return `SELECT ${merged(aggregate)} FROM ${sources([aggregate], selection, { grouping })}${grouping}`;
+  // Only with GROUP BY time can the embedded store take the extremes of raw readings from their rollups.
+  const windows = groupBy(selection, 'none').replace(INTERVAL, 'time(4w)');
+  const from = sources([aggregate], selection, { grouping: windows, rollupGrouping: grouping });
+  return `SELECT ${merged(aggregate)} FROM ${from}${grouping}`;
 }
 
 function series(aggregate: 'mean' | 'min' | 'max' | 'last' | 'rate', selection: Selection): string {
@@ -163,7 +174,7 @@ export const influxql: Dialect = {
   total: (aggregate, selection) => target(total(aggregate, selection), selection),
   daily(aggregate, selection) {
     const grouping = ` GROUP BY time(1d), "device" fill(none) ${LOCAL}`;
-    const from = sources([aggregate], selection, { grouping, levels: DAILY_LEVELS });
+    const from = sources([aggregate], selection, { grouping, levels: DAILY_LEVELS, rawWhen: [IS_FEW] });
     return target(`SELECT ${merged(aggregate)} FROM ${from} WHERE $timeFilter${grouping}`, selection);
   },
   consumption: (field, isEnergy) =>
@@ -268,6 +279,7 @@ export const influxql: Dialect = {
     ],
     after: [
       { name: 'raw', query: `SELECT count(${quoted(PICKED)}) FROM ${READING} ${where(scope)}` },
+      { name: 'total', query: `SELECT ${ofRollups('count', PICKED)} FROM ${HOURS.from} ${where(scope, SPLITS_HOURS)}` },
       // gateway/sensor-list/clauses.ts describes these.
       ...['latest', ...CHARTED.flatMap((name) => [`${name}_raw`, `${name}_rollup`, `${name}_not`])].map((name) => ({
         name,
