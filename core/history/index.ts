@@ -1,3 +1,5 @@
+export type { Summary } from './aggregate.ts';
+export { type ConsumptionQuery, consumptionOf, WINDOW } from './consumption/index.ts';
 export {
   ANY_EDIT,
   applyEdits,
@@ -26,15 +28,13 @@ export {
   selectsValue,
 } from './erasure.ts';
 export { type ExportEvent, type ExportRow, type ExportStart, eventLine, readEvents } from './events.ts';
-export { type ExportRequest, type ExportSite, exportEvents, counterOf, widened } from './export.ts';
+export { counterOf, type ExportRequest, type ExportSite, exportEvents, widened } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { nearNames } from './near-names.ts';
+export { periodsOf } from './periods.ts';
 export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 export type { Source, SurveySource } from './source.ts';
-export type { Summary } from './aggregate.ts';
-export { type ConsumptionQuery, consumptionOf, WINDOW } from './consumption/index.ts';
-export { periodsOf } from './periods.ts';
 export { daysOf } from './summaries.ts';
 export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';
