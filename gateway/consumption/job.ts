@@ -18,6 +18,7 @@ export interface ConsumptionJobOptions extends Pick<ExportSite, 'timeZone' | 'de
   site: string;
   /** The metrics that may be counters although their names do not suggest it. */
   statedCounters(): ReadonlySet<string>;
+  changedMs?(device: string, metric: string): number | undefined;
   open(signal: AbortSignal): { stores: Target[]; copies: Target[] };
   clock: Clock;
 }
@@ -109,7 +110,7 @@ export class ConsumptionJob {
   }
 
   async #countersIn({ source }: Target): Promise<Meter[]> {
-    const { site, timeZone, calibrations, statedCounters } = this.#options;
+    const { site, timeZone, calibrations, statedCounters, changedMs } = this.#options;
     const stated = statedCounters();
     const meters: Meter[] = [];
     for (const field of await source.fieldNames()) {
@@ -119,7 +120,8 @@ export class ConsumptionJob {
         const { kind = 'measurement', isGuess, unit } = counterOf(this.#options, device, field) ?? {};
         if (kind === 'measurement') continue;
         const query = { device, field, kind, isGuess, periods, timeZone, calibrations: calibrations?.(device, field) };
-        meters.push({ tags: { device, metric: field, site, unit: tagOf(unit) || '-' }, query });
+        const tags = { device, metric: field, site, unit: tagOf(unit) || '-' };
+        meters.push({ tags, query, changedMs: changedMs?.(device, field) });
       }
     }
     return meters;

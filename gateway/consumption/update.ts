@@ -30,6 +30,8 @@ export interface Meter {
   tags: Tags;
   /** Undefined for a stored series whose metric is no longer a counter under this name and unit. */
   query?: Omit<ConsumptionQuery, keyof TimeRange>;
+  /** When a user last changed the metric's settings. */
+  changedMs?: number | undefined;
 }
 
 /** Resolves with the number of quarter hours that changed. */
@@ -44,7 +46,8 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
     min !== max || max !== (query?.kind === 'amount' ? 0 : days[at - 1]?.last);
   const kept = { ...ALL_TIME, fromMs: Math.max(ALL_TIME.fromMs, target.keptFromMs ?? ALL_TIME.fromMs) };
   const checksums: Slots = new Map();
-  const ofSettings = crc32(JSON.stringify([RULES_VERSION, query]));
+  // A volatile store cannot mark an update as begun, so there a setting that is undone must not restore the old checksums.
+  const ofSettings = crc32(JSON.stringify([RULES_VERSION, query, target.isVolatile && meter.changedMs]));
   for (const [at, day] of days.entries()) {
     if (day.timeMs < kept.fromMs) continue;
     // More readings of an idle meter cause no work, unless they begin one of the site's days.

@@ -25,6 +25,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
     describe: (device, metric) =>
       factsOf(metric, devices.entry(device), settings.latest(deviceKey(site, device))?.settings.get(metric)),
     calibrations: (device, metric) => settings.calibrations(deviceKey(site, device), metric),
+    changedMs: (device, metric) => settings.latest(deviceKey(site, device))?.sinceMs.get(metric),
     statedCounters: () => state.devices.statedCounters(),
     open: (signal) => ({
       stores: openTargets(config.store, { site, clock, signal, rollupKeepMs }),

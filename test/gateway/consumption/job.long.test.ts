@@ -48,7 +48,7 @@ async function siteOn(server: { url: string; stop(): unknown }, target: object, 
   await store.ensureDatabase();
   const periods = periodsOf('1d', timeZone);
   const startMs = periods.at(Date.now() - (DAYS + 2) * DAY_MS).fromMs;
-  const facts = new Map<string, { kind?: NumberKind | undefined; unit?: string }>();
+  const facts = new Map<string, { kind?: NumberKind | undefined; unit?: string; changedMs?: number }>();
   const describe = (device: string) => facts.get(device) ?? {};
   const flush = async () => victoria && (await fetch(`${server.url}/internal/force_flush`)).text();
   const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
@@ -59,6 +59,7 @@ async function siteOn(server: { url: string; stop(): unknown }, target: object, 
       timeZone,
       describe,
       clock: { ...clock, monotonicMs: () => hooks.skippedMs, setTimer: (_, callback) => clock.setTimer(0, callback) },
+      changedMs: (device) => facts.get(device)?.changedMs,
       statedCounters: () => new Set(['litres']),
       open() {
         // Flushing replaces the wait for VictoriaMetrics.
@@ -259,21 +260,24 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     expect(amounts).toEqual(Array(DAYS).fill(12));
   });
 
-  it('repairs an interrupted update whose cause was undone', async () => {
+  it.each([false, true])('repairs an interrupted update whose cause was undone (volatile: %s)', async (isVolatile) => {
     const site = await siteOn(await startEmbedded(), LOGIN, 'UTC');
     await site.write('meter', 'energy', nightly(3));
-    await site.run();
-    site.facts.set('meter', { kind: 'amount' });
+    const wrap = (target: Target): Target => ({ ...target, isVolatile });
+    site.hooks.wrap = wrap;
+    // In a volatile store, only the second run writes the checksums.
+    await site.run().then(() => site.run());
+    site.facts.set('meter', { kind: 'amount', changedMs: 1 });
     site.hooks.wrap = (target) => ({
-      ...target,
+      ...wrap(target),
       async replace(table, ...rest) {
         const written = await target.replace(table, ...rest);
         return table.fields.includes('amount') ? Promise.reject(new Error('power cut')) : written;
       },
     });
     await expect(site.run()).rejects.toThrow('power cut');
-    site.facts.clear();
-    site.hooks.wrap = (target) => target;
+    site.facts.set('meter', { changedMs: 2 });
+    site.hooks.wrap = wrap;
     await site.run();
     await site.check('undone');
   });
