@@ -135,7 +135,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     grafana.refuse = (query) => (query.includes('GROUP BY time') ? 'not implemented' : undefined);
     expect(await push(grafana)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('panel "Readings" fails: not implemented.'),
+      stderr: expect.stringContaining('panel "Minimum" fails: not implemented.'),
     });
   });
 
