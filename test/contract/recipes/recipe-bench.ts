@@ -8,8 +8,8 @@ export interface RecipeCluster extends CoordinatorCluster {
   clock: Clock;
 }
 
-/** Session TTL in ms. Short, because tests against a real etcd wait it out. */
-export const TTL_MS = 1_000;
+/** Session TTL in ms. Tests against real engines wait it out, but it must outlast a busy machine's stalls. */
+export const TTL_MS = 3_000;
 
 export class RecipeBench extends Bench {
   #deps: RecipeDeps | undefined;

@@ -102,8 +102,11 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await allAtTrueTime();
     const left = ['new 1', 'new 2', 'new 85', 'spiky 1', 'spiky 2'];
     expect([await levels(), await levels('WHERE time > now() - 1h')]).toEqual([left, left]);
-    const { code, stdout } = await lattice('status', '--data', node.dataDir);
-    expect([code, stdout]).toEqual([0, expect.stringContaining(' 4 readings were deleted on purpose')]);
+    // `status` fails during each pass of the correction, and another pass may follow.
+    await eventually(async () => {
+      const { code, stdout } = await lattice('status', '--data', node.dataDir);
+      expect([code, stdout], stdout).toEqual([0, expect.stringContaining(' 4 readings were deleted on purpose')]);
+    });
   });
 
   it('in 1970, with retention: loses none, although it is killed right after the correction', SLOW, async () => {
@@ -136,7 +139,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await Promise.all(stops.map((stop) => stop()));
     await live.stopped(devices.lastIdOf('plain'));
     await allAtTrueTime();
-    expect((await lattice('status', '--data', node.dataDir)).code).toBe(0);
+    await eventually(async () => expect((await lattice('status', '--data', node.dataDir)).code).toBe(0));
   });
 
   it('keeps a time that an operator set over a restart, and shows it', SLOW, async () => {
