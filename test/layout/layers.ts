@@ -36,7 +36,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['admin', 'analytics'],
     ['edits'],
     ['alerts'],
-    ['automations', 'sensor-list'],
+    ['automations', 'consumption', 'sensor-list'],
     ['api', 'polling'],
     ['wiring'],
     ['features'],
