@@ -5,7 +5,7 @@ import { isInstalled } from '../support/peers.ts';
 import { goalsOf, memoryGrowth, type Results } from './fleet/goals.ts';
 import { type Cost, measure, type Run } from './fleet/measure.ts';
 import { setMetrics } from './fleet/metric-settings.ts';
-import { startLattice } from './ingest/lattice.ts';
+import { type Site, startSite } from './fleet/site.ts';
 import { nodeRedFolder } from './ingest/node-red.ts';
 import { startPeer } from './ingest/peer.ts';
 import type { Side } from './ingest/side.ts';
@@ -15,27 +15,37 @@ import { tellFigures } from './tell.ts';
 /* Measures the cost of a fleet of ordinary devices on `lattice serve` and its peers. See --help. */
 const PEAK = { devices: 1_000, connections: 20, warmUpS: 3, measureS: 8 };
 const LARGE = { devices: 10_000, connections: 10_000 };
+const HOME = { devices: 25, connections: 25, perSecond: 25, warmUpS: 12, measureS: 20 };
+const QUIET = { ...HOME, perSecond: 1, warmUpS: 20, measureS: 60 };
+const MANY = { connections: 100, perSecond: 10_000, warmUpS: 20, measureS: 20 };
 const LOADS = {
   'peak-40k': { ...PEAK, perSecond: 40_000 },
   'peak-120k': { ...PEAK, perSecond: 120_000 },
   overload: { ...PEAK, perSecond: 400_000 },
   busy: { ...LARGE, perSecond: 10_000, warmUpS: 8, measureS: 15, latencyS: 8 },
   slow: { ...LARGE, perSecond: 1_000, warmUpS: 45, measureS: 30 },
-  home: { devices: 25, connections: 25, perSecond: 25, warmUpS: 12, measureS: 20 },
+  home: HOME,
+  'home-used': { ...HOME, isInUse: true },
+  'hub-used': { ...HOME, connections: 1, isInUse: true },
+  'busy-used': { ...HOME, devices: 1_000, connections: 1_000, perSecond: 1_000, isInUse: true },
+  'home-3': { ...HOME, nodes: 3 },
+  quiet: QUIET,
+  'quiet-3': { ...QUIET, nodes: 3 },
+  'many-30k': { ...MANY, devices: 30_000 },
+  'many-100k': { ...MANY, devices: 100_000 },
 } satisfies Record<string, Omit<Run, 'isTasmota'>>;
 const QUICK_SHARE = 0.4;
 
-const serve = (folder: string): ReturnType<typeof startLattice> => startLattice('serve', { folder });
-const SYSTEMS: Record<string, (folder: string) => Promise<Side>> = {
-  serve,
+const SYSTEMS: Record<string, (folder: string, load: Omit<Run, 'isTasmota'>) => Promise<Side>> = {
+  serve: startSite,
   lean: (folder) => startPeer(folder),
   'node-red': async (folder) => startPeer(folder, await nodeRedFolder(say)),
-  tls: async (folder) => {
-    const side = await serve(folder);
+  tls: async (folder, load) => {
+    const side = await startSite(folder, load);
     return { ...side, ca: side.endpoints.ca };
   },
-  tasmota: serve,
-  metrics: serve,
+  tasmota: startSite,
+  metrics: startSite,
 };
 const PEERS = ['lean', 'node-red'];
 
@@ -43,7 +53,7 @@ const HELP = `npm run bench:fleet [-- OPTIONS]
 
 Devices publish three metrics at QoS 1 and a fixed rate. Measures the rate at which they are stored, CPU, memory (PSS) and the bytes
 written to the whole disk. Every run starts its system in an empty folder. Run npm run build first; needs Linux, a quiet machine, and
-a hard limit of more than 10,100 open files. The peers need mosquitto and influxd. All of it takes about 20 minutes, --quick about 5.
+a hard limit of more than 10,100 open files. The peers need mosquitto and influxd. It takes about 20 minutes, --quick about 10.
 It prints each goal beside its figure. Exits with 1 if one is missed, and with 2 if it cannot run.
 
 Loads
@@ -52,6 +62,12 @@ Loads
   busy                 10,000 connections, 10,000 readings a second; also the latency from publish to query
   slow                 10,000 connections, 1,000 readings a second
   home                 25 connections, 25 readings a second
+  home-used            the same with a subscriber and, on Lattice, an alert rule
+  hub-used             the same on one connection, as from zigbee2mqtt
+  busy-used            1,000 connections, 1,000 readings a second, with the subscriber and the rule
+  quiet                25 connections, one reading a second
+  home-3, quiet-3      home and quiet on three nodes, whose costs are added up; no peer
+  many-30k, many-100k  that many devices on 100 connections, 10,000 readings a second
 
 Systems
   serve      lattice serve with default settings
@@ -61,9 +77,9 @@ Systems
   tasmota    serve, with Tasmota's topics and payloads
   metrics    serve, with a calibration and a valid range for up to 1,000 devices, and 100 formulas
 
-  --quick         shorter runs, of serve and lean only
+  --quick         shorter runs, in which the start-up weighs more
   --case LOAD     only this load; repeatable
-  --system NAME   only this system; repeatable
+  --system NAME   this system; repeatable (default: serve and lean)
   --minutes N     run serve alone for this long, to see whether its memory stays level (default load: busy)
   --data DIR      a folder on the disk to measure (default: ${tmpdir()})
   --json          end with one line of JSON
@@ -86,22 +102,37 @@ checkCases(options.case, Object.keys(LOADS));
 checkCases(options.system, Object.keys(SYSTEMS));
 const soakS = 60 * wholeNumber('minutes', options.minutes, 0);
 const loads = options.case ?? (soakS > 0 ? ['busy'] : Object.keys(LOADS));
-const systems = soakS > 0 ? ['serve'] : (options.system ?? (options.quick ? ['serve', 'lean'] : Object.keys(SYSTEMS)));
+const systems = soakS > 0 ? ['serve'] : (options.system ?? ['serve', 'lean']);
 if (systems.some((system) => PEERS.includes(system)) && !(isInstalled('mosquitto') && isInstalled('influxd'))) {
   refuse('The peers need mosquitto and influxd: see CONTRIBUTING.md, or choose other systems with --system.');
 }
 
 await runIn(options.data, 'bench-fleet', async (parent) => {
   const results: Results = {};
-  say(row(['load', 'system', 'stored/s', 'µs each', 'CPU %', 'MB', 'bytes each', 'connect s', 'p99 ms']));
+  say(row(['load', 'system', 'stored/s', 'µs each', 'CPU %', 'MB', 'bytes each', 'GB a day', 'connect s', 'p99 ms']));
   for (const load of loads) {
     const costs: Record<string, Cost> = {};
     results[load] = costs;
     for (const system of systems) {
-      const cost = await runOne(parent, LOADS[load as keyof typeof LOADS], system);
+      const run = LOADS[load as keyof typeof LOADS];
+      if ('nodes' in run && PEERS.includes(system)) continue;
+      const cost = await runOne(parent, run, system);
       costs[system] = cost;
-      const { storedPerS, cpuUsEach, cpuPercent, memoryMb, diskBytesEach, connectS, p99Ms } = cost;
-      say(row([load, system, storedPerS, cpuUsEach, cpuPercent, memoryMb, diskBytesEach, connectS, p99Ms ?? '']));
+      const { storedPerS, cpuUsEach, cpuPercent, memoryMb, diskBytesEach, diskGbPerDay, connectS, p99Ms } = cost;
+      say(
+        row([
+          load,
+          system,
+          storedPerS,
+          cpuUsEach,
+          cpuPercent,
+          memoryMb,
+          diskBytesEach,
+          diskGbPerDay,
+          connectS,
+          p99Ms ?? '',
+        ]),
+      );
     }
   }
   const figures = goalsOf(results, LOADS.busy.perSecond);
@@ -118,8 +149,8 @@ async function runOne(parent: string, load: Omit<Run, 'isTasmota'>, system: stri
   const share = options.quick ? QUICK_SHARE : 1;
   const times = { warmUpS: share * load.warmUpS, measureS: soakS || share * load.measureS };
   const folder = mkdtempSync(join(parent, `${system}-`));
-  const side = await (SYSTEMS[system] as (typeof SYSTEMS)[string])(folder);
-  const { endpoints } = side as Awaited<ReturnType<typeof serve>>;
+  const side = await (SYSTEMS[system] as (typeof SYSTEMS)[string])(folder, load);
+  const { endpoints } = side as Site;
   const prepare = system === 'metrics' ? () => setMetrics(endpoints, load.devices) : undefined;
   try {
     return await measure(

@@ -5,7 +5,34 @@ import type { Cost } from './measure.ts';
 /** Measured costs, keyed by load name and then by the system under test. */
 export type Results = Record<string, Record<string, Cost>>;
 
-const LIMITS = { slow: { memoryMb: 320, diskBytes: 1_024 }, home: { memoryMb: 140, diskBytes: 4_096 } };
+const MEASURES = {
+  cpuPercent: ['CPU', '% of a core'],
+  memoryMb: ['memory', 'MB'],
+  diskBytesEach: ['written for a reading', 'bytes'],
+  diskGbPerDay: ['written in a day', 'GB'],
+} as const;
+type Limits = Partial<Record<keyof typeof MEASURES, number>>;
+
+/** Upper limits for `serve`, by load. */
+const LIMITS: Record<string, Limits> = {
+  slow: { memoryMb: 320, diskBytesEach: 1_024 },
+  home: { memoryMb: 140, diskBytesEach: 4_096 },
+  'home-used': { diskBytesEach: 4_000 },
+  'hub-used': { diskBytesEach: 4_000 },
+  'busy-used': { diskBytesEach: 1_000 },
+  'home-3': { cpuPercent: 18, diskBytesEach: 12_000 },
+  quiet: { cpuPercent: 1.5, diskGbPerDay: 2.5 },
+  'quiet-3': { cpuPercent: 8, diskGbPerDay: 8 },
+};
+/** Upper limits as multiples of the lean peer's figure. */
+const RATIOS: Record<string, Limits> = {
+  slow: { cpuPercent: 2 },
+  home: { cpuPercent: 2 },
+  'home-used': { cpuPercent: 2 },
+  'busy-used': { cpuPercent: 1.2 },
+  'many-30k': { cpuPercent: 1 },
+  'many-100k': { cpuPercent: 1, memoryMb: 1 },
+};
 const KEEPS_UP_SHARE = 0.97;
 
 const atMost = (name: string, value: number, unit: string, max: number): OwnFigure =>
@@ -13,7 +40,7 @@ const atMost = (name: string, value: number, unit: string, max: number): OwnFigu
 const atLeast = (name: string, value: number, unit: string, min: number): OwnFigure =>
   figureOf(name, rounded(value, 2), unit, `>= ${min}`, value >= min);
 
-/** Checks each goal for which `results` has the necessary runs. `busyPerS` is the rate offered in the `busy` load. */
+/** Checks each goal for which `results` has the necessary runs. `busyPerS` is the rate offered in the `busy` and `many` loads. */
 export function goalsOf(results: Results, busyPerS: number): OwnFigure[] {
   const figures: OwnFigure[] = [];
   const peaks = Object.entries(results).filter(([load]) => load.startsWith('peak') || load === 'overload');
@@ -31,15 +58,16 @@ export function goalsOf(results: Results, busyPerS: number): OwnFigure[] {
       0,
     );
     figures.push(atMost(`${load}: acknowledged and not stored`, missing, 'readings', 0));
-    if (load === 'busy') {
-      figures.push(atLeast('busy: stored', serve.storedPerS, 'readings/s', KEEPS_UP_SHARE * busyPerS));
-      figures.push(atMost('busy: p99 latency', serve.p99Ms as number, 'ms', 1_000));
-    }
-    if (load === 'slow' || load === 'home') {
-      if (lean)
-        figures.push(atMost(`${load}: CPU, against the lean peer's`, serve.cpuPercent / lean.cpuPercent, 'times', 2));
-      figures.push(atMost(`${load}: memory`, serve.memoryMb, 'MB', LIMITS[load].memoryMb));
-      figures.push(atMost(`${load}: written for a reading`, serve.diskBytesEach, 'bytes', LIMITS[load].diskBytes));
+    if (serve.undelivered !== undefined)
+      figures.push(atMost(`${load}: acknowledged and not delivered`, serve.undelivered, 'readings', 0));
+    if (load === 'busy' || load.startsWith('many'))
+      figures.push(atLeast(`${load}: stored`, serve.storedPerS, 'readings/s', KEEPS_UP_SHARE * busyPerS));
+    if (load === 'busy') figures.push(atMost('busy: p99 latency', serve.p99Ms as number, 'ms', 1_000));
+    for (const key of Object.keys(MEASURES) as (keyof Limits)[]) {
+      const [[name, unit], limit, ratio] = [MEASURES[key], LIMITS[load]?.[key], RATIOS[load]?.[key]];
+      if (limit) figures.push(atMost(`${load}: ${name}`, serve[key], unit, limit));
+      if (ratio && lean)
+        figures.push(atMost(`${load}: ${name}, against the lean peer's`, serve[key] / lean[key], 'times', ratio));
     }
     if (others['metrics']) {
       const ratio = others['metrics'].cpuUsEach / serve.cpuUsEach;

@@ -10,6 +10,8 @@ export interface Fleet {
   /** The offered rate. Readings that the system cannot take wait in the sockets. */
   perSecond: number;
   isTasmota: boolean;
+  /** A client subscribes to every device's readings at QoS 0. */
+  isInUse?: boolean;
 }
 
 const TICK_MS = 2;
@@ -37,10 +39,13 @@ interface Link {
 export class Load {
   sent = 0;
   acknowledged = 0;
+  /** Messages that the subscriber received. */
+  delivered = 0;
   /** Why a connection ended early. */
   failure: string | undefined;
   readonly #fleet: Fleet;
   readonly #links: Link[] = [];
+  #subscriber: Connection | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(fleet: Fleet) {
@@ -48,12 +53,17 @@ export class Load {
   }
 
   async open({ ports, ca, username, password }: Side): Promise<void> {
-    const { connections } = this.#fleet;
-    const handler = { publish: (): void => {}, puback: (): void => void this.acknowledged++ };
+    const { connections, isInUse, isTasmota } = this.#fleet;
+    const handler = { publish: (): void => void this.delivered++, puback: (): void => void this.acknowledged++ };
     const onClose = (reason: string): void => {
       this.failure ??= reason;
     };
     const options = { port: ports[0] as number, ca, username, password, handler, onRead: (): void => {}, onClose };
+    if (isInUse) {
+      this.#subscriber = new Connection({ ...options, clientId: 'subscriber' });
+      await this.#subscriber.open();
+      await this.#subscriber.subscribe(isTasmota ? 'tele/+/SENSOR' : `mesh/v1/${SITE}/+/state`, 0);
+    }
     while (this.#links.length < connections) {
       const opened = Array.from({ length: Math.min(CONNECTS_AT_ONCE, connections - this.#links.length) }, () => {
         const connection = new Connection({ ...options, clientId: `fleet-${this.#links.length}` });
@@ -90,6 +100,7 @@ export class Load {
 
   close(): void {
     this.stop();
+    this.#subscriber?.socket.destroy();
     for (const { connection } of this.#links) connection.socket.destroy();
   }
 

@@ -14,6 +14,8 @@ import { untilStored } from '../ingest/until-stored.ts';
 import { type Fleet, Load } from './load.ts';
 
 export interface Run extends Fleet {
+  /** Default: 1. Costs are those of all nodes together. */
+  nodes?: number;
   warmUpS: number;
   measureS: number;
   /** Seconds of latency measurement. It runs after the CPU measurement, which its queries would distort. */
@@ -31,13 +33,17 @@ export interface Cost {
   /** Memory use, sampled at even intervals during the run. */
   memoriesMb: number[];
   diskBytesEach: number;
+  diskGbPerDay: number;
   connectS: number;
   p99Ms: number | undefined;
   /** Readings acknowledged but not stored. Measured only if the backlog was drained. */
   missing: number | undefined;
+  /** Readings acknowledged but not delivered to the subscriber, if there is one and the backlog was drained. */
+  undelivered: number | undefined;
 }
 
 const MEMORY_SAMPLES = 20;
+const DAY_MS = 86_400_000;
 const PROBE_MS = 50;
 const QUIET_MS = 8_000;
 
@@ -80,9 +86,11 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
       memoryMb: memoriesMb.at(-1) as number,
       memoriesMb,
       diskBytesEach: Math.round((last.bytes - first.bytes) / stored),
+      diskGbPerDay: rounded((DAY_MS * (last.bytes - first.bytes)) / (last.atMs - first.atMs) / 1e9, 1),
       connectS,
       p99Ms,
       missing: total === undefined ? undefined : Math.max(0, load.acknowledged - total),
+      undelivered: isDrained && run.isInUse ? Math.max(0, load.acknowledged - load.delivered) : undefined,
     };
   } finally {
     load.close();

@@ -16,8 +16,15 @@ export async function startLattice(
     profileTo,
     settings,
     keyFile,
-  }: { folder: string; profileTo?: string | undefined; settings?: object; keyFile?: string | undefined },
-): Promise<Side & { endpoints: Endpoints; restart(): Promise<number> }> {
+    args = [],
+  }: {
+    folder: string;
+    profileTo?: string | undefined;
+    settings?: object;
+    keyFile?: string | undefined;
+    args?: string[];
+  },
+): Promise<Side & { endpoints: Endpoints; dataDir: string; restart(): Promise<number> }> {
   const mesh = await TestMesh.prepare(folder);
   if (settings !== undefined) mesh.configure(settings);
   if (profileTo !== undefined) {
@@ -29,7 +36,7 @@ export async function startLattice(
   if (counts === 'serve') {
     // Like an installation, run from the build if there is one.
     Object.assign(mesh, { command: 'serve', entry: resolve(import.meta.dirname, '../../../bin/lattice.js') });
-    await mesh.up(...encryption);
+    await mesh.up(...encryption, ...args);
   } else
     await mesh.up(
       '--no-demo',
@@ -45,6 +52,7 @@ export async function startLattice(
   return {
     name: 'Lattice',
     endpoints,
+    dataDir: mesh.dataDir,
     ports: endpoints.brokers.map(({ port }) => port),
     ca: endpoints.tlsRequired ? endpoints.ca : undefined,
     pids: [mesh.pid],

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { generate, type Packet } from 'mqtt-packet';
 import { type PacketHandler, PacketScanner } from './scanner.ts';
 
@@ -24,6 +24,8 @@ const CONNACK = 2;
 const SUBACK = 9;
 /** Shared by all connections, since each read is consumed before the next. */
 const READ_BUFFER = Buffer.alloc(256 * 1024);
+/** By CA. Creating a context takes about as long as a handshake. */
+const contexts = new Map<string, SecureContext>();
 
 /** A minimal MQTT client that handles CONNACK and SUBACK, and passes the other packets on. */
 export class Connection {
@@ -47,7 +49,10 @@ export class Connection {
     };
     const { port, ca } = options;
     const target = { port, host: '127.0.0.1', onread: { buffer: READ_BUFFER, callback } };
-    this.socket = (ca === undefined ? connect(target) : connectTls({ ...target, ca })).setNoDelay();
+    if (ca !== undefined && !contexts.has(ca)) contexts.set(ca, createSecureContext({ ca }));
+    this.socket = (
+      ca === undefined ? connect(target) : connectTls({ ...target, secureContext: contexts.get(ca) })
+    ).setNoDelay();
     this.socket.on('error', (error) => options.onClose(`${options.clientId}: ${error.message}`));
     this.socket.on('close', () => options.onClose(`${options.clientId}: the broker closed the connection`));
   }

@@ -1,0 +1,28 @@
+import { eventually } from '../../support/eventually.ts';
+import { lattice } from '../../support/mesh.ts';
+import { startLattice } from '../ingest/lattice.ts';
+import type { Run } from './measure.ts';
+
+export type Site = Awaited<ReturnType<typeof startLattice>>;
+
+/** Starts the nodes that a run needs, with an alert rule if the site is in use. Devices connect to the first node. */
+export async function startSite(folder: string, { nodes = 1, isInUse }: Pick<Run, 'nodes' | 'isInUse'>): Promise<Site> {
+  const first = await startLattice('serve', { folder });
+  const all = [first];
+  const stop = async (): Promise<void> => void (await Promise.all(all.map((node) => node.stop())));
+  const command = async (...args: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await lattice(...args, '--data', first.dataDir);
+    if (code !== 0) throw new Error(`lattice ${args.join(' ')}: ${stdout}${stderr}`);
+    return stdout.trim();
+  };
+  try {
+    while (all.length < nodes)
+      all.push(await startLattice('serve', { folder, args: ['--join', await command('token', 'create')] }));
+    if (nodes > 1) await eventually(() => command('status'));
+    if (isInUse) await command('alert', 'add', 'frost', '--when', 'any temperature < 2');
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return { ...first, pids: all.flatMap(({ pids }) => pids), stop };
+}
