@@ -1,10 +1,18 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
-import { type Call, callGateways, findAtGateways, type Operation } from '../../core/gateway-client/index.ts';
+import {
+  type Call,
+  callGateways,
+  findAtGateways,
+  gatewayRequest,
+  type Operation,
+} from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
-import { GATEWAY } from '../../core/operations/gateway.ts';
+import { GATEWAY, QUICK_READ } from '../../core/operations/gateway.ts';
 import { countedIssueSchema, metricSettingSchema } from '../../core/protocol/index.ts';
+
+const LIST_TIMEOUT_MS = 60_000;
 
 type Gateway = Endpoints['gateways'][number];
 
@@ -34,11 +42,13 @@ const liveDeviceSchema = z.object({
 });
 export type LiveDevice = z.infer<typeof liveDeviceSchema>;
 
-/** The live state of the whole fleet. Throws UNREACHABLE, AUTH_FAILED. */
-export function gatewayDevices(endpoints: Endpoints, at: Gateway): Promise<LiveDevice[]> {
+/** The live state of the whole fleet, or only of one device. Rejects if the gateway does not respond. */
+export async function gatewayDevices(endpoints: Endpoints, at: Gateway, device?: string): Promise<LiveDevice[]> {
+  // A large fleet takes long to list, so a quick request first finds out whether the gateway hangs.
+  await (await gatewayRequest(new URL(GATEWAY.health.path, at.http), QUICK_READ)).arrayBuffer();
   return callGateways(
     endpoints,
     { ...DEVICES.list, response: z.array(liveDeviceSchema) },
-    { at, query: { all: true } },
+    { at, query: { all: true, only: device && `${endpoints.site}/${device}` }, timeoutMs: LIST_TIMEOUT_MS },
   );
 }

@@ -72,7 +72,10 @@ export const DEVICES = {
     'List devices with their latest values: the first 1,000, unless `all=true`, which also adds `tsMs` where known.',
     {
       ...QUICK_READ,
-      query: z.object({ all: z.preprocess((text) => text === 'true', z.boolean()).optional() }),
+      query: z.object({
+        all: z.preprocess((text) => text === 'true', z.boolean()).optional(),
+        only: z.string().includes('/').optional().describe('Lists just this `SITE/DEVICE`.'),
+      }),
       response: z.array(objectOf<DeviceSnapshot & { tsMs?: number }>()),
     },
   ),

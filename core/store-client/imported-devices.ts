@@ -40,7 +40,7 @@ export async function importedDevices(
         `SELECT ${fields} FROM ${source} ${where} ORDER BY time DESC LIMIT 1`,
       )) {
         const device = String(tags?.['device']);
-        if (names.includes(device))
+        if (names.includes(device, at))
           found.set(device, { device, values: {}, ...found.get(device), importedUntilMs: Number(values[0]?.[0]) });
       }
       for (const { tags, columns, values } of await read(`SELECT last(${fields}) FROM ${source} ${where}`)) {

@@ -1,6 +1,9 @@
+import { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Registry } from 'prom-client';
 import type { Authenticator, Identity, SiteKeyRing } from '../../core/auth/index.ts';
+import { inSlices } from '../../core/collections/index.ts';
+import type { Output } from '../../core/gateway-client/index.ts';
 import { letReadersIn, limitBodyNesting, metricsPage } from '../../core/net/http/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
@@ -65,11 +68,18 @@ export function createApi(options: ApiOptions): FastifyInstance {
   });
   route(GATEWAY.status, () => options.status());
   route(GATEWAY.metrics, async (_input, _request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
-  route(DEVICES.list, ({ query }) =>
-    query.all
-      ? Array.from(options.devices(), (entry) => ({ ...entry, tsMs: options.timestampOf?.(entry) }))
-      : [...options.devices()].slice(0, DEVICES_LISTED_MAX),
-  );
+  function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>): Generator<DeviceEntry & { tsMs?: unknown }> {
+    const [site = '', device] = only?.split('/') ?? [];
+    let count = 0;
+    for (const entry of device === undefined ? options.devices() : [options.device(site, device) ?? []].flat()) {
+      if (!all && count++ === DEVICES_LISTED_MAX) return;
+      yield all ? { ...entry, tsMs: options.timestampOf?.(entry) } : entry;
+    }
+  }
+  route(DEVICES.list, ({ query }, _request, reply) => {
+    reply.type('application/json; charset=utf-8');
+    return Readable.from(jsonArray(listed(query)));
+  });
   route(DEVICES.get, ({ params: { site, device } }, _request, reply) => {
     return options.device(site, device) ?? notFound(reply, `Device ${site}/${device} not found on this gateway.`);
   });
@@ -84,6 +94,13 @@ export function createApi(options: ApiOptions): FastifyInstance {
   clusterRoutes(route, options);
   void app.register(coordinationRoutes(options), { prefix: COORDINATION_PATH });
   return app;
+}
+
+async function* jsonArray(items: Iterable<unknown>): AsyncGenerator<string> {
+  let slices = 0;
+  yield '[';
+  for await (const slice of inSlices(items)) yield (slices++ === 0 ? '' : ',') + JSON.stringify(slice).slice(1, -1);
+  yield ']';
 }
 
 function userOf({ identity }: FastifyRequest): Inquiry['user'] {

@@ -2,7 +2,7 @@ import type { AccountDirectory } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import { isRetired } from '../../core/operations/devices.ts';
-import { deviceKey, isProbe } from '../../core/protocol/index.ts';
+import { isProbe } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
 import { DeviceNames, EditLog, type NameUse } from '../edits/index.ts';
@@ -27,17 +27,23 @@ export function deviceDirectory(
     const own = registry.get(site, device);
     return own === undefined ? fleet.state?.devices.get(site, device) : complete(own);
   };
-  const ofAllSites = (): DeviceEntry[] => {
-    const entries = new Map<string, DeviceEntry>();
-    for (const entry of fleet.state?.devices.entries() ?? []) entries.set(deviceKey(entry.site, entry.device), entry);
-    for (const own of registry.entries()) {
-      const entry = complete(own);
-      if (entry !== undefined) entries.set(deviceKey(entry.site, entry.device), entry);
+  const listed = (): Pick<DeviceEntry, 'site' | 'device' | 'lastSeenMs'>[] => {
+    const all = [...(fleet.state?.devices.known() ?? [])];
+    const unshared = new Set(registry.devices());
+    for (const each of all) {
+      const own = registry.find(each.site, each.device);
+      if (own && unshared.delete(own) && own.wasSeenAfter(each.lastSeenMs ?? 0)) each.lastSeenMs = own.lastSeenMs;
     }
-    return [...entries.values()]
-      .filter(({ device, lastSeenMs }) => !isRetired(device, fleet.names.ownName(device), lastSeenMs))
-      .sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
+    for (const { row, lastSeenMs, input } of unshared)
+      if (input === undefined || !fleet.state) all.push({ site: row.site, device: row.device, lastSeenMs });
+    return all.filter(({ device, lastSeenMs }) => !isRetired(device, fleet.names.ownName(device), lastSeenMs));
   };
+  function* ofAllSites(): Generator<DeviceEntry> {
+    for (const { site, device } of listed().sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0))) {
+      const entry = entryIn(site, device);
+      if (entry !== undefined) yield entry;
+    }
+  }
   const namesBySite = new Map([[ownSite, fleet.names]]);
   /** A linked site's renames arrive with its shared state. */
   const namesIn = (site = ownSite): DeviceNames | undefined => {
@@ -54,7 +60,7 @@ export function deviceDirectory(
   };
   const allNames = (): { site: string; device: string }[] => {
     const logins = Array.from(accounts.records.keys(), (own) => ({ site: ownSite, device: nameOf(own) }));
-    return [...ofAllSites(), ...logins].filter(({ site, device }) => !isProbe(device) && has(device, site));
+    return [...listed(), ...logins.filter(({ device }) => has(device))].filter(({ device }) => !isProbe(device));
   };
   const warning = (given: readonly string[], use: NameUse = 'live'): string => {
     const found: string[] = [];
@@ -77,7 +83,7 @@ export function deviceDirectory(
   };
   return {
     entry: (device) => entryIn(ownSite, device),
-    entries: () => ofAllSites().filter(({ site }) => site === ownSite),
+    entries: () => [...ofAllSites()].filter(({ site }) => site === ownSite),
     labels,
     entryIn,
     ofAllSites,
@@ -97,9 +103,9 @@ export interface DeviceDirectory {
   entry: (device: string) => DeviceEntry | undefined;
   /** This site's devices, most recently seen first. */
   entries: () => DeviceEntry[];
-  /** Like `entry` and `entries`, but including the devices of linked sites. */
+  /** Like `entry` and `entries`, but including the devices of linked sites. `ofAllSites` builds its entries lazily. */
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
-  ofAllSites: () => DeviceEntry[];
+  ofAllSites: () => Generator<DeviceEntry>;
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
   labels: LabelMirror;

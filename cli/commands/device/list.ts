@@ -64,7 +64,7 @@ export function deviceList(options: AccountOptions): Promise<number> {
 export function deviceShow(name: string, options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const asked = renamedDevices(admin.endpoints);
-    const device = named(await withLabels(admin.endpoints, withImported(admin)), name);
+    const device = named(await withLabels(admin.endpoints, withImported(admin, name)), name);
     if (device === undefined) throw await notFound(admin, name);
     const own = ownNameIn(await asked, device.device);
     const sections = [
@@ -143,12 +143,13 @@ async function notFound({ endpoints }: AccountAdmin, name: string): Promise<Latt
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 
-export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device[]> {
+/** With `only`, the other devices may lack their live state. */
+export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: string): Promise<Device[]> {
   const { site, gateways } = endpoints;
   const asked = renamedDevices(endpoints);
-  const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway)));
+  const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway, only)));
   const lists = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
-  if (lists.length === 0)
+  if (lists.length === 0 && only === undefined)
     process.stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
   const oldestFirst = lists.flat().sort((a, b) => (a.lastSeenMs ?? 0) - (b.lastSeenMs ?? 0));
   const live = new Map(oldestFirst.filter((each) => each.site === site).map((each) => [each.device, each]));
@@ -173,8 +174,10 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise
   });
 }
 
-/** Adds the imported history of devices that have sent no reading. */
-async function withImported(admin: AccountAdmin): Promise<Device[]> {
+/** Adds the imported history of devices that have sent no reading. Skips the other devices if `wanted` has sent one. */
+async function withImported(admin: AccountAdmin, wanted?: string): Promise<Device[]> {
+  const found = wanted && (await devicesOf(admin, wanted)).find(({ device }) => device === wanted);
+  if (found && found.lastSeenMs !== undefined) return [found];
   const { endpoints, directory } = admin;
   const { site } = endpoints;
   const devices = new Map((await devicesOf(admin)).map((each) => [each.device, each]));

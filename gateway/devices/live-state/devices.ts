@@ -41,6 +41,9 @@ import {
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
+/** A larger fleet is listed without saving its pending values first, which would stall the gateway. */
+const REFRESHED_MAX = 1_000;
+
 export class SharedDevices {
   readonly #state: SharedState['state'];
   readonly #own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>;
@@ -63,6 +66,16 @@ export class SharedDevices {
     for (const doc of docs) {
       const entry = entryOf(doc, this.#settings);
       if (entry !== undefined && !isProbe(entry.device)) yield entry;
+    }
+  }
+
+  /** The devices of `entries` with their saved last-seen times, in no particular order. */
+  *known(): Generator<Pick<DeviceEntry, 'site' | 'device' | 'lastSeenMs'>> {
+    if ([...this.#state.docs(DEVICES)].length <= REFRESHED_MAX) this.#own.refresh();
+    for (const doc of this.#state.docs(DEVICES)) {
+      const [{ site, device }, lastSeenMs] = [nameOf(doc), seenMsOf(doc)];
+      if (!isProbe(device) && (lastSeenMs ?? entryOf(doc, this.#settings)) !== undefined)
+        yield { site, device, lastSeenMs };
     }
   }
 
