@@ -43,6 +43,6 @@ export const ingestSchema = z.strictObject({
 
 /** How long each kind of journal write may be deferred to share a sync, by the `wear` setting. */
 export const WRITE_DELAYS_MS = {
-  normal: { reading: 0, readingInterval: 250, qos0: 100, commit: 1_000, ack: 50 },
+  normal: { reading: 0, readingInterval: 250, qos0: 100, commit: 1_000, ack: 2_000 },
   low: { reading: 500, readingInterval: 0, qos0: 1_000, commit: 10_000, ack: 5_000 },
 } as const;

@@ -1,7 +1,7 @@
 import type { Identity } from '../../core/auth/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
-import { FastPath } from '../mqtt/fast-path/fast-path.ts';
+import { FastPath, type FastPathOptions } from '../mqtt/fast-path/fast-path.ts';
 import { HOLD_MS, Ingress, ShareDispatch } from '../mqtt/server/index.ts';
 import type { BatchMessage, ShareTarget, VolatileMessage } from '../persistence/state/index.ts';
 import type { Feed } from './feed.ts';
@@ -24,8 +24,6 @@ export function createPublishPaths(
     mustFollow: (topic: string) => federation.mustFollow(topic),
     isWantedElsewhere: (topic: string) => federation.isWanted(topic),
   };
-  const { limits } = config;
-  const ingress = new Ingress({ ...shared, ...forwarding, feed: relay, brokerId, log, limits, onCommand });
   const isWanted = ({ retain, shares: targets, topic }: Pick<BatchMessage, 'retain' | 'shares' | 'topic'>): boolean =>
     retain || targets !== undefined || federation.isWanted(topic);
   store.onPublished = (position, record) => {
@@ -33,8 +31,7 @@ export function createPublishPaths(
     if (messages.some(isWanted)) port.noteWanted(position);
     for (const { qos, topic } of messages) if (qos === 0) port.emitJournalledVolatile(topic, position);
   };
-  if (!config.hotPath) return { ingress, hotPath: undefined };
-  const hotPath = new FastPath({
+  const options: FastPathOptions = {
     ...shared,
     ...forwarding,
     delaysMs: WRITE_DELAYS_MS[config.wear],
@@ -42,6 +39,9 @@ export function createPublishPaths(
     onWanted: (position) => port.noteWanted(position),
     onRefused: (error) => ingress.noteRefusal(error),
     holdMs: HOLD_MS,
-  });
-  return { ingress, hotPath };
+  };
+  const sharedSync = config.hotPath ? new FastPath(options) : undefined;
+  const { limits } = config;
+  const ingress = new Ingress({ ...shared, ...forwarding, feed: relay, brokerId, log, limits, onCommand, sharedSync });
+  return { ingress, hotPath: sharedSync };
 }

@@ -55,10 +55,6 @@ export class Permissions {
     return this.#policy.directory.version;
   }
 
-  get isConsole(): boolean {
-    return this.#identity.role === 'console';
-  }
-
   /** Whether ACL violations are dropped without disconnecting the client. Devices imported from Mosquitto rely on that. */
   get isLenient(): boolean {
     return this.#policy.directory.records.get(this.#identity.username)?.isImported === true;

@@ -38,7 +38,6 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   hasPublished = false;
   /** Set after a failed journal write: reading stops, and the client is disconnected shortly. */
   isHeld = false;
-  ackedMs: number | undefined;
   #receiptContext: ReceiptContext | undefined;
 
   constructor(fastPath: FastPath, connection: Connection, stream: StrictStream) {

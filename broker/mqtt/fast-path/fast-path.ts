@@ -7,6 +7,7 @@ import {
   type Message,
   MQTT5_MARK,
   NO_SHARD,
+  type PublishRecord,
   type Qos,
   type Session,
   type VolatileMessage,
@@ -21,6 +22,7 @@ import {
 } from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { StrictStream } from '../validation/index.ts';
+import { EarlyDelivery } from './early-delivery.ts';
 import { FastPathConnection } from './fast-path-connection.ts';
 import { type Content, contentOf, PacketBatch } from './packet-batch.ts';
 import { type Route, RouteTable } from './route-table.ts';
@@ -56,13 +58,15 @@ export interface FastPathOptions {
 const PENDING_BYTES_MAX = 8 * 1_024 * 1_024;
 /** Limit on pooled batches, about 100 KiB each. Large payloads fill many during one sync. */
 const SPARE_BATCHES_MAX = 32;
+/** Limits on the slow path's messages that wait for a shared sync: each may close a batch, and their bytes pause a connection. */
+const DEFERRED = { writesMax: 64, payloadBytesMax: 4_096 };
 const PUBACK = 0x40;
 const PACKET_ID_BYTES = 2;
 
 /**
  * Fast path for non-retained QoS 0 and 1 messages. QoS 1 packets from all connections are copied into one batch while the
- * previous one syncs (group commit). A batch is one journal record; once it is durable, its packets are delivered and
- * acknowledged. Each socket is written once per event loop turn.
+ * previous one syncs (group commit). A batch is one journal record; once it is durable, its packets are acknowledged,
+ * and delivered unless that was done while they waited. Each socket is written once per event loop turn.
  */
 export class FastPath {
   readonly commandTopic: string;
@@ -76,6 +80,9 @@ export class FastPath {
   readonly #spare: PacketBatch[] = [];
   #isScheduled = false;
   readonly #pacer: SyncPacer;
+  readonly #early: EarlyDelivery;
+  /** The writes that precede the open batch and wait for the same sync. */
+  readonly #deferred: (() => void)[] = [];
   #syncing = 0;
   /** Connections paused until the disk catches up. */
   readonly #waiting = new Set<FastPathConnection>();
@@ -91,6 +98,7 @@ export class FastPath {
     this.observer = options.observer;
     this.clock = options.clock;
     this.#pacer = new SyncPacer(options.clock, options.delaysMs, () => this.#seal());
+    this.#early = new EarlyDelivery(options.store, options.messageRouter);
     options.store.beforeAppend = () => this.#seal();
   }
 
@@ -121,11 +129,47 @@ export class FastPath {
     if (handler.connection.mqtt5 !== undefined) bytes[start]! |= MQTT5_MARK;
     this.#batch.add(handler, route, bytes, start, end, idAt);
     handler.connection.pendingPublishes += 1;
-    if (!this.#pacer.isUrgent) this.#pacer.add(handler, route.shard !== NO_SHARD, this.#hasSubscriber(route));
-    if (this.#pacer.isUrgent && !this.#isScheduled) {
+    if (this.#pacer.add(handler.connection, route.shard !== NO_SHARD && this.#isWritable)) {
+      this.routes.refresh(route);
+      // A record that is still syncing may add a subscriber.
+      if (route.clean.length === 0 && !route.hasPersistent && this.#options.store.queue.isIdle) return true;
+      const packet = Buffer.from(bytes.subarray(start, end));
+      const content = contentOf(packet, 0, idAt - start + PACKET_ID_BYTES, packet.length, handler.receivedMs);
+      this.#batch.early[this.#batch.count - 1] = this.#early.send(messageAt(-1, 0, route.topic, content, 1));
+    } else if (!this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => this.#turnDone());
     }
+    return true;
+  }
+
+  /** Whether messages are waiting for a shared sync. */
+  get isDeferring(): boolean {
+    return !this.#pacer.isUrgent && this.#batch.count + this.#deferred.length > 0;
+  }
+
+  /** Delivers a QoS 0 or 1 message of the slow path, and commits it with the next shared sync. False if it must be committed now. */
+  defer(
+    connection: Connection,
+    record: PublishRecord,
+    onCommitted: () => void,
+    onFailed: (error: unknown) => void,
+  ): boolean {
+    const { topic, payload, qos, retain, properties, clientId: publisher } = record;
+    const hasRoom = this.#deferred.length < DEFERRED.writesMax && payload.length <= DEFERRED.payloadBytesMax;
+    if (!this.#pacer.add(connection, hasRoom && this.#isWritable, qos > 0)) return false;
+    const marks = retain ? { retained: retain } : undefined;
+    const early = [
+      this.#early.send({ ...volatileMessage(topic, payload, { properties, publisher, marks }), qos, isView: true }),
+    ];
+    const fail = (error: unknown): void => {
+      this.#early.abort(early);
+      onFailed(error);
+    };
+    this.#closeBatch();
+    this.#deferred.push(() =>
+      this.#options.store.commitWith(record, onCommitted, fail, (...done) => this.#early.settle(early, ...done)),
+    );
     return true;
   }
 
@@ -182,9 +226,9 @@ export class FastPath {
     return true;
   }
 
-  #hasSubscriber(route: Route): boolean {
-    this.routes.refresh(route);
-    return route.isAwaited || this.#options.isWantedElsewhere(route.topic);
+  /** Nothing is delivered early while writes fail, since subscribers would get each of the publisher's retries. */
+  get #isWritable(): boolean {
+    return this.#options.store.fault === undefined && this.#options.store.refusal === undefined;
   }
 
   /** Resumes paused connections after the pending writes finish, including those of the slow path. */
@@ -205,10 +249,20 @@ export class FastPath {
   }
 
   #seal(): void {
+    this.#closeBatch();
+    if (this.#deferred.length > 0 || this.#pacer.isUrgent) this.#pacer.sealed();
+    for (const write of this.#deferred.splice(0)) write();
+  }
+
+  #closeBatch(): void {
     const batch = this.#batch;
     if (batch.count === 0) return;
-    this.#pacer.sealed();
+    batch.detach();
     this.#batch = this.#spare.pop() ?? new PacketBatch();
+    this.#deferred.push(() => this.#write(batch));
+  }
+
+  #write(batch: PacketBatch): void {
     this.#syncing += 1;
     const { store, clock } = this.#options;
     store.commitPackets(
@@ -230,9 +284,13 @@ export class FastPath {
     }
     if (isWanted) onWanted(position);
     // Without persistent subscribers, skip applying the record: only the state's journal position would change.
-    if (hasPersistent) messageRouter.applied(store.state.apply(position, batch.record()));
-    else store.state.position = position;
+    if (hasPersistent) {
+      const applied = store.state.apply(position, batch.record());
+      if (batch.early.length > 0) this.#early.settle(batch.early, position, applied);
+      messageRouter.applied(applied);
+    } else store.state.position = position;
     for (let index = 0; index < batch.count; index++) {
+      if (batch.early[index] !== undefined) continue;
       const { clean } = batch.routes[index] as Route;
       for (const receiver of clean) this.#deliver(receiver, batch, index, position);
     }
@@ -262,6 +320,7 @@ export class FastPath {
   #failed(batch: PacketBatch, error: unknown): void {
     const { counters, clock, holdMs, onRefused } = this.#options;
     onRefused(error);
+    this.#early.abort(batch.early);
     counters.refused += batch.count;
     for (const handler of batch.handlers) handler.connection.pendingPublishes -= 1;
     const handlers = new Set(batch.handlers.filter(({ connection }) => !connection.isCommandOnly));
@@ -296,7 +355,7 @@ function resumeReading({ isHeld, stream }: FastPathConnection): void {
 
 function acknowledge(handler: FastPathConnection, packetId: number, nowMs: number): void {
   const { outbox } = handler.stream;
-  handler.ackedMs = nowMs;
+  handler.connection.ackedMs = nowMs;
   handler.connection.pendingPublishes -= 1;
   if (handler.connection.isCommandOnly) return;
   const at = outbox.reserve(2 + PACKET_ID_BYTES);

@@ -8,6 +8,7 @@ import {
   ReceiptsWriter,
 } from '../../persistence/state/index.ts';
 import { forwardedProperties, type MessageProperties, propertiesEnd } from '../../properties/index.ts';
+import type { EarlySends } from './early-delivery.ts';
 import type { FastPathConnection } from './fast-path-connection.ts';
 import type { Route } from './route-table.ts';
 
@@ -32,6 +33,8 @@ export class PacketBatch {
   bytes: Buffer = Buffer.alloc(0);
   readonly routes: Route[] = [];
   readonly handlers: FastPathConnection[] = [];
+  /** Set for the packets that were delivered before the sync. */
+  readonly early: (EarlySends | undefined)[] = [];
   readonly packetIds = new Uint16Array(BATCH_MESSAGES_MAX);
   readonly starts = new Uint32Array(BATCH_MESSAGES_MAX);
   /** The offset of each packet id. */
@@ -97,6 +100,7 @@ export class PacketBatch {
   clear(): void {
     this.routes.length = 0;
     this.handlers.length = 0;
+    this.early.length = 0;
     this.#writer.clear();
     this.end = this.#writer.end;
     this.count = 0;

@@ -10,8 +10,6 @@ export interface Route extends ByteEntry<Route> {
   version: number;
   clean: readonly CleanReceiver[];
   hasPersistent: boolean;
-  /** Whether the topic has a local subscriber that should not be kept waiting: any but the console. */
-  isAwaited: boolean;
   /** Cached authorization: the `#grant` number of the last connection that passed the ACL check for this topic; -1 if none. */
   grant: number;
   /** Whether no input rule reads the topic, so that it is reported as unread; undefined until a device publishes to it. */
@@ -55,7 +53,6 @@ export class RouteTable {
       version: -1,
       clean: NOBODY,
       hasPersistent: false,
-      isAwaited: false,
       grant: -1,
       isUnread: undefined,
       announced: undefined,
@@ -69,7 +66,6 @@ export class RouteTable {
     if (route.version === version) return;
     const { clean, hasPersistent } = this.#messageRouter.recipientsOf(route.topic);
     route.clean = clean.length === 0 ? NOBODY : clean;
-    route.isAwaited = hasPersistent || clean.some(({ sender }) => !sender.session.permissions?.isConsole);
     route.hasPersistent = hasPersistent;
     route.version = version;
   }

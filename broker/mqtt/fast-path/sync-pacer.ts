@@ -1,23 +1,23 @@
 import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Connection } from '../server/index.ts';
 
 export interface SyncDelays {
   /** Minimum time between syncs for readings that are not urgent. */
   readingInterval: number;
-  /** If above 0, every reading waits this long instead, even an urgent one. */
+  /** If above 0, they wait this long instead, even after a quiet interval. */
   reading: number;
 }
 
-/** Used to guess whether a publisher is waiting for its PUBACK. */
-export interface PublisherPace {
-  readonly connection: { readonly pendingPublishes: number };
-  /** Monotonic time of its last PUBACK; undefined before the first. */
-  readonly ackedMs: number | undefined;
-}
+export type Publisher = Pick<Connection, 'pendingPublishes' | 'ackedMs' | 'pace'>;
 
 /** A publisher with this many unacknowledged messages is sending a backlog, and is not delayed. */
 const BACKLOG_MESSAGES = 8;
 /** A message this soon after a PUBACK may have been waiting for it. Covers the round trip of a mobile link. */
 const RESPONSE_MS_MAX = 300;
+/** A publisher that responds to its PUBACKs faster than this is certainly waiting for them. */
+const RESPONSE_MS_MIN = 5;
+/** A busy publisher's credit. It earns `idleShare` of its idle time, so trial delays cost a waiting client at most that share. */
+const CREDIT = { initialMs: -20, maxMs: 500, idleShare: 0.01 };
 
 /**
  * Chooses the group-commit delay. A sync writes several KB regardless of content, so readings at sensor pace share one per
@@ -42,13 +42,13 @@ export class SyncPacer {
     return this.#isUrgent;
   }
 
-  /** Call for each message added to the batch. */
-  add(publisher: PublisherPace, isReading: boolean, hasSubscriber: boolean): void {
-    if (this.#isUrgent) return;
-    const isBacklog = publisher.connection.pendingPublishes >= BACKLOG_MESSAGES;
-    const waitMs = isReading && !isBacklog ? this.#waitMs(publisher, hasSubscriber) : 0;
+  /** Call for each message, once it counts as pending. Returns whether it waits for a shared sync. */
+  add(publisher: Publisher, mayWait: boolean, isAcked = true): boolean {
+    if (this.#isUrgent) return false;
+    const waitMs = mayWait && publisher.pendingPublishes < BACKLOG_MESSAGES ? this.#waitMs(publisher, isAcked) : 0;
     if (waitMs > 0) this.#timer ??= this.#clock.setTimer(waitMs, this.#onDue);
     else this.#isUrgent = true;
+    return waitMs > 0;
   }
 
   sealed(): void {
@@ -58,13 +58,30 @@ export class SyncPacer {
     this.#sealedMs = this.#clock.monotonicMs();
   }
 
-  #waitMs({ ackedMs }: PublisherPace, hasSubscriber: boolean): number {
+  #waitMs(publisher: Publisher, isAcked: boolean): number {
     const { reading, readingInterval } = this.#delaysMs;
-    if (reading > 0) return reading;
-    // Do not delay a reading that has a subscriber, nor a connection's first reading: a battery device stays awake until its
-    // PUBACK.
-    if (hasSubscriber || ackedMs === undefined) return 0;
     const nowMs = this.#clock.monotonicMs();
-    return nowMs - ackedMs < RESPONSE_MS_MAX ? 0 : this.#sealedMs + readingInterval - nowMs;
+    if (isAcked && awaitsPuback(publisher, nowMs)) return 0;
+    return reading > 0 ? reading : this.#sealedMs + readingInterval - nowMs;
   }
+}
+
+/**
+ * Guesses whether delaying a PUBACK would slow the publisher. A hub and a client that awaits each PUBACK look the same until one is
+ * delayed: only the hub keeps sending. So the time between delayed messages earns credit, and the silence after the last costs it.
+ */
+function awaitsPuback(publisher: Publisher, nowMs: number): boolean {
+  const { ackedMs } = publisher;
+  // A battery device stays awake until its first PUBACK.
+  if (ackedMs === undefined) return true;
+  const idleMs = nowMs - ackedMs;
+  const delayedMs = publisher.pace?.delayedMs;
+  if (idleMs >= RESPONSE_MS_MAX && delayedMs === undefined) return false;
+  publisher.pace ??= { creditMs: CREDIT.initialMs, delayedMs };
+  const { pace } = publisher;
+  if (delayedMs !== undefined) pace.creditMs += delayedMs > ackedMs ? nowMs - delayedMs : delayedMs - ackedMs;
+  else if (idleMs >= RESPONSE_MS_MIN && publisher.pendingPublishes === 1) pace.creditMs += idleMs * CREDIT.idleShare;
+  pace.creditMs = Math.max(-CREDIT.maxMs, Math.min(CREDIT.maxMs, pace.creditMs));
+  pace.delayedMs = pace.creditMs > 0 ? nowMs : undefined;
+  return pace.creditMs <= 0;
 }

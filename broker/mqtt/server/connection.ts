@@ -25,6 +25,10 @@ export interface Connection {
   share: IntakeShare | undefined;
   /** Publishes awaiting the journal. Later ones must not overtake them. */
   pendingPublishes: number;
+  /** Monotonic time of its last PUBACK; undefined before the first. */
+  ackedMs: number | undefined;
+  /** For a busy publisher: its credit for delayed PUBACKs, and the time of its last message if that was delayed. See SyncPacer. */
+  pace: { creditMs: number; delayedMs: number | undefined } | undefined;
   /** The properties of CONNECT; undefined for MQTT 3. */
   mqtt5: IConnectPacket['properties'];
   aliases: InboundAliases | undefined;
@@ -63,6 +67,8 @@ export class Connections {
       sender: undefined,
       share: undefined,
       pendingPublishes: 0,
+      ackedMs: undefined,
+      pace: undefined,
       mqtt5: undefined,
       aliases: undefined,
       expiryS: undefined,

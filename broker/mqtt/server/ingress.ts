@@ -87,6 +87,13 @@ export interface IngressOptions {
   mustFollow: (topic: string) => boolean;
   /** Called for each authorized publish to this broker's command topic. */
   onCommand: (identity: Identity, payload: Buffer) => void;
+  /** Lets messages share the fast path's syncs. */
+  sharedSync?: SharedSync | undefined;
+}
+
+interface SharedSync {
+  readonly isDeferring: boolean;
+  defer(from: Connection, record: PublishRecord, onCommitted: () => void, onFailed: (error: unknown) => void): boolean;
 }
 
 type Done = (error?: Error) => void;
@@ -162,10 +169,10 @@ export class Ingress {
     else this.#takeDurable(connection, packet, isWill, done);
   }
 
-  /** Whether a QoS 0 message must be journalled so that, over links, it does not overtake an earlier one on its topic. */
+  /** Whether a QoS 0 message must be journalled to stay behind an earlier one: over links, or without ending its wait for a sync. */
   #mustFollow({ pendingPublishes }: Connection, topic: string): boolean {
-    const { mustFollow, isWantedElsewhere } = this.#options;
-    return mustFollow(topic) || (pendingPublishes > 0 && isWantedElsewhere(topic));
+    const { mustFollow, isWantedElsewhere, sharedSync } = this.#options;
+    return mustFollow(topic) || (pendingPublishes > 0 && (sharedSync?.isDeferring || isWantedElsewhere(topic)));
   }
 
   publishOwn(topic: string, payload: Buffer, { qos = 0, retain = false, onRefused }: OwnOptions = {}): void {
@@ -307,7 +314,7 @@ export class Ingress {
   }
 
   #takeDurable(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
-    const { store, counters, observer } = this.#options;
+    const { store, counters, observer, clock, sharedSync, isWantedElsewhere } = this.#options;
     const account = connection.identity?.username ?? '';
     const record: PublishRecord = {
       ...this.#recordOf(packet, account),
@@ -320,22 +327,24 @@ export class Ingress {
     }
     charge(connection, packet, record.receipt);
     connection.pendingPublishes += 1;
-    store.commitWith(
-      record,
-      () => {
-        connection.pendingPublishes -= 1;
-        counters.published += 1;
-        if (isWill) observer.received(packet, account, record.receipt);
-        else this.#received(connection, packet, record.receipt);
-        done();
-      },
-      (error) => {
-        connection.pendingPublishes -= 1;
-        if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
-        observer.journalRefused(connection, error, packet.topic);
-        this.#hold(packet, error, done);
-      },
-    );
+    const committed = (): void => {
+      connection.pendingPublishes -= 1;
+      if (packet.qos === 1) connection.ackedMs = clock.monotonicMs();
+      counters.published += 1;
+      if (isWill) observer.received(packet, account, record.receipt);
+      else this.#received(connection, packet, record.receipt);
+      done();
+    };
+    const failed = (error: unknown): void => {
+      connection.pendingPublishes -= 1;
+      if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
+      observer.journalRefused(connection, error, packet.topic);
+      this.#hold(packet, error, done);
+    };
+    const isReading = (record.receipt?.shard ?? NO_SHARD) !== NO_SHARD;
+    const mayWait = isReading ? packet.qos < 2 : packet.qos === 0 && !packet.retain && !isWantedElsewhere(packet.topic);
+    if (isWill || !mayWait || !sharedSync?.defer(connection, record, committed, failed))
+      store.commitWith(record, committed, failed);
   }
 
   #received({ identity, permissions }: Connection, packet: IncomingPacket, receipt: Receipt | undefined): void {

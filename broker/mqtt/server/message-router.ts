@@ -32,6 +32,8 @@ export interface SessionConsumer {
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number;
   /** Like offer(), for a shared subscription. Bridges have none. */
   offerShared?(message: Message, share: string, qos: Qos): number;
+  /** Sends a message before its sync. Returns its packet id, 0 for QoS 0, or undefined if it has to wait. */
+  sendEarly?(message: Message, qos: Qos): number | undefined;
   /** Resends in-flight messages that migrated with the session. */
   resume?(deliveries: readonly Delivery[]): void;
   stop(): void;
@@ -82,7 +84,7 @@ export class MessageRouter {
     this.advertised = new AdvertisedShares(store.state.shares, (session) => this.isConnected(session));
     store.onApplied = (applied) => {
       this.applied(applied);
-      for (const message of applied.messages) this.#routeToClean(message);
+      for (const message of applied.messages) this.routeToClean(message);
       for (const { message, target } of applied.shared) {
         if (!this.#sendShared(message, target)) this.onOrphaned(message, target.filter);
       }
@@ -105,6 +107,10 @@ export class MessageRouter {
     this.#refreshShares(sender.session);
     // Invalidate cached routes only for a session with subscriptions, so that publish-only devices do not clear the cache.
     if (sender.session.subscriptions.size > 0) this.#connects += 1;
+  }
+
+  senderOf(session: Session): SessionConsumer | undefined {
+    return this.#senders.get(session);
   }
 
   isConnected(session: Session): boolean {
@@ -149,7 +155,7 @@ export class MessageRouter {
   /** Routes an unjournalled message. */
   routeVolatile(message: Message): void {
     this.routeVolatileToKept(message);
-    this.#routeToClean(message);
+    this.routeToClean(message);
   }
 
   routeVolatileToKept(message: Message): void {
@@ -243,7 +249,7 @@ export class MessageRouter {
     });
   }
 
-  #routeToClean(message: Message): void {
+  routeToClean(message: Message): void {
     this.#send(message, this.clean.match(message.topic), message.topic, false);
     if (!this.clean.hasShards) return;
     const sharded = shardedTopic(message.topic);

@@ -98,16 +98,19 @@ export class SessionSender {
    */
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number {
     if (this.#isExpired(message)) return 0;
-    if (qos < 2 && this.#maySendAtOnce(qos)) {
-      const packetId = qos === 0 ? undefined : this.#takeBarePacketId();
-      if (!this.#write({ message, topic, qos, share: undefined }, packetId, false) && packetId !== undefined)
-        this.#complete(packetId);
+    if (qos < (this.isPersistent ? 1 : 2) && this.#maySendAtOnce(qos)) {
+      this.#sendBare(message, topic, qos);
       return 0;
     }
     const delivery = createDelivery(deliveryIdOf(message, sharded), ownMessage(message), topic, qos);
     const dropped = this.session.queue.push(delivery);
     this.wake();
     return dropped;
+  }
+
+  sendEarly(message: Message, qos: Qos): number | undefined {
+    if (this.session.move !== undefined || this.#isExpired(message) || !this.#maySendAtOnce(qos)) return undefined;
+    return this.#sendBare(message, message.topic, qos) ?? 0;
   }
 
   /** Like offer(), but keeps the message until acknowledged, because it may have to be reassigned to another member. */
@@ -120,8 +123,8 @@ export class SessionSender {
   }
 
   /**
-   * Copies the QoS 0 or 1 PUBLISH at [start, end), with a new packet id at `idAt` (0 for QoS 0). If this returns false, the
-   * caller must use offer().
+   * Copies the QoS 0 or 1 PUBLISH at [start, end) to a clean session, with a new packet id at `idAt` (0 for QoS 0). If this
+   * returns false, the caller must use offer().
    */
   sendPacket(bytes: Buffer, start: number, end: number, idAt: number): boolean {
     if (!this.#encoder.acceptsCopy(bytes[start] as number, end - start)) return false;
@@ -219,8 +222,15 @@ export class SessionSender {
   #maySendAtOnce(qos: Qos): boolean {
     const { queue } = this.session;
     if (!this.#isRunning || this.#pauses > 0 || queue.waiting > 0 || this.#toResend.size > 0) return false;
-    if (qos > 0 && (this.isPersistent || queue.inflightSize >= this.#options.inflightMessagesMax)) return false;
+    if (qos > 0 && queue.inflightSize >= this.#options.inflightMessagesMax) return false;
     return !this.isBlocked();
+  }
+
+  #sendBare(message: Message, topic: string, qos: Qos): number | undefined {
+    const packetId = qos === 0 ? undefined : this.#takeBarePacketId();
+    if (!this.#write({ message, topic, qos, share: undefined }, packetId, false) && packetId !== undefined)
+      this.#complete(packetId);
+    return packetId;
   }
 
   #takeBarePacketId(): number {

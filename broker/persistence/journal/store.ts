@@ -49,7 +49,7 @@ export interface Committed {
 const CHECKPOINT_BYTES_MAX = 32 * 1_024 * 1_024;
 const CHECKPOINT_RETRY_MS = 5_000;
 const MOVE_RETRY_MS = 5_000;
-/** Group-commit delay for subscriber acknowledgements. After a crash, their messages may be redelivered. */
+/** How long subscribers' acknowledgements wait for another write. After a crash, their messages may be redelivered. */
 const ACK_DELAY_MS = 50;
 /** Total id length per acknowledgement record, far below the record size limit. */
 const ACK_CHARS_MAX = 128 * 1_024;
@@ -160,6 +160,7 @@ export class BrokerStore {
     record: BrokerRecord,
     onCommitted: (position: number, applied: Applied) => void,
     onFailed: (error: unknown) => void,
+    beforeRouting?: (position: number, applied: Applied) => void,
   ): void {
     this.beforeAppend();
     const encoded = encodeRecord(record);
@@ -174,6 +175,7 @@ export class BrokerStore {
         if (own.kind === 'publish' && own.receipt !== undefined) this.state.feed.count(own.receipt.shard);
         const applied = this.state.apply(position, own);
         if ((own.kind === 'publish' || own.kind === 'batch') && own.link === undefined) this.onPublished(position, own);
+        beforeRouting?.(position, applied);
         this.onApplied(applied);
         onCommitted(position, applied);
       },
@@ -242,6 +244,7 @@ export class BrokerStore {
 
   #append(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
     this.flushDeferred();
+    this.#recordAcks();
     const { refusal } = this;
     if (refusal !== undefined) {
       this.queue.after(() => onFailed(refusal));

@@ -42,7 +42,6 @@ export class Session {
   /** The owner's ACL, which is not stored. Always set while a client is connected. */
   permissions:
     | {
-        isConsole?: boolean;
         mayRead(topic: string, payload?: Buffer | string): boolean;
         maySubscribe(filter: string): boolean;
       }

@@ -1,18 +1,23 @@
 import { describe, expect, it } from 'vitest';
+import { WRITE_DELAYS_MS } from '../../../../broker/config/ingest.ts';
+import { type Publisher, SyncPacer } from '../../../../broker/mqtt/fast-path/sync-pacer.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { credentials, startBroker } from '../../support/harness.ts';
+import { startBroker } from '../../support/harness.ts';
 import { MemoryLog } from '../../support/memory-log.ts';
 import { PacketClient, publishPacket } from '../../support/packet-client.ts';
 
 const topicOf = (device: number): string => `mesh/v1/home/d${device}/state`;
 const V4 = { protocolVersion: 4 } as const;
+const PERSISTENT = { clientId: 'home', clean: false };
 
 /** A broker on a frozen clock that has just synced its journal, with three sensors that published a second ago. */
 async function fleet() {
   const clock = new VirtualClock();
   const journal = new MemoryLog();
   const broker = await startBroker({ hotPath: true }, { clock, openJournal: async () => journal });
-  const open = (): Promise<PacketClient> => PacketClient.open(broker.port, V4);
+  const open = (parts = {}): Promise<PacketClient> => PacketClient.open(broker.port, { ...V4, ...parts });
   const [first, second, third] = [await open(), await open(), await open()];
   for (const [device, sensor] of [first, second, third].entries()) await sensor.publish(topicOf(device), 'old');
   clock.advance(1_000);
@@ -20,8 +25,8 @@ async function fleet() {
   const recordsWith = (text: string): number =>
     journal.records.filter(({ payload }) => Buffer.from(payload).includes(text)).length;
   /** Resolves once the broker has read the reading without acknowledging it. */
-  const gather = async (sensor: PacketClient, device: number): Promise<void> => {
-    await sensor.send(publishPacket(topicOf(device), 'paced')).expectIdle();
+  const gather = async (sensor: PacketClient, device: number, parts = {}): Promise<void> => {
+    await sensor.send(publishPacket(topicOf(device), 'paced', parts)).expectIdle();
     await sensor.expectIdle();
   };
   return { ...broker, clock, journal, open, first, second, third, recordsWith, gather };
@@ -48,16 +53,10 @@ describe('readings at sensor pace', () => {
     ['a reading right after a PUBACK', ({ third }) => third.publish(topicOf(2), 'next')],
     ["a connection's first reading", async ({ open }) => (await open()).publish(topicOf(3), 'awake')],
     ['a command', ({ second }) => second.publish('cmnd/lamp/POWER', 'ON')],
-    ['a retained reading', ({ second }) => second.publish(topicOf(1), 'kept', { retain: true })],
+    ['a retained setting', ({ second }) => second.publish('lamp/mode', 'kept', { retain: true })],
     ['QoS 2', ({ second }) => second.send(publishPacket(topicOf(1), 'once', { qos: 2 })).next('pubrec')],
     ['a backlog', ({ second }) => second.send(...Array(8).fill(publishPacket(topicOf(1), 'late'))).next('puback')],
-    [
-      'a reading with a subscriber',
-      async ({ open, second }) => {
-        await (await open()).subscribe(topicOf(1));
-        await second.publish(topicOf(1), 'motion');
-      },
-    ],
+    ['a subscription', ({ second }) => second.subscribe(topicOf(1))],
     ['a shutdown', ({ stop }) => stop()],
   ])('neither delay nor stay behind %s', async (_name, act) => {
     const site = await fleet();
@@ -66,14 +65,148 @@ describe('readings at sensor pace', () => {
     await site.first.next('puback');
     expect(site.recordsWith('paced')).toBe(1);
   });
+});
 
-  it('are batched while only the console watches', async () => {
-    const { port, clock, first, gather } = await fleet();
-    const { password, ...login } = credentials('console', 'console-1');
-    const page = await PacketClient.open(port, { ...V4, ...login, password: Buffer.from(password) });
-    await page.subscribe(topicOf(0));
+describe('a subscriber of readings that wait for a sync', () => {
+  it('gets each at once, in order and once, whatever its session and QoS', async () => {
+    const { clock, journal, open, first, gather } = await fleet();
+    const subscribers: PacketClient[] = [];
+    for (const clean of [true, false])
+      for (const qos of [0, 1, 2] as const)
+        subscribers.push(await (await open({ clientId: `${clean}${qos}`, clean })).subscribe('+/v1/+/d0/#', { qos }));
+    const before = journal.records.length;
+    const kinds = [{}, { retain: true }, { qos: 0 }, { qos: 0, retain: true }, { qos: 0, topic: 'log/v1/a/d0' }, {}];
+    for (const [at, kind] of kinds.entries()) {
+      await gather(first, 0, { ...kind, payload: `${at}`, messageId: at + 1 });
+      for (const each of subscribers) expect(await each.message()).toMatchObject({ payload: `${at}`, retain: false });
+    }
+    expect(journal.records).toHaveLength(before);
+    clock.advance(250);
+    for (const messageId of [1, 2, 6]) expect(await first.next('puback')).toMatchObject({ messageId });
+    for (const each of subscribers) await each.expectIdle();
+  });
+
+  it.each(['before', 'after'])('gets only the unacknowledged one again if it reconnects %s the sync', async (when) => {
+    const { clock, open, first, second, gather } = await fleet();
+    const home = await (await open(PERSISTENT)).subscribe('mesh/v1/+/+/state');
+    await gather(first, 0);
+    await gather(second, 1);
+    home.send({ cmd: 'puback', messageId: (await home.message()).messageId as number });
+    const { messageId } = await home.message();
+    await home.expectIdle();
+    if (when === 'after') clock.advance(250);
+    const again = await open(PERSISTENT);
+    clock.advance(250);
+    expect(await again.message()).toMatchObject({ topic: topicOf(1), dup: true, messageId });
+    await again.expectIdle();
+  });
+
+  it('gets the rest after the sync once its window was full, and its PUBACKs share a later write', async () => {
+    const { clock, open, first, gather, recordsWith } = await fleet();
+    const properties = { receiveMaximum: 1, sessionExpiryInterval: 60 };
+    const home = await (await open({ ...PERSISTENT, protocolVersion: 5, properties })).subscribe(topicOf(0));
+    const take = async (): Promise<unknown> => {
+      const { payload, messageId = 0 } = await home.message();
+      home.send({ cmd: 'puback', messageId });
+      return payload;
+    };
+    for (const payload of ['a', 'b']) await gather(first, 0, { payload });
+    expect(await take()).toBe('a');
+    await home.expectIdle();
+    await gather(first, 0, { payload: 'c' });
+    clock.advance(250);
+    expect([await take(), await take()]).toEqual(['b', 'c']);
+    await home.expectIdle();
+    clock.advance(500);
+    expect(recordsWith('acks')).toBe(0);
+    await home.publish('cmnd/lamp/POWER', 'ON');
+    expect(recordsWith('acks')).toBe(1);
+  });
+
+  it('gets them after the sync as a member of a shared subscription', async () => {
+    const { clock, open, first, gather } = await fleet();
+    const member = await (await open()).subscribe(`$share/telegraf/${topicOf(0)}`);
     await gather(first, 0);
     clock.advance(250);
-    expect((await page.message()).payload).toBe('paced');
+    expect((await member.message()).payload).toBe('paced');
+  });
+
+  it('gets none ahead of an earlier message that is still syncing', async () => {
+    const { journal, open, first, gather } = await fleet();
+    const home = await (await open()).subscribe(topicOf(0));
+    journal.hold();
+    await gather(first, 0, { payload: 'earlier', qos: 2, messageId: 2 });
+    await gather(first, 0);
+    await home.expectIdle();
+    journal.release();
+    expect([(await home.message()).payload, (await home.message()).payload]).toEqual(['earlier', 'paced']);
+  });
+
+  it('gets no more once a write has failed, and nothing is acknowledged', async () => {
+    const { clock, journal, open, first, second, gather } = await fleet();
+    const home = await (await open(PERSISTENT)).subscribe(topicOf(0));
+    await gather(first, 0);
+    await home.message();
+    journal.failWith = new LatticeError('DISK_FULL', 'The disk is full.');
+    clock.advance(250);
+    await second.send(publishPacket(topicOf(0), 'refused')).expectIdle();
+    await home.expectIdle();
+    clock.advance(1_000);
+    await first.next('closed');
+  });
+});
+
+describe.each(['normal', 'low'] as const)('a minute of one busy connection (wear: %s)', (wear) => {
+  /** The client makes a reading after each `gapMs()`. A PUBACK frees its place in the window after `responseMs`. */
+  function simulate(gapMs: () => number, window: number, responseMs: number, mayWait = true) {
+    const clock = new VirtualClock();
+    const publisher: Publisher = { pendingPublishes: 0, ackedMs: undefined, pace: undefined };
+    const counts = { syncs: 0, acked: 0 };
+    let [queued, inflight] = [0, 0];
+    const sync = (): void => {
+      const count = publisher.pendingPublishes;
+      pacer.sealed();
+      counts.syncs += 1;
+      counts.acked += count;
+      Object.assign(publisher, { pendingPublishes: 0, ackedMs: clock.monotonicMs() });
+      clock.setTimer(responseMs, () => {
+        inflight -= count;
+        send();
+      });
+    };
+    const pacer = new SyncPacer(clock, WRITE_DELAYS_MS[wear], sync);
+    const send = (): void => {
+      for (; queued > 0 && inflight < window; queued--, inflight++) {
+        publisher.pendingPublishes += 1;
+        pacer.add(publisher, mayWait);
+      }
+      if (pacer.isUrgent) sync();
+    };
+    const make = (): void => {
+      queued += 1;
+      send();
+      clock.setTimer(gapMs(), make);
+    };
+    make();
+    clock.advance(60_000);
+    return counts;
+  }
+
+  it('shares syncs for a hub with 25 readings a second, regular or not', () => {
+    const random = seededRandom(1);
+    for (const gapMs of [() => 40, () => -40 * Math.log((1 + random.below(1_000)) / 1_001)])
+      expect(simulate(gapMs, 100, 1).syncs).toBeLessThan(360);
+  });
+
+  it.each([
+    [1, 2, 1],
+    [1, 40, 0.98],
+    [1, 200, 0.98],
+    [2, 10, 0.98],
+    [5, 40, 0.98],
+    [20, 100, 0.98],
+  ])('does not slow a window of %i that responds in %i ms', (window, responseMs, share) => {
+    const acked = (mayWait: boolean): number => simulate(() => 2, window, responseMs, mayWait).acked;
+    expect(acked(true)).toBeGreaterThanOrEqual(share * acked(false));
   });
 });
