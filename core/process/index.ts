@@ -1,4 +1,5 @@
 export { bulkWork } from './bulk-work.ts';
+export { DEVICES_MAX } from './capacity.ts';
 export { type ChildMessage, hostService, listenError, type Service } from './host.ts';
 export { lastNtpSyncMs } from './ntp-status.ts';
 export {
