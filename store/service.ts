@@ -83,7 +83,7 @@ export async function startStore(
       log.error({ reason: messageOf(error) }, 'retention failed');
     }
   });
-  const checker = new RollupChecker({ engine, clock, log });
+  const checker = new RollupChecker({ engine, seriesCount: () => engine.stats().series, clock, log });
   checker.start();
   const scrubber = new Scrubber({ engine, group: shared?.group, clock, log });
   scrubber.start();

@@ -5,7 +5,7 @@ export { exportDatabase, linesOf } from './export.ts';
 export { displacedName } from './ingest/index.ts';
 export { type EngineLimits, type EngineOptions, openEngine } from './open.ts';
 export { between, mergeRuns } from './read/index.ts';
-export { addRun, type Buckets, isSameSummary, rolledUpMetrics, runsIn } from './rollups/index.ts';
+export { addRun, type Buckets, inStoredOrder, isSameSummary, rolledUpMetrics, runsIn } from './rollups/index.ts';
 export { DEFAULT_POLICY } from './state.ts';
 export type {
   Database,

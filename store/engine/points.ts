@@ -39,6 +39,8 @@ export class Points {
   readonly cache: ChunkCache;
   /** Counts a restored catalogue file, and the damaged chunks of files that have since been removed. */
   #damagedBefore = 0;
+  /** The last range read. The next series usually has the same, and converting a BigInt is slow. */
+  #range: { fromNs: bigint; toNs: bigint; from: EraTime; to: EraTime } | undefined;
 
   constructor(cacheBytesMax: number) {
     this.cache = new ChunkCache(cacheBytesMax);
@@ -137,10 +139,12 @@ export class Points {
 
   /** A series' points in an inclusive time range. */
   runs(measurement: MeasurementRecord, series: number, range: RunQuery): Generator<Run> {
-    const { oldest } = range;
-    const from = toEraTime(oldest !== undefined && oldest > range.fromNs ? oldest : range.fromNs);
-    const to = toEraTime(range.toNs);
-    return readRuns(this.#sources(measurement, series, from, to), { from, to, isDescending: range.isDescending });
+    const { oldest, toNs, isDescending } = range;
+    const fromNs = oldest !== undefined && oldest > range.fromNs ? oldest : range.fromNs;
+    if (this.#range?.fromNs !== fromNs || this.#range.toNs !== toNs)
+      this.#range = { fromNs, toNs, from: toEraTime(fromNs), to: toEraTime(toNs) };
+    const { from, to } = this.#range;
+    return readRuns(this.#sources(measurement, series, fromNs, toNs), { from, to, isDescending });
   }
 
   isInMemory(measurement: MeasurementRecord, series: number): boolean {
@@ -155,14 +159,12 @@ export class Points {
     return this.runs(measurement, series, everything).next().done === true && !this.lacksFiles;
   }
 
-  #sources(measurement: MeasurementRecord, series: number, from: EraTime, to: EraTime): Source[] {
+  #sources(measurement: MeasurementRecord, series: number, fromNs: bigint, toNs: bigint): Source[] {
     const { id, policy, deletions } = measurement;
     const sources: Source[] = [];
-    for (const { file, generation, policy: owner } of this.files) {
-      if (owner !== policy.id) continue;
-      for (const source of fileSources(file, generation, id, series, this.cache, deletions)) {
-        if (source.era >= from.era && source.era <= to.era) sources.push(source);
-      }
+    for (const { file, generation, policy: owner, firstNs, lastNs } of this.files) {
+      if (owner !== policy.id || lastNs < fromNs || firstNs > toNs) continue;
+      for (const source of fileSources(file, generation, id, series, this.cache, deletions)) sources.push(source);
     }
     for (const batch of [...this.frozen, this.active]) {
       for (const table of batch.tables.get(measurement) ?? []) {

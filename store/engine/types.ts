@@ -22,7 +22,7 @@ export interface Series {
   /** Measurement and sorted tags, escaped as in line protocol. */
   readonly key: string;
   /** Sorted by key. */
-  readonly tags: ReadonlyMap<string, string>;
+  readonly tags: Pick<ReadonlyMap<string, string>, 'get' | 'has'> & Iterable<[string, string]>;
 }
 
 export interface Measurement {

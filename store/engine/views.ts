@@ -67,7 +67,7 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
   const runs = (series: Series, range: Omit<ScanRange, 'rowsMax'>): Generator<Run> => {
     const { durationNs } = record.policy;
     const oldest = durationNs === 0n ? undefined : nowNs(record.policy) - durationNs;
-    return points.runs(record, series.id, { ...range, isDescending: range.descending, oldest });
+    return points.runs(record, series.id, { fromNs: range.fromNs, toNs: range.toNs, isDescending: range.descending, oldest });
   };
   return {
     name: record.name,

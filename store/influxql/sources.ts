@@ -29,7 +29,7 @@ export function tagKeysIn(some: readonly Series[]): readonly string[] {
   let keys = tagKeys.get(some);
   if (keys === undefined) {
     const found = new Set<string>();
-    for (const series of some) for (const key of series.tags.keys()) found.add(key);
+    for (const series of some) for (const [key] of series.tags) found.add(key);
     keys = [...found].sort(compareBytes);
     tagKeys.set(some, keys);
   }

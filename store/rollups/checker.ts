@@ -5,12 +5,15 @@ import type { Engine, Measurement, Rollup } from '../engine/index.ts';
 import { compareRollups } from './compare.ts';
 
 const INTERVAL_MS = 5_000;
+/** A pass visits every series, so a larger store waits longer and checks several minutes at once. */
+const SERIES_PER_INTERVAL = 2_500;
 const PIECE_BUCKETS = 60;
 /** The checker alternates working and sleeping for this long, so as not to delay requests. */
 const TURN_MS = 5;
 
 export interface RollupCheckerOptions {
   engine: Pick<Engine, 'databases'>;
+  seriesCount?: () => number;
   clock: Clock;
   log: FastifyBaseLogger;
 }
@@ -31,8 +34,10 @@ export class RollupChecker {
   }
 
   start(): void {
+    let ticks = 0;
     this.#timer ??= repeat(this.#options.clock, INTERVAL_MS, () => {
-      this.#running = this.run();
+      if (++ticks * SERIES_PER_INTERVAL < (this.#options.seriesCount?.() ?? 0)) return;
+      [ticks, this.#running] = [0, this.run()];
       return this.#running;
     });
   }

@@ -10,6 +10,36 @@ export interface Layout {
   readonly places: readonly number[];
 }
 
+/** Only a measurement's first series keep their parsed tags, which take twice the memory of the rest. */
+const PARSED_MAX = 10_000;
+
+/** Reads the tags of a key without escapes in place. */
+class KeyTags {
+  readonly #key: string;
+
+  constructor(key: string) {
+    this.#key = key;
+  }
+
+  get(name: string): string | undefined {
+    const key = this.#key;
+    for (let at = key.indexOf(',') + 1, next = 0; at > 0; at = next) {
+      const equals = key.indexOf('=', at);
+      next = key.indexOf(',', equals) + 1;
+      if (equals === at + name.length && key.startsWith(name, at)) return key.slice(equals + 1, next ? next - 1 : undefined);
+    }
+    return undefined;
+  }
+
+  has(name: string): boolean {
+    return this.get(name) !== undefined;
+  }
+
+  [Symbol.iterator](): Iterator<[string, string]> {
+    return (parseSeriesKey(this.#key) as SeriesKey).tags.entries();
+  }
+}
+
 /** Tags are parsed lazily, since writes need only the key. */
 export class SeriesRecord implements Series {
   readonly measurement: MeasurementRecord;
@@ -29,7 +59,8 @@ export class SeriesRecord implements Series {
     this.key = key;
   }
 
-  get tags(): ReadonlyMap<string, string> {
+  get tags(): Series['tags'] {
+    if (this.id >= PARSED_MAX && !this.key.includes('\\')) return new KeyTags(this.key);
     this.#tags ??= (parseSeriesKey(this.key) as SeriesKey).tags;
     return this.#tags;
   }

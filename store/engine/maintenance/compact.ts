@@ -53,9 +53,7 @@ function writeMeasurement(
     const range = { from, to: { era, offsetNs: ERA_NS - 1 }, isDescending: false };
     writer.begin(id, era, fields);
     for (const one of series) {
-      const sources = files.flatMap(({ file, generation }) => [
-        ...fileSources(file, generation, id, one, cache, deletions),
-      ]);
+      const sources = files.flatMap(({ file, generation }) => fileSources(file, generation, id, one, cache, deletions));
       for (const run of readRuns(sources, range)) writer.add(one, run);
     }
   }

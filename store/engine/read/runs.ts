@@ -31,22 +31,20 @@ interface Held {
  * next source's start are final and can be yielded. Runs are copied only where sources overlap.
  */
 export function* readRuns(sources: readonly Source[], range: RunRange): Generator<Run> {
-  const { isDescending } = range;
-  const sign = isDescending ? -1 : 1;
-  const begin = isDescending ? (source: Source) => -source.lastNs : (source: Source) => source.firstNs;
-  const wanted = sources
-    .filter((source) => {
-      const [firstNs, lastNs] = boundsIn(source.era, range);
-      return source.firstNs <= lastNs && source.lastNs >= firstNs;
-    })
-    .sort((a, b) => (a.era - b.era) * sign || begin(a) - begin(b));
+  const { from, to, isDescending } = range;
+  const wanted = sources.filter(({ era, firstNs, lastNs }) => firstNs <= offsetIn(era, to) && lastNs >= offsetIn(era, from));
+  const order = isDescending ? latestFirst : earliestFirst;
+  // Sources are usually in order, and sorting even a short array is slow.
+  if (wanted.some((source, at) => at > 0 && order(wanted[at - 1] as Source, source) > 0)) wanted.sort(order);
   let held: Held[] = [];
-  for (const [index, source] of wanted.entries()) {
-    const [firstNs, lastNs] = boundsIn(source.era, range);
-    for (const run of source.read()) hold(held, source.generation, between(run, firstNs, lastNs));
+  for (let index = 0; index < wanted.length; index++) {
+    const source = wanted[index] as Source;
+    for (const run of source.read()) hold(held, source.generation, between(run, offsetIn(source.era, from), offsetIn(source.era, to)));
     const next = wanted[index + 1];
-    if (next === undefined || next.era !== source.era) {
-      yield* settle(held, isDescending);
+    const only = held.length === 1 ? held[0]?.run : undefined;
+    if (next?.era !== source.era || (only && !isDescending && (only.timesNs[only.to - 1] as number) < next.firstNs)) {
+      if (only) yield only;
+      else yield* settle(held, isDescending);
       held = [];
       continue;
     }
@@ -64,9 +62,8 @@ export function* readRuns(sources: readonly Source[], range: RunRange): Generato
   }
 }
 
-function boundsIn(era: number, { from, to }: RunRange): [firstNs: number, lastNs: number] {
-  return [offsetIn(era, from), offsetIn(era, to)];
-}
+const earliestFirst = (a: Source, b: Source): number => a.era - b.era || a.firstNs - b.firstNs;
+const latestFirst = (a: Source, b: Source): number => b.era - a.era || b.lastNs - a.lastNs;
 
 function hold(held: Held[], generation: number, run: Run): void {
   if (run.from < run.to) held.push({ generation, run });

@@ -3,30 +3,32 @@ import type { HeadTable } from '../head/index.ts';
 import { type Deletion, isDeleted, withoutDeleted } from './deletions.ts';
 import type { Source } from './runs.ts';
 
-export function* fileSources(
+export function fileSources(
   file: ChunkFile,
   generation: number,
   measurement: number,
   series: number,
   cache: ChunkCache,
   deletions: readonly Deletion[],
-): Generator<Source> {
+): Source[] {
+const sources: Source[] = [];
   const { entries } = file;
   for (const group of file.groups(measurement)) {
     for (let at = file.firstFor(group, series); at < group.end && entries.firstSeries(at) <= series; at++) {
       const span = { era: group.era, firstNs: entries.firstNs(at), lastNs: entries.lastNs(at) };
       // Skips fully deleted chunks without reading them.
       if (isDeleted(span, series, generation, deletions)) continue;
-      yield {
-        ...span,
+      sources.push({
+era: span.era, firstNs: span.firstNs, lastNs: span.lastNs,
         generation,
         read() {
           const run = cache.read(file, at)?.run(series);
           return run === undefined ? [] : withoutDeleted(run, series, generation, deletions);
         },
-      };
+      });
     }
   }
+return sources;
 }
 
 export function headSource(

@@ -1,10 +1,9 @@
+import { compareBytes } from '../../../core/line-protocol/index.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   MEASUREMENTS,
   ROLLUP_BUCKET_MS,
-  ROLLUP_PARTS,
   type RollupLevel,
-  rollupField,
 } from '../../../core/protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
 import { bucketStart, type Span } from '../../../core/time/index.ts';
@@ -14,7 +13,7 @@ import {
   type Buckets,
   bucketOf,
   coarser,
-  isSameSummary,
+  inStoredOrder, isSameSummary,
   type MetricSource,
   rolledUpMetrics,
   runsIn,
@@ -66,9 +65,12 @@ export class DeviceRollups {
     this.#database = database;
     this.#rules = rules;
     this.#pieceMs = HOUR_MS * Math.min(24, Math.ceil(PIECE_SIZE / (this.#measurement('raw')?.fields.size ?? 1)));
-    for (const series of this.#measurement('raw')?.series() ?? []) {
-      getOrCreate(this.#devices, rollupKey(series), () => []).push(series.key);
+    for (const series of inStoredOrder(this.#measurement('raw')?.series())) {
+      const [device, { key }] = [rollupKey(series), series];
+      if (!this.#devices.get(device)?.push(key)) this.#devices.set(device, [key]);
     }
+    // Of values with the same time, the last is that of the last key.
+    for (const keys of this.#devices.values()) if (keys.length > 1) keys.sort(compareBytes);
     for (const { key } of this.#measurement('1m')?.series() ?? []) getOrCreate(this.#devices, key, () => []);
   }
 
@@ -163,10 +165,12 @@ export class DeviceRollups {
   /** A device's series in one source. Looked up each time, since a series may be dropped and recreated between writes. */
   #series(source: Source, device: string): [Measurement, Series][] {
     const measurement = this.#measurement(source);
-    return (source === 'raw' ? (this.#devices.get(device) ?? []) : [device]).flatMap((key) => {
+    const found: [Measurement, Series][] = [];
+    for (const key of source === 'raw' ? (this.#devices.get(device) ?? []) : [device]) {
       const series = measurement?.find(key);
-      return measurement === undefined || series === undefined ? [] : [[measurement, series]];
-    });
+      if (measurement !== undefined && series !== undefined) found.push([measurement, series]);
+    }
+    return found;
   }
 
   #measurement(source: Source): Measurement | undefined {
@@ -197,11 +201,10 @@ export function rollupKey(series: Series): string {
   return MEASUREMENTS.reading + kept.join('');
 }
 
-function fieldsOf(metric: string, summary: Summary): string {
+/** Line protocol has no infinity, and a sum that overflows must not stop retention. */
+const finite = (value: number): number => Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, value || 0));
+
+function fieldsOf(metric: string, { sum, count, min, max, last }: Summary): string {
   const name = escapeName(metric);
-  return ROLLUP_PARTS.map((part) => {
-    // Clamps to finite values: line protocol has no infinity, and a sum that overflows must not stop retention.
-    const value = Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, summary[part] || 0));
-    return `${rollupField(name, part)}=${value}${part === 'count' ? 'i' : ''}`;
-  }).join(',');
+  return `${name}_sum=${finite(sum)},${name}_count=${finite(count)}i,${name}_min=${finite(min)},${name}_max=${finite(max)},${name}_last=${finite(last)}`;
 }

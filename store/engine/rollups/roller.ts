@@ -160,7 +160,7 @@ function* inTurns(updates: Iterable<Update>, clock: RollerHost['clock']): Genera
   let endMs = clock.monotonicMs() + TURN_MS;
   for (const update of updates) {
     turn.push(update);
-    for (const line of Object.values(update.lines).flat()) characters += line.length;
+    for (const level of ROLLUP_LEVELS) for (const line of update.lines[level]) characters += line.length;
     if (characters < TURN_CHARACTERS && clock.monotonicMs() < endMs) continue;
     yield turn;
     [turn, characters, endMs] = [[], 0, clock.monotonicMs() + TURN_MS];

@@ -30,15 +30,24 @@ export function rolledUpMetrics({ fields }: Pick<Measurement, 'fields'>): Metric
   });
 }
 
+/** The last span that was converted; the next series usually has the same. */
+let range = { fromMs: 0, toMs: 0, fromNs: 0n, toNs: -1n, descending: false };
+
 export function runsIn(measurement: Measurement, series: Series, [fromMs, toMs]: Span): Iterable<Run> {
-  const [fromNs, endNs] = [BigInt(fromMs) * BigInt(NS_PER_MS), BigInt(toMs) * BigInt(NS_PER_MS)];
-  return measurement.runs(series, { fromNs, toNs: endNs - 1n, descending: false });
+  if (range.fromMs !== fromMs || range.toMs !== toMs)
+    range = { fromMs, toMs, fromNs: BigInt(fromMs) * 1_000_000n, toNs: BigInt(toMs) * 1_000_000n - 1n, descending: false };
+  return measurement.runs(series, range);
+}
+
+/** Chunks hold series by id, so in any other order a large fleet has a chunk decoded for each series. */
+export function inStoredOrder(series: readonly Series[] = []): Series[] {
+  return series.toSorted((a, b) => a.id - b.id);
 }
 
 /** The start of a row's bucket, in ms. Eras (time partitions) are whole hours, so buckets never straddle them. */
 export function bucketOf({ era, timesNs }: Run, row: number, bucketMs: number): number {
   const offsetNs = timesNs[row] as number;
-  return era * ERA_S * 1_000 + (offsetNs - (offsetNs % (bucketMs * NS_PER_MS))) / NS_PER_MS;
+  return era * ERA_S * 1_000 + Math.floor(offsetNs / (bucketMs * NS_PER_MS)) * bucketMs;
 }
 
 /** Adds one series' raw readings or rollups to buckets. A metric that the series lacks costs one lookup. */
@@ -55,8 +64,9 @@ export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSourc
       if (Number.isNaN(sums[row])) continue;
       const atNs = run.timesNs[row] as number;
       if (summary === undefined || atNs >= endNs) {
-        summary = summaryIn(buckets, bucketOf(run, row, bucketMs), name);
-        endNs = atNs - (atNs % (bucketMs * NS_PER_MS)) + bucketMs * NS_PER_MS;
+        const startMs = bucketOf(run, row, bucketMs);
+        summary = summaryIn(buckets, startMs, name);
+        endNs = (startMs + bucketMs - run.era * ERA_S * 1_000) * NS_PER_MS;
       }
       summary.sum += sums[row] as number;
       summary.count += counts?.[row] ?? 1;

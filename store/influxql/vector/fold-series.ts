@@ -1,5 +1,5 @@
 import type { RollupLevel } from '../../../core/protocol/index.ts';
-import { type Measurement, type Series, toTimeNs } from '../../engine/index.ts';
+import { inStoredOrder, type Measurement, type Series, toTimeNs } from '../../engine/index.ts';
 import { BYTES } from '../sizes.ts';
 import type { Grid } from './grid.ts';
 import type { Part } from './parts.ts';
@@ -7,6 +7,8 @@ import { type VectorCall, VectorFold, type VectorWindow } from './vector-fold.ts
 
 /** Rows read per time slice. The store may change in between, so the scan then restarts from its position. */
 const TURN_ROWS = 262_144;
+/** Up to this many series are added in influxd's order, which decides how a sum is rounded. */
+const KEY_ORDER_MAX = 1_000;
 
 export interface FoldRequest {
   calls: readonly VectorCall[];
@@ -37,7 +39,7 @@ export async function foldSeries(
   // `last` across several series needs exact timestamps, which rollups lack.
   const canUseRollups = series.length === 1 || calls.every(({ name }) => name !== 'last');
   const read = canUseRollups ? parts : [wholeOf(parts)];
-  for (const one of series) {
+  for (const one of series.length > KEY_ORDER_MAX ? inStoredOrder(series) : series) {
     for (const part of read) if (!(await foldPart(fold, measurement, one, part, passed))) return undefined;
   }
   const windows = calls.map((_, call) => {
