@@ -1,11 +1,14 @@
 import { z } from 'zod';
 import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
+import { DEVICES_MAX } from '../core/process/index.ts';
 import { brokerUrlSchema } from '../core/protocol/index.ts';
 import { PLACED_BY, storeGroupSchema } from '../core/store-client/index.ts';
 import { tlsSchema } from '../core/tls/index.ts';
 
 const MIB = 1024 * 1024;
+/** A device has a series of readings, two of rollups, and often one for its label and for an alert. */
+const SERIES_MAX = 5 * DEVICES_MAX;
 
 export const storeLimitsSchema = z.strictObject({
   bodyBytesMax: z.int().min(1024).default(25_000_000).describe('Largest request body after decompression.'),
@@ -14,8 +17,16 @@ export const storeLimitsSchema = z.strictObject({
     .min(1024)
     .default(64 * MIB)
     .describe('Writes waiting for the disk; more get HTTP 503.'),
-  seriesMax: z.int().min(1).default(100_000).describe('Series (about 500 B of RAM each); more are quarantined.'),
-  newSeriesPerHourMax: z.int().min(1).default(100_000).describe('New series per hour; more are quarantined.'),
+  seriesMax: z
+    .int()
+    .min(1)
+    .default(SERIES_MAX)
+    .describe('Series (about 500 B of RAM each); more are quarantined. Default: 100,000 to 1,250,000, by memory.'),
+  newSeriesPerHourMax: z
+    .int()
+    .min(1)
+    .default(SERIES_MAX)
+    .describe('New series per hour; more are quarantined. Default: 100,000 to 1,250,000, by memory.'),
   fieldsPerMeasurementMax: z.int().min(1).max(65_536).default(25_000).describe('Fields per measurement.'),
   headBytesMax: z
     .int()
@@ -35,7 +46,11 @@ export const storeLimitsSchema = z.strictObject({
     .default(128 * MIB)
     .describe('Memory of all queries together; one query may use three quarters.'),
   queryRowsMax: z.int().min(1).default(1_000_000).describe('Rows of ten columns a query may hold in memory.'),
-  queryPointsMax: z.int().min(1).default(20_000_000).describe('Rows a statement may read from disk.'),
+  queryPointsMax: z
+    .int()
+    .min(1)
+    .default(1_000 * DEVICES_MAX)
+    .describe('Rows a statement may read from disk. Default: 20 to 250 million, by memory.'),
   gatherBytesMax: z
     .int()
     .min(1024)

@@ -4,16 +4,29 @@ import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { eachStore } from './store-damage.ts';
 
 const TIMEOUT_MS = 2_000;
-const healthSchema = z.object({ queries: z.object({ refused: z.int(), queued: z.int().default(0) }) });
+const NEAR_SHARE = 0.8;
+const healthSchema = z.object({
+  queries: z.object({ refused: z.int(), queued: z.int().default(0) }),
+  seriesLimited: z.int().default(0),
+  seriesMax: z.int().default(1),
+});
 
-/** Queries that the embedded stores have refused or queued since they started. A store that does not report it counts as 0. */
-export async function limitedQueries(endpoints: Endpoints): Promise<{ refused: number; queued: number }> {
+interface Limited {
+  refused: number;
+  queued: number;
+  series: { used: number; max: number } | undefined;
+}
+
+/** Queries that the embedded stores have refused or queued since they started, and a series limit that is near. */
+export async function limitedQueries(endpoints: Endpoints): Promise<Limited> {
   const counts = await eachStore(endpoints, TIMEOUT_MS, (http) =>
     http.send({ method: 'GET', path: '/health' }).then(
-      ({ body }) => tryParseJson(body, healthSchema)?.queries,
+      ({ body }) => tryParseJson(body, healthSchema),
       () => undefined,
     ),
   );
-  const total = (key: 'refused' | 'queued'): number => counts.reduce((sum, one) => sum + (one?.[key] ?? 0), 0);
-  return { refused: total('refused'), queued: total('queued') };
+  const total = (key: 'refused' | 'queued'): number => counts.reduce((sum, one) => sum + (one?.queries[key] ?? 0), 0);
+  const near = counts.find((one) => one && one.seriesLimited >= NEAR_SHARE * one.seriesMax);
+  const series = near && { used: near.seriesLimited, max: near.seriesMax };
+  return { refused: total('refused'), queued: total('queued'), series };
 }

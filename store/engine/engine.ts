@@ -244,6 +244,7 @@ export class ColumnarEngine implements Engine {
       databases: catalogue.databases.size,
       measurements: policies.reduce((sum, policy) => sum + policy.measurements.size, 0),
       series: catalogue.seriesCount,
+      seriesLimited: catalogue.seriesInFullestQuota,
       pointsWritten: this.#pointsWritten,
       pointsDropped: this.#pointsDropped,
       pointsQuarantined: this.#pointsQuarantined,

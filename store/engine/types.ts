@@ -138,6 +138,8 @@ export interface EngineStats {
   databases: number;
   measurements: number;
   series: number;
+  /** The count that is nearest to `seriesMax`, which applies to derived series and deletion marks separately. */
+  seriesLimited?: number;
   pointsWritten: number;
   pointsDropped: number;
   /** Points dropped because their new series exceeded a cardinality limit. */

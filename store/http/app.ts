@@ -50,6 +50,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
       version: INFLUXDB_VERSION,
       startedMs,
       ...deps.engine.stats(),
+      seriesMax: deps.limits.seriesMax,
       queries: deps.running.stats(),
     }),
   );

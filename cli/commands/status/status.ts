@@ -80,6 +80,8 @@ export interface MeshStatus {
   queriesRefused?: number;
   /** Queries that waited for memory there. Absent if none. */
   queriesQueued?: number;
+  /** Present if an embedded store is near its series limit. */
+  storeSeries?: { used: number; max: number };
   /** Topics that devices publish to but no input decodes. Absent if there are none. They do not affect `closed`. */
   inputs?: Unread;
   /** Present if the site has a floating address without exactly one holder. */
@@ -125,9 +127,13 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
     // Queries the store after the gateways, so that it holds at least the readings that they count as stored.
     const answer = await (isEmbedded ? askStore(endpoints) : askExternalStore(endpoints, parts));
     // Checks for damage after the count, since the count's scan may have discovered some.
-    const [problems, { refused, queued }] = await Promise.all([storeDamage(endpoints), limitedQueries(endpoints)]);
+    const [problems, { refused, queued, series }] = await Promise.all([
+      storeDamage(endpoints),
+      limitedQueries(endpoints),
+    ]);
     parts.storeProblems = problems;
     if (refused > 0) parts.queriesRefused = refused;
+    if (series) parts.storeSeries = series;
     if (queued > 0) parts.queriesQueued = queued;
     parts.closed &&= parts.storeProblems.length === 0;
     const mesh = withStore(parts, { ...answer, storeLacksAcknowledged });
@@ -325,6 +331,11 @@ export function statusText(mesh: MeshStatus): string {
     ...pollCountLines(mesh.gateways),
     ...streamLines(mesh.gateways),
     ...storeLines(mesh),
+    ...(mesh.storeSeries
+      ? [
+          `Store    has ${count(mesh.storeSeries.used)} of ${count(mesh.storeSeries.max)} series, and refuses new ones at the limit: raise store.limits.seriesMax`,
+        ]
+      : []),
     ...(mesh.queriesRefused
       ? [`Store    refused ${count(mesh.queriesRefused)} queries at a memory, row or time limit`]
       : []),

@@ -61,6 +61,10 @@ export class Catalogue {
     return Object.values(this.#seriesCounts).reduce((sum, count) => sum + count);
   }
 
+  get seriesInFullestQuota(): number {
+    return Math.max(...Object.values(this.#seriesCounts));
+  }
+
   /** The count to which the series limit applies. */
   seriesCountFor(measurement: string): number {
     return this.#seriesCounts[quotaOf(measurement)];
