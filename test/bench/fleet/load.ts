@@ -64,17 +64,17 @@ export class Load {
       await this.#subscriber.open();
       await this.#subscriber.subscribe(isTasmota ? 'tele/+/SENSOR' : `mesh/v1/${SITE}/+/state`, 0);
     }
-    while (this.#links.length < connections) {
-      const opened = Array.from({ length: Math.min(CONNECTS_AT_ONCE, connections - this.#links.length) }, () => {
+    const openInTurn = async (): Promise<void> => {
+      while (this.#links.length < connections) {
         const connection = new Connection({ ...options, clientId: `fleet-${this.#links.length}` });
         this.#links.push({ connection, devices: [], turn: 0, packetId: 0 });
-        return new Promise<void>((resolve, reject) => {
+        await new Promise<void>((resolve, reject) => {
           connection.socket.once('close', () => reject(new Error(this.failure)));
           connection.open().then(resolve, reject);
         });
-      });
-      await Promise.all(opened);
-    }
+      }
+    };
+    await Promise.all(Array.from({ length: CONNECTS_AT_ONCE }, openInTurn));
   }
 
   start(): void {

@@ -35,6 +35,8 @@ export interface Cost {
   diskBytesEach: number;
   diskGbPerDay: number;
   connectS: number;
+  /** The servers' CPU time while the connections opened. With TLS, the load generator takes more. */
+  connectCpuS: number;
   p99Ms: number | undefined;
   /** Readings acknowledged but not stored. Measured only if the backlog was drained. */
   missing: number | undefined;
@@ -62,7 +64,9 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
     // Flush the file system first, so that the writes of earlier runs do not count in this one.
     execFileSync('sync', ['--file-system', folder]);
     const openMs = clock.monotonicMs();
+    const openCpuMs = sum(cpuMs);
     await load.open(side);
+    const connectCpuS = rounded((sum(cpuMs) - openCpuMs) / 1_000, 1);
     const connectS = rounded((clock.monotonicMs() - openMs) / 1_000, 1);
     const sinceMs = run.prepare === undefined ? 0 : await prepared(side, run);
     load.start();
@@ -88,6 +92,7 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
       diskBytesEach: Math.round((last.bytes - first.bytes) / stored),
       diskGbPerDay: rounded((DAY_MS * (last.bytes - first.bytes)) / (last.atMs - first.atMs) / 1e9, 1),
       connectS,
+      connectCpuS,
       p99Ms,
       missing: total === undefined ? undefined : Math.max(0, load.acknowledged - total),
       undelivered: isDrained && run.isInUse ? Math.max(0, load.acknowledged - load.delivered) : undefined,
