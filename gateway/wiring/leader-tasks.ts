@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import type { Registry } from 'prom-client';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
+import { outputOf } from '../../core/store-client/index.ts';
 import type { Clock, TimeTrust } from '../../core/time/index.ts';
 import { type AuditAuthor, enrolInBackground, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
@@ -97,8 +98,10 @@ export class LeaderTasks {
       jobs: this.#jobs(),
       random: random.fork('jobs'),
     });
+    // A hand-written configuration can point the default driver at InfluxDB.
+    const isEmbedded = config.admin?.meshDir !== undefined && outputOf(config.store).isEmbedded;
     this.#reporter = this.#rollsUp
-      ? new TouchReporter({ touched, coordinator, gateway: config.id, clock: meshClock, log })
+      ? new TouchReporter({ touched, coordinator, gateway: config.id, isEmbedded, clock: meshClock, log })
       : undefined;
     const meshDir = config.admin?.meshDir;
     if (meshDir !== undefined) {

@@ -6,6 +6,8 @@ import { addTouched } from './book.ts';
 import type { TouchedMinutes } from './touched.ts';
 
 const INTERVAL_MS = 10_000;
+/** An embedded store tracks its own changes, so the reports matter only while one of version 0.2.0 remains. */
+const EMBEDDED_INTERVAL_MS = 600_000;
 /**
  * Delay after a minute ends before it is reported for rollup. Most of its readings are stored by then; later ones cause a
  * recomputation.
@@ -17,11 +19,12 @@ export interface TouchReporterOptions {
   coordinator: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
   /** Name of this gateway. */
   gateway: string;
+  isEmbedded?: boolean | undefined;
   clock: Clock;
   log: Logger;
 }
 
-/** Reports the minutes for which this gateway has stored readings, with one replicated write a minute while readings arrive. */
+/** Reports the minutes for which this gateway has stored readings, with at most one replicated write a minute. */
 export class TouchReporter {
   readonly #options: TouchReporterOptions;
   readonly #stopped = new AbortController();
@@ -33,7 +36,7 @@ export class TouchReporter {
   }
 
   start(): void {
-    this.#timer ??= repeat(this.#options.clock, INTERVAL_MS, () => {
+    this.#timer ??= repeat(this.#options.clock, this.#options.isEmbedded ? EMBEDDED_INTERVAL_MS : INTERVAL_MS, () => {
       this.#reporting = this.#report();
       return this.#reporting;
     });
