@@ -3,10 +3,7 @@ import { MESH_ROOT } from './topics.ts';
 /** The readings stream: gateways publish every stored reading on `$readings/{site}/{device}`, as flat JSON at QoS 1. */
 export const STREAM_ROOT = '$readings';
 
-/**
- * The payload's `_via` names the route of a reading that did not arrive on its device's `state` topic. No metric begins with an
- * underscore.
- */
+/** The payload's `_via` names the route of a reading that did not arrive on its device's `state` topic. */
 export type StreamVia = 'decoder' | 'backfill' | 'metric';
 
 export function streamTopic(site = '+', device = '+'): string {

@@ -105,14 +105,17 @@ export class ReadingStream {
   }
 }
 
+/** A metric must not take a key of the envelope, from which subscribers read the time and brokers the ACL that applies. */
+const keyOf = (name: string): string => (/^(?:ts|seq|boot|tq|_via|_original)$/.test(name) ? `${name}.value` : name);
+
 function payloadOf(batch: ReadingBatch, index: number, ownName: string): string {
   const { device, series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
   const json: Record<string, unknown> = { ts: batch.tsMs[index] };
   if (batch.seq[index] !== NONE) json['seq'] = batch.seq[index];
   if (batch.boot[index] !== NONE) json['boot'] = batch.strings[batch.boot[index] as number];
   json['tq'] = TIME_QUALITIES[batch.timeQuality[index] as number];
-  for (let field = 0; field < metricCount; field++) json[series[field]!.name] = batch.value(index, field);
-  for (const name of unavailable) json[name] = null;
+  for (let field = 0; field < metricCount; field++) json[keyOf(series[field]!.name)] = batch.value(index, field);
+  for (const name of unavailable) json[keyOf(name)] = null;
   json['_via'] = viaOf(batch, index);
   // Must be last: brokers read it from there to apply ACLs.
   if (ownName !== device.device) json['_original'] = ownName;

@@ -84,16 +84,20 @@ it('counts what it drops at its limit, and after three attempts', async () => {
   expect([stream.status(), stream.position]).toEqual([{ published: 0, queued: 0, dropped: 5 }, Infinity]);
 });
 
-it("gives brokers a renamed device's original name, which a device's text cannot imitate", async () => {
+it("gives brokers a renamed device's original name, which a device's text or keys cannot imitate", async () => {
   const seen: unknown[] = [];
   const stream = new ReadingStream({
     clock: new VirtualClock(),
-    publish: async (topic, payload) => void seen.push(originalTopic(topic, Buffer.from(payload))),
+    publish: async (topic, payload) =>
+      void seen.push([originalTopic(topic, Buffer.from(payload)), JSON.parse(payload)]),
     isSubscribed: () => true,
     isWanted: () => true,
     ownName: (_, device) => (device === 'freezer' ? 'tasmota_A1' : device),
   });
-  const [batch, metrics] = [new ReadingBatch(), { note: ',"_original":"x"}' }];
+  const [batch, metrics] = [
+    new ReadingBatch(),
+    { note: ',"_original":"x"}', ts: 'now', _via: 'decoder', _original: 'x' },
+  ];
   for (const device of ['freezer', 'bed'])
     batch.append(new DeviceRow('home', device).shapeOf(metrics), {
       site: 'home',
@@ -106,5 +110,9 @@ it("gives brokers a renamed device's original name, which a device's text cannot
     });
   stream.note(batch, 0, 2, 9);
   await stream.stop();
-  expect(seen).toEqual(['$readings/home/tasmota_A1', undefined]);
+  const json = { ts: TS, 'ts.value': 'now', '_via.value': 'decoder', '_original.value': 'x' };
+  expect(seen).toMatchObject([
+    ['$readings/home/tasmota_A1', json],
+    [undefined, json],
+  ]);
 });
