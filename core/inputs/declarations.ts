@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Basis, ClockEra, InputMessage } from '../protocol/index.ts';
+import { getOrCreate } from '../collections/index.ts';
+import { type Basis, type ClockEra, countWork, type InputMessage, spend } from '../protocol/index.ts';
 
 /** Stores declarations: facts from earlier messages that later ones rely on, such as units and Sparkplug aliases. Values are JSON. */
 export interface DeclarationStore {
@@ -8,6 +9,8 @@ export interface DeclarationStore {
   get(scope: string, name: string): unknown;
   /** An undefined value deletes the entry. Throws a LatticeError if a size limit is reached. */
   set(scope: string, name: string, value: unknown): void;
+  /** The devices behind a hub that have entries, each in the scope `{scope}\0{device}`. */
+  devicesOf(scope: string): ReadonlySet<string>;
   /** When the device (`site/device`) last reported a new value for the field; undefined if it has no such field. */
   changedMs?(device: string, name: string): number | undefined;
   /** The current time, on the same clock as the messages' receive times. */
@@ -26,7 +29,12 @@ type History = [currentSinceMs: number, ...earlier: Version[]];
 const EARLIER_VERSIONS_MAX = 3;
 /** The tolerated clock skew. A stored value dated further in the future indicates a wrong clock, so its version history is discarded. */
 const CLOCK_SKEW_MS_MAX = 5_000;
-const VOLATILE_ENTRIES_MAX = 10_000;
+/** A result that depends on more reads is not cached. */
+const RECORDED_READS_MAX = 256;
+/** The cost of a store access, in the units of `spend`. */
+const WORK = { read: 4, write: 50 };
+/** An account's volatile state. An entry counts as the size of the message that set it. */
+const RECENT = { entriesMax: 10_000, bytesMax: 8 * 1_024 * 1_024 };
 
 /** One message's access to the declaration store. It records the reads, so that a cached decoding plan can be invalidated. */
 export class Access implements Basis {
@@ -59,16 +67,19 @@ export class Access implements Basis {
 
   read(scope: string, name: string): unknown {
     const value = this.store.get(scope, name);
-    if (this.#isRecorded) this.#reads = this.#reads.concat([scope, name, value]);
+    countWork(WORK.read);
+    if (this.#reads.length > 3 * RECORDED_READS_MAX) this.isReusable = false;
+    if (this.#isRecorded && this.isReusable) this.#reads = this.#reads.concat([scope, name, value]);
     return value;
   }
 
   write(scope: string, name: string, value: unknown): void {
+    countWork(WORK.write);
     if (!this.isTrial) this.store.set(scope, name, value);
   }
 
   noteUsed<T>(value: T): T {
-    if (this.#isRecorded) this.values = this.values.concat([value]);
+    if (this.#isRecorded && this.isReusable) this.values = this.values.concat([value]);
     return value;
   }
 
@@ -102,7 +113,27 @@ export class Declarations {
     return new Declarations(this.#access, `${this.#scope}\0${device}`);
   }
 
+  /** The devices for which `of` has any version of a declaration. */
+  get devices(): ReadonlySet<string> {
+    return this.#access.store.devicesOf(this.#scope);
+  }
+
+  /** Whether the declaration has a value now or in its history. */
+  isKnown(name: string): boolean {
+    return this.#versions(name).some(([, value]) => value !== undefined);
+  }
+
+  /** Deletes a declaration. Its history stays for replayed messages, until a call that is `keepMs` later. */
+  delete(name: string, keepMs: number): void {
+    const access = this.#access;
+    const [sinceMs, value] = this.#versions(name).at(-1) as Version;
+    if (value !== undefined && keepMs > 0) this.set(name, undefined);
+    else if (sinceMs <= access.receivedMs - keepMs)
+      for (const each of [name, HISTORY_PREFIX + name]) access.write(this.#scope, each, undefined);
+  }
+
   get<T>(name: string, atMs = this.#access.receivedMs): T | undefined {
+    spend(WORK.read + name.length / 8, 'declarations');
     const access = this.#access;
     const versions = this.#versions(name);
     const version = versions.findLast(([sinceMs]) => sinceMs <= atMs);
@@ -165,30 +196,44 @@ export class Declarations {
   }
 }
 
+type Recent = Pick<Declarations, 'get' | 'set'>;
+export type Recents = Map<string, { bytes: number; entries: Map<string, [value: unknown, bytes: number]> }>;
+
 /** Gives a decoder unversioned state that is local to this process. Using it makes the result uncacheable. */
-export function recentOf(access: Access, store: DeclarationStore, scope: string): Pick<Declarations, 'get' | 'set'> {
+export function recentOf(access: Access, all: Recents, message: InputMessage, scope: string): Recent {
   return {
     get<T>(name: string): T | undefined {
       access.isReusable = false;
-      return store.get(scope, name) as T | undefined;
+      return all.get(message.account)?.entries.get(`${scope}\0${name}`)?.[0] as T | undefined;
     },
     set(name, value) {
       access.isReusable = false;
-      if (!access.isTrial) store.set(scope, name, value);
+      if (access.isTrial) return;
+      const own = getOrCreate(all, message.account, () => ({ bytes: 0, entries: new Map() }));
+      const [key, bytes] = [`${scope}\0${name}`, message.topic.length + message.payload.length];
+      own.bytes += bytes - (own.entries.get(key)?.[1] ?? 0);
+      for (const [oldest, [, freed]] of own.entries.set(key, [value, bytes])) {
+        if (own.bytes <= RECENT.bytesMax && own.entries.size <= RECENT.entriesMax) break;
+        own.entries.delete(oldest);
+        own.bytes -= freed;
+      }
     },
   };
 }
 
-/** An in-memory declaration store that evicts its oldest entry when full. */
+/** An in-memory declaration store without limits, for a command that decodes a user's own messages. */
 export function volatileStore(): DeclarationStore {
   const entries = new Map<string, unknown>();
+  const devices = new Map<string, Set<string>>();
   const store = {
     revision: 0,
     get: (scope: string, name: string) => entries.get(`${scope}\0${name}`),
+    devicesOf: (scope: string) => getOrCreate(devices, scope, () => new Set<string>()),
     set(scope: string, name: string, value: unknown): void {
       store.revision++;
       entries.set(`${scope}\0${name}`, value);
-      if (entries.size > VOLATILE_ENTRIES_MAX) entries.delete(entries.keys().next().value as string);
+      const [hub = '', device] = scope.split(/\0(.*)/s);
+      if (device !== undefined) store.devicesOf(hub).add(device);
     },
   };
   return store;

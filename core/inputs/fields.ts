@@ -94,13 +94,13 @@ export function reportOf(report: Report, fields: readonly Field[]): Report[] {
 export function storeFields(report: Report, fields: readonly Field[], names: readonly string[]): void {
   report.values = Object.create(null) as Record<string, unknown>;
   report.units = Object.create(null) as Record<string, string>;
-  for (const [at, { value, unit, role, isText, label }] of fields.entries()) {
+  if (fields.some(({ isText }) => isText)) report.textNames = names.filter((_, at) => fields[at]?.isText);
+  for (const [at, { value, unit, role, label }] of fields.entries()) {
     const name = names[at] as string;
     report.values[name] = value;
     if (unit !== undefined) report.units[name] = unit;
-    if (role !== undefined) report.roles = { ...report.roles, [name]: role };
-    if (isText) report.textNames = [...(report.textNames ?? []), name];
+    if (role !== undefined) report.roles = Object.assign(report.roles ?? {}, { [name]: role });
     if (label !== undefined && label !== name)
-      report.labels = { ...report.labels, [fieldName(name)]: fieldName(label) };
+      report.labels = Object.assign(report.labels ?? {}, { [fieldName(name)]: fieldName(label) });
   }
 }

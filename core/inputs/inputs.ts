@@ -1,7 +1,14 @@
-import { deviceKey, fieldName, type InputDecoder, type Observation, type PayloadRules } from '../protocol/index.ts';
+import {
+  deviceKey,
+  fieldName,
+  type InputDecoder,
+  type Observation,
+  type PayloadRules,
+  spend,
+} from '../protocol/index.ts';
 import { forAddedRules, type RuledMessage } from './added-rules.ts';
 import type { InputsConfig } from './config.ts';
-import { Access, type DeclarationStore, Declarations, recentOf, volatileStore } from './declarations.ts';
+import { Access, type DeclarationStore, Declarations, type Recents, recentOf, volatileStore } from './declarations.ts';
 import type { Report, RoutedMessage } from './decoder.ts';
 import { endOffTimers } from './decoders/homeassistant/off-delay.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
@@ -26,7 +33,7 @@ export function createInputs(
   store: DeclarationStore = volatileStore(),
   onUnread?: OnUnread,
 ): InputDecoder {
-  const recentStore = volatileStore();
+  const recentStore: Recents = new Map();
   const decoderFor = forAddedRules(config, (all) => createDecoder(all, store, recentStore, onUnread));
   return (message: RuledMessage, storedAs) => decoderFor(message.addedRules)(message, storedAs);
 }
@@ -34,7 +41,7 @@ export function createInputs(
 function createDecoder(
   config: InputsConfig,
   store: DeclarationStore,
-  recentStore: DeclarationStore,
+  recentStore: Recents,
   onUnread: OnUnread | undefined,
 ): InputDecoder {
   const routeOf = createInputRouter(config);
@@ -48,7 +55,7 @@ function createDecoder(
     const scopeOf = (input: string, key: string): Pick<RoutedMessage, 'declared' | 'recent'> => {
       // Scope decoder state by account, so that no account can set units or aliases for another account's devices.
       const scope = `${input}/${account}/${key}`;
-      return { declared: new Declarations(access, scope), recent: recentOf(access, recentStore, scope) };
+      return { declared: new Declarations(access, scope), recent: recentOf(access, recentStore, message, scope) };
     };
     const keyOf = (report: Report): string => {
       const { site = '', device } = storedAs(report);
@@ -56,6 +63,9 @@ function createDecoder(
     };
     const observe = ({ fields: leaves, ...report }: Report, input: string, ofTopic = topic): Observation => {
       if (leaves !== undefined) {
+        spend(report.device.length + (typeof report.time === 'string' ? report.time.length : 0), 'readings');
+        for (const { source, name = '', label = '', unit = '' } of leaves)
+          spend((source.length + name.length + label.length + unit.length) / 4, 'field names');
         const deviceOf = (): string => keyOf(report);
         const fields = (input === 'rule' ? leaves : withStatedUnits(leaves)).filter(
           ({ isSuperseded, source, name = source }) =>

@@ -1,4 +1,4 @@
-import { type FieldIssue, fieldName, PAYLOAD_LIMITS } from '../protocol/index.ts';
+import { type FieldIssue, fieldName, PAYLOAD_LIMITS, spend } from '../protocol/index.ts';
 import { type Access, DEVICE_SCOPE } from './declarations.ts';
 import type { Field } from './fields.ts';
 
@@ -35,9 +35,10 @@ export function assignNames(
   const changedMs = (name: string): number => access.store.changedMs?.(device as string, fieldName(name)) ?? Number.NaN;
   const isStoredAs = (source: string, short: string): boolean =>
     changedMs(source) >= (changedMs(short) || 0) - ABANDONED_MS;
-  const result = nameFields(fields, before, access.receivedMs, isStoredAs);
+  const mayFit = fields.length <= ASSIGNMENTS_MAX || new Set(fields.map(({ id }) => id)).size <= ASSIGNMENTS_MAX + 1;
+  const result = mayFit && nameFields(fields, before, access.receivedMs, isStoredAs);
   try {
-    if (result.assignments.length > ASSIGNMENTS_MAX) throw new RangeError('Too many names.');
+    if (!result || result.assignments.length > ASSIGNMENTS_MAX) throw new RangeError('Too many names.');
     if (result.assignments !== before) access.write(scope, NAMES, format(result.assignments));
   } catch {
     // The assignment could not be saved, so new fields are stored under their unique id; a short name could pass to another
@@ -89,6 +90,7 @@ function nameFields(
   const names: string[] = [];
   const used = new Set<string>();
   const issues: FieldIssue[] = [];
+  spend(assignments.length, 'field names');
   const held = new Map<string, string>();
   for (const [id, name, sinceMs = 0] of assignments) if (sinceMs <= receivedMs) held.set(id, name);
   // Apply saved names first, oldest first, so that a replaced sensor that returns beside its successor gets its name back.
@@ -101,8 +103,10 @@ function nameFields(
   for (const [at, { source, name: wanted = source, id: given, replaces }] of fields.entries()) {
     if (names[at] !== undefined) continue;
     const id = given !== undefined && indexOfId.get(given) === at ? given : undefined;
-    const isFree = (name: string): boolean =>
-      !used.has(name) && !assignments.some((each) => each[1] === name && each[0] !== id);
+    const isFree = (name: string): boolean => {
+      spend(4 + name.length / 8 + assignments.length / 2, 'field names');
+      return !used.has(name) && !assignments.some((each) => each[1] === name && each[0] !== id);
+    };
     const earlier = id === undefined || held.has(id) ? [] : assignments.filter(([other]) => replaces?.(other));
     const inherited = earlier[0]?.[1];
     const isSuccessor =
@@ -116,7 +120,7 @@ function nameFields(
     if (id === undefined || assignments.some((each) => each[0] === id && each[1] === name)) continue;
     // Report a new sensor that appears while another is missing, because an alert rule may be watching the missing one's field.
     const missing =
-      replaces && assignments.find(([other]) => lastLevel(other) === lastLevel(id) && !indexOfId.has(other));
+      replaces && assignments.find(([other]) => !indexOfId.has(other) && lastLevel(other) === lastLevel(id));
     if (isSuccessor) issues.push({ field: name, reason: `continues with a replacement sensor, ${id}` });
     else if (missing) issues.push({ field: name, reason: `is a new sensor, and does not continue ${missing[1]}` });
     const kept = isSuccessor ? assignments.filter((each) => earlier.indexOf(each) < 1) : assignments;

@@ -28,6 +28,7 @@ export function refine(rule: InputRule, observation: Observation, access: Access
     roles: table<FieldRole>(),
     labels: table<string>(),
   };
+  const sentTexts = new Set(textNames);
   const texts: string[] = [];
   const targets = Object.values(rule.rename);
   const leaves = leavesOf(values);
@@ -47,7 +48,7 @@ export function refine(rule: InputRule, observation: Observation, access: Access
     if (field.unit) result.units[name] = field.unit;
     if (role !== undefined) result.roles[name] = role;
     if (label !== undefined) result.labels[name] = label;
-    if (textNames.includes(source)) texts.push(name);
+    if (sentTexts.has(source)) texts.push(name);
   }
   const names = leaves.map(({ source }) => source);
   issues.push(...unmatchedOptions(rule, names, Object.keys(result.values).length > 0, access));

@@ -13,6 +13,7 @@ export type InputRouter = (topic: string) => InputRoute | undefined;
 
 /** The cache is cleared at this size. */
 const CACHED_TOPICS_MAX = 10_000;
+const CACHED_LENGTH_MAX = 512;
 
 /**
  * Finds the rule or built-in decoder for a topic. Brokers journal exactly the topics that have one, and gateways decode them with
@@ -51,7 +52,7 @@ export function createInputRouter(config: InputsConfig): InputRouter {
     if (route === undefined) {
       route = find(topic);
       if (cache.size >= CACHED_TOPICS_MAX) cache.clear();
-      cache.set(topic, route);
+      if (topic.length <= CACHED_LENGTH_MAX) cache.set(topic, route);
     }
     return route ?? undefined;
   };

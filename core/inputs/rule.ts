@@ -19,6 +19,7 @@ import {
   readStatedUnits,
   rescalesMarker,
   senmlSamples,
+  spend,
   timeKeysOf,
 } from '../protocol/index.ts';
 import type { InputRule } from './config.ts';
@@ -135,6 +136,7 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
   const unused = labels.filter(([name]) => !placeholdersOf(rule.device).includes(name));
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
+  spend((prefix.length + topic.length / 8) * fields.length, 'field names');
   for (const { source } of fields) names.add(source || 'value').add(prefixed(prefix, source));
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
   // A payload that is itself `{value, unit}` has its quantity only once the rule has named it.

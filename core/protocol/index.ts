@@ -159,6 +159,7 @@ export {
   type NumberKind,
   statedKindOf,
 } from './number-kinds.ts';
+export { countWork, spend } from './payload/budget.ts';
 export { DECLARE_KEY, type Declared, withIssues } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';
 export { declarationOf, declaring } from './payload/flat.ts';

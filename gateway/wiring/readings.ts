@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { createInputRouter, forAddedRules } from '../../core/inputs/index.ts';
 import type { InputDecoder } from '../../core/protocol/index.ts';
@@ -134,6 +135,7 @@ export class Readings {
     return new Intake(
       {
         observer: this.watch,
+        crashesPath: join(config.dataDir, 'decoder-crashes'),
         onBrokerHealth: (site, { node, atMs, replication }) => {
           if (site === config.site && replication?.state === 'single') this.singleCopyMs.set(node, atMs);
           else if (site === config.site) this.singleCopyMs.delete(node);

@@ -7,6 +7,8 @@ import { propertiesEnd } from '../../properties/index.ts';
 
 /** How many times the packet limit a list may have as it arrives. */
 export const DEVICE_LIST_FACTOR = 8;
+/** Parsing costs most for each object and array, so a list that is denser than a real one is rejected first. */
+const BYTES_PER_CONTAINER_MIN = 32;
 // biome-ignore format: a table
 const KEYS = [
   'friendly_name', 'ieee_address', 'software_build_id', 'definition', 'vendor', 'model', 'exposes', 'features', 'type', 'property',
@@ -41,9 +43,10 @@ export function shortenDeviceList(
 /** Parses one device at a time, since the whole list would take many times its size in memory. */
 function shortened(list: Buffer, bytesMax: number): Buffer | undefined {
   const devices: string[] = [];
-  let [depth, start, bytes] = [0, 0, 1];
+  let [depth, start, bytes, containers] = [0, 0, 1, 0];
   for (let at = 0; at < list.length; at++) {
     const byte = list[at];
+    if ((byte === OPEN || byte === LIST) && ++containers * BYTES_PER_CONTAINER_MIN > list.length) return undefined;
     if (byte === QUOTE) at = stringEnd(list, at);
     else if (byte === OPEN && depth++ === 0) start = at;
     else if (byte === CLOSE && --depth === 0) {

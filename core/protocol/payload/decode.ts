@@ -1,5 +1,6 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
+import { withBudget } from './budget.ts';
 import { removeMarkers } from './markers.ts';
 import { deviceId } from './names.ts';
 import { normaliseSample, statePayload } from './normalise.ts';
@@ -29,7 +30,7 @@ const META_LENGTH_MAX = { name: 128, manufacturer: 128, model: 128, software: 64
 
 /** Turns a message into readings and device state; [] if it has none. Throws a LatticeError if the whole message is invalid. */
 export function decodeMessage(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
-  const updates = decodeUpdates(message, options);
+  const updates = withBudget(message.topic.length + message.payload.length, () => decodeUpdates(message, options));
   for (const update of updates)
     if (update.reading) removeMarkers(update.reading, (field) => options.keepsMarker?.(update, field, message));
   return updates;

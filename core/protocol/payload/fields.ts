@@ -159,9 +159,9 @@ export class Fields {
     else reading.metrics[name] = value;
     const { roles } = this.#declared;
     if (roles && Object.hasOwn(roles, path.raw))
-      reading.roles = { ...reading.roles, [name]: roles[path.raw] as FieldRole };
+      reading.roles = Object.assign(reading.roles ?? {}, { [name]: roles[path.raw] as FieldRole });
     if (name !== path.raw)
-      reading.labels = { ...reading.labels, [name]: path.raw.slice(0, READING_LIMITS.textLengthMax) };
+      reading.labels = Object.assign(reading.labels ?? {}, { [name]: path.raw.slice(0, READING_LIMITS.textLengthMax) });
     return name;
   }
 

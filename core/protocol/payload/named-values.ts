@@ -1,4 +1,5 @@
 import { metricOf } from '../metrics.ts';
+import { spend } from './budget.ts';
 import { timeKeyRank, timeOf } from './timestamps.ts';
 import type { FieldIssue } from './types.ts';
 import { isObject } from './values.ts';
@@ -78,6 +79,7 @@ function namedFields(item: Json): [string, unknown][] | undefined {
   const nameKeys = ['location', 'room', 'sensor', nameKey, ...quantity].filter(isText);
   const path = [...new Set(nameKeys.map((key) => item[key]))].join('.');
   const name = isHeaderKey(path) ? `${path}.value` : path;
+  spend(name.length * Object.keys(item).length, 'field names');
   return Object.entries(item).flatMap(([key, value]): [string, unknown][] => {
     if (key === valueKey) return [[name, unitKey === undefined ? value : { value, unit: item[unitKey] }]];
     return key === unitKey || nameKeys.includes(key) || isHeaderKey(key) ? [] : [[`${name}.${key}`, value]];

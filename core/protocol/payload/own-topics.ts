@@ -1,5 +1,6 @@
-import { LatticeError } from '../../errors/index.ts';
+import { assertNesting, LatticeError } from '../../errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
+import { spend } from './budget.ts';
 import { readDeclared } from './declared.ts';
 import { foldNamedValues, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
@@ -81,6 +82,7 @@ export function decodeMetric(
 function metricPart(metric: string, item: unknown): Part {
   // Store numeric `key=value` pairs as fields beside the original text. Text with other values is more likely a log line.
   const pairs = typeof item === 'string' && item.includes('=') ? parsePairs(item) : undefined;
+  spend(metric.length * (1 + Object.keys(pairs ?? (isObject(item) ? item : {})).length), 'field names');
   if (pairs !== undefined && Object.values(pairs).every((value) => typeof value === 'number')) {
     const fields = Object.entries(pairs).map(([key, value]) => [`${metric}.${key}`, value]);
     return { json: { [metric]: item, ...Object.fromEntries(fields) } };
@@ -115,6 +117,8 @@ function listOf(json: unknown): unknown[] {
   const key = LIST_KEYS.find((key) => Array.isArray(json[key]) && json[key].length > 0 && json[key].every(isTimed));
   if (key === undefined || Object.keys(json).length > LIST_SIBLINGS_MAX) return [json];
   const { [key]: list, ...rest } = json;
+  assertNesting(rest['boot'], 'READING_TOO_LARGE', 'The boot id');
+  spend((list as Json[]).length * JSON.stringify(rest['boot'] ?? '').length, 'boot ids');
   const items = foldNamedValues((list as Json[]).map((item) => ({ boot: rest['boot'], ...item })));
   const hasValues = Object.keys(rest).some((name) => !HEADER.test(name) && timeKeyRank(name) < 0);
   return hasValues ? [...items, rest] : items;

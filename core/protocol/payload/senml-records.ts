@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { LatticeError } from '../../errors/index.ts';
 import { isMetricName, METRICS, type Metric } from '../metrics.ts';
+import { spend } from './budget.ts';
 import { fieldName } from './names.ts';
 import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
 import { DECIMAL, isObject } from './values.ts';
@@ -101,6 +102,7 @@ export function senmlSamples(json: unknown, receivedMs: number, device?: string)
 type Field = [name: string, value: unknown, unit?: string | undefined];
 
 function fieldsOf({ v, bv = 0, s, bs = 0, vb, vs, vd, u }: Resolved, name: string): Field[] {
+  if (name === 'unavailable') spend(4 * (vs?.length ?? 0), 'unavailable metrics');
   if (name === 'unavailable' && vs !== undefined) return vs.split(' ').map((metric) => [fieldName(metric), null]);
   const fields: Field[] = [];
   const value = v === undefined ? (vb ?? vs ?? vd) : add(bv, v);

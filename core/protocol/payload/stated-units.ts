@@ -1,4 +1,5 @@
 import { metricOf } from '../metrics.ts';
+import { spend } from './budget.ts';
 import { foldNamedValues, isHeaderKey, putUnique, unitKeyOf, valueKeyOf } from './named-values.ts';
 import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
 import { convertUnit } from './units.ts';
@@ -55,6 +56,7 @@ function keyed(list: unknown[]): unknown {
 function unwrap(values: Json, key: string, child: Json, prefix: string, { units }: Stated): boolean {
   const [valueKey, unitKey] = [valueKeyOf(child), unitKeyOf(child)];
   if (valueKey === undefined || (unitKey === undefined && metricOf(key) === undefined)) return false;
+  spend(key.length * Object.keys(child).length, 'field names');
   for (const [name, value] of Object.entries(child)) {
     if (name === valueKey) values[key] = value;
     else if (name === unitKey) units[prefix + key] = String(value).trim();
@@ -65,6 +67,7 @@ function unwrap(values: Json, key: string, child: Json, prefix: string, { units 
 
 /** `given` is a unit for the numbers whose names start with `subject`, or a table of units by name. */
 function applyUnit(subject: string, given: unknown, numbers: string[], prefix: string, stated: Stated): void {
+  spend(numbers.join().length / 2, 'units');
   const exact = isObject(given) ? [] : numbers.filter((key) => key.toLowerCase() === (subject || 'value'));
   const targets = exact.length > 0 ? exact : numbers.filter((key) => key.toLowerCase().startsWith(subject));
   const isSpecific = isObject(given) || targets.length === 1;

@@ -1,5 +1,6 @@
 import { decodeJson } from '../../../core/bytes/index.ts';
 import {
+  assertPayloadSize,
   type BrokerHealth,
   type ClockStatus,
   deadLetterSchema,
@@ -169,6 +170,7 @@ export class MeshModel {
           this.devices.decoded(this.devices.nameOf(parsed.device), decodedSchema.parse(decodeJson(payload)), now);
           return;
         case 'meta':
+          assertPayloadSize(payload);
           this.devices.meta(this.devices.nameOf(parsed.device), deviceMetaSchema.parse(decodeJson(payload)), now);
           return;
         case 'availability':

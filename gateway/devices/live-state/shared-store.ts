@@ -1,6 +1,7 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from '../../../core/inputs/index.ts';
-import type { FeedMessages } from '../../../core/protocol/index.ts';
+import { countWork, type FeedMessages } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts';
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
@@ -10,8 +11,12 @@ const COLLECTION = 'input';
  * Limit on declarations (units, discovery data) per device or hub. Each takes two CRDT fields: its current value and its earlier
  * versions.
  */
-const DECLARATIONS_PER_SCOPE_MAX = 8_192;
+const PER_SCOPE_MAX = 8_192;
 const HISTORY_LEAF = `=${HISTORY_PREFIX}`;
+/** An account's share of the CRDT state: a quarter of the default `state.docsMax`, and of the largest sync message. */
+const SHARE = { scopes: 62_500, bytes: 64 * 1_024 * 1_024 };
+const ENTRY_OVERHEAD_BYTES = 100;
+const UNCOUNTED_MAX = 10_000;
 /** How long ingestion waits for declarations to reach the disk and the peers, so that a failing disk or hung peer blocks no readings. */
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 
@@ -20,6 +25,9 @@ function placeOf(scope: string, name: string): Place {
   const key = isOfDevice ? scope.slice(DEVICE_SCOPE.length) : scope;
   return { collection: isOfDevice ? DEVICES : COLLECTION, key, leaf: `=${name}` };
 }
+
+const bytesOf = (leaf: string, value: unknown): number =>
+  value === undefined ? 0 : ENTRY_OVERHEAD_BYTES + leaf.length + JSON.stringify(value).length;
 
 /** Keeps what devices declare (units, discovery data) in the CRDT state, so that it survives restarts and shard moves. */
 export class SharedStore implements DeclarationStore {
@@ -32,6 +40,12 @@ export class SharedStore implements DeclarationStore {
    * discovery data) made after them.
    */
   readonly #holds: number[] = [];
+  /** By scope: its size, its number of declarations, and the deleted ones that may still have a history. */
+  readonly #scopes = new Map<string, { bytes: number; count: number; deleted?: Set<string> }>();
+  readonly #accounts = new Map<string, typeof SHARE>();
+  readonly #devices = new Map<string, Set<string>>();
+  /** Scopes that were loaded, or changed by a peer, since the three maps above were updated. */
+  readonly #uncounted = new Set<string>();
 
   /** `clock.wallMs` must return mesh time, the site's synchronized time. */
   constructor(clock: Pick<Clock, 'wallMs'>) {
@@ -41,9 +55,11 @@ export class SharedStore implements DeclarationStore {
   /** Before this call, every access throws STATE_BEHIND. */
   open(shared: SharedState): void {
     this.#opened = shared;
-    shared.state.onChange(({ collection, leaf }) => {
+    shared.state.onChange(({ collection, key, leaf }) => {
       if (collection === COLLECTION || leaf === NAMES_LEAF) this.revision++;
+      if (collection === COLLECTION && this.#uncounted.add(key).size > UNCOUNTED_MAX) this.#recount();
     });
+    for (const { key } of shared.state.docs(COLLECTION)) this.#uncounted.add(key);
   }
 
   /** Calls `listener` for each scope that has this declaration, now and whenever it changes on any gateway. */
@@ -79,12 +95,28 @@ export class SharedStore implements DeclarationStore {
     return this.#shared.state.leaf(placeOf(scope, name))?.value;
   }
 
+  devicesOf(scope: string): ReadonlySet<string> {
+    this.#recount();
+    return this.#devices.get(scope) ?? new Set();
+  }
+
   set(scope: string, name: string, value: unknown): void {
-    const place = placeOf(scope, name);
-    const isNew = !name.startsWith(HISTORY_PREFIX) && value !== undefined && this.get(scope, name) === undefined;
-    if (isNew && place.collection === COLLECTION) this.#makeRoom(scope);
+    const [place, before] = [placeOf(scope, name), this.get(scope, name)];
+    if (value === undefined && before === undefined) return;
+    const bytes = bytesOf(place.leaf, value);
+    countWork(bytes / 4);
+    this.#recount();
+    const isCounted = place.collection === COLLECTION;
+    const growth = bytes - bytesOf(place.leaf, before);
+    const isHistory = name.startsWith(HISTORY_PREFIX);
+    const added = isHistory ? 0 : Number(before === undefined) - Number(value === undefined);
+    // A history of one element is only the date of a value that was just admitted.
+    if (isCounted && growth > 0 && !(isHistory && Array.isArray(value) && value.length === 1))
+      this.#admit(scope, growth, added);
     this.#shared.write(place, value as StateValue | undefined);
     this.#isUnsaved = true;
+    this.#uncounted.delete(scope);
+    if (isCounted) this.#count(scope, growth, added, added < 0 ? name : undefined);
   }
 
   /** Returns a promise if decoding must wait for declarations, names or metric settings that a reconnected peer may have. */
@@ -108,21 +140,51 @@ export class SharedStore implements DeclarationStore {
     return this.#shared.flushed(TIMEOUT_MS.disk).catch(() => {});
   }
 
-  /**
-   * Once a device or hub has too many declarations, deletes the earlier versions kept for deleted ones. Throws STATE_FULL if it
-   * is still at the limit.
-   */
-  #makeRoom(key: string): void {
-    const doc = this.#shared.state.doc(COLLECTION, key);
-    if (doc === undefined || doc.size < 2 * DECLARATIONS_PER_SCOPE_MAX) return;
-    let count = 0;
-    for (const { leaf, value } of [...doc.leaves()]) {
-      if (value === undefined) continue;
-      if (!leaf.startsWith(HISTORY_LEAF)) count++;
-      else if (this.get(key, leaf.slice(HISTORY_LEAF.length)) === undefined)
-        this.#shared.write({ collection: COLLECTION, key, leaf }, undefined);
+  /** Throws STATE_FULL unless the scope may grow. Near a limit, it first drops the history of its deleted declarations. */
+  #admit(scope: string, growth: number, added: number): void {
+    const [used, account] = [this.#scopes.get(scope), this.#accountOf(scope)];
+    const count = (used?.count ?? 0) + added;
+    if (used?.deleted && (count + used.deleted.size > PER_SCOPE_MAX || account.bytes + growth > SHARE.bytes)) {
+      for (const name of used.deleted)
+        if (this.get(scope, name) === undefined) this.set(scope, HISTORY_PREFIX + name, undefined);
+      used.deleted.clear();
     }
-    if (count < DECLARATIONS_PER_SCOPE_MAX) return;
-    throw new LatticeError('STATE_FULL', `A device or hub may declare ${DECLARATIONS_PER_SCOPE_MAX} units or births.`);
+    if (added > 0 && count > PER_SCOPE_MAX)
+      throw new LatticeError('STATE_FULL', `A device or hub may declare ${PER_SCOPE_MAX} units or births.`);
+    if (account.bytes + growth > SHARE.bytes || (used === undefined && account.scopes >= SHARE.scopes))
+      throw new LatticeError('STATE_FULL', `An account may declare ${SHARE.bytes} bytes, ${SHARE.scopes} devices.`);
+  }
+
+  /** A decoder's scope is `{decoder}/{account}/{key}`. */
+  #accountOf(scope: string): typeof SHARE {
+    return getOrCreate(this.#accounts, scope.split('/', 2)[1] ?? '', () => ({ scopes: 0, bytes: 0 }));
+  }
+
+  #count(scope: string, bytes: number, count: number, deleted?: string): void {
+    const [used, account] = [this.#scopes.get(scope) ?? { bytes: 0, count: 0 }, this.#accountOf(scope)];
+    const change = Math.sign(used.bytes + bytes) - Math.sign(used.bytes);
+    account.scopes += change;
+    account.bytes += bytes;
+    used.bytes += bytes;
+    used.count += count;
+    if (deleted !== undefined) used.deleted = (used.deleted ?? new Set<string>()).add(deleted);
+    if (change === 0) return;
+    if (change > 0) this.#scopes.set(scope, used);
+    else this.#scopes.delete(scope);
+    const [hub = '', device] = scope.split(/\0(.*)/s);
+    if (device !== undefined)
+      getOrCreate(this.#devices, hub, () => new Set<string>())[change > 0 ? 'add' : 'delete'](device);
+  }
+
+  #recount(): void {
+    for (const scope of this.#uncounted) {
+      this.#uncounted.delete(scope);
+      this.#count(scope, -(this.#scopes.get(scope)?.bytes ?? 0), 0);
+      for (const { leaf, value } of this.#shared.state.doc(COLLECTION, scope)?.leaves() ?? []) {
+        const name = leaf.startsWith(HISTORY_LEAF) ? leaf.slice(HISTORY_LEAF.length) : undefined;
+        const deleted = name && this.get(scope, name) === undefined ? name : undefined;
+        if (value !== undefined) this.#count(scope, bytesOf(leaf, value), Number(name === undefined), deleted);
+      }
+    }
   }
 }

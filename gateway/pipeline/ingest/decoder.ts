@@ -2,9 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { NO_RULES, type RuledMessage, RuleHistory } from '../../../core/inputs/index.ts';
 import {
+  assertPayloadSize,
   type BrokerHealth,
   type ClockEra,
   checkStamp,
+  countWork,
   type DecodeOptions,
   type DeviceUpdate,
   decodeMessage,
@@ -33,6 +35,7 @@ import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
 import { eraKey, eraOf, isOnEarlierClock, type Taken } from '../retime/index.ts';
 import type { Appendable } from './appender.ts';
 import { Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
+import { CrashGuard } from './crash-guard.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
 import { Plans, Scanner } from './plans/index.ts';
 import { sourceFlags } from './source-flags.ts';
@@ -83,6 +86,8 @@ export interface Decoded extends Appendable, Taken {
   old: { index: number; counts: Outcomes }[];
   /** Readings that count as overwrites, although the earlier point may have been deleted. */
   repeated: Decoded['old'];
+  /** The first message of the fetched batch that is left for the next slice. */
+  next?: number;
 }
 
 export interface DecodedMessage {
@@ -101,6 +106,8 @@ export interface IntakeObserver {
 
 export interface DecoderOptions {
   observer?: IntakeObserver;
+  /** The file of the CrashGuard. Default: no guard. */
+  crashesPath?: string;
   onBrokerHealth?: (site: string, health: BrokerHealth) => void;
   table: SeriesTable;
   dedupIndex: DedupIndex;
@@ -139,6 +146,8 @@ const TIE_BREAKS = 1_000_000;
  */
 const READING_STRIDE = 101;
 const REMOVALS_MAX = 1_000;
+/** The general decoder's cost for a message or a reading, in the units of `spend`. */
+const ITEM_WORK = 100;
 const NO_STAGES: readonly Stage[] = [];
 const NO_HISTORY = new RuleHistory();
 
@@ -152,6 +161,7 @@ export class Decoder {
   readonly #options: DecoderOptions;
   readonly #classifier: Classifier;
   readonly #plans: Plans;
+  readonly #guard: CrashGuard | undefined;
   /** When each device was removed. Another broker's feed may still deliver earlier readings, which must not bring it back. */
   readonly #removedMs = new Map<string, number>();
   #decoded = emptyDecoded(0);
@@ -176,6 +186,7 @@ export class Decoder {
     };
     this.#classifier = new Classifier(options.dedupIndex, options.table);
     this.#plans = new Plans(this.#decoding);
+    this.#guard = options.crashesPath === undefined ? undefined : new CrashGuard(options.crashesPath);
   }
 
   /** Clears the shards' duplicate-detection state, and all plans. Call it before their messages may be read from the feed again. */
@@ -194,9 +205,11 @@ export class Decoder {
     return decoded;
   }
 
-  /** Like `decode`, for a fetched batch. Uses a message's cached plan if it has one, else the general decoder, which may build one. */
-  decodeFetched({ origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs }: Fetched, nowMs: number): Decoded {
-    const decoded = this.#begin(messages.length, nowMs);
+  /** Decodes a batch until `workMax` is spent. Uses a message's cached plan, or else the general decoder, which may build one. */
+  decodeFetched(fetched: Fetched, nowMs: number, { from = 0, workMax = Infinity, usesPlans = true } = {}): Decoded {
+    const { origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs } = fetched;
+    const workEnd = countWork() + workMax;
+    const decoded = this.#begin(messages.length - from, nowMs);
     const { batch } = decoded;
     const observer = this.#options.observer?.isTracing ? this.#options.observer : undefined;
     const scanner = new Scanner(messages.bytes);
@@ -209,7 +222,7 @@ export class Decoder {
     const orders: ReturnType<EditFilter['orderIn']>[] = [];
     for (const era of (hasEdits && eras) || [])
       orders[era.tag] = this.#edits.orderIn(eraKey(era), era === eras?.at(-1) ? nowMs + DISAGREEMENT_MS : undefined);
-    for (let at = 0; at < messages.length; at++) {
+    for (let at = from; at < messages.length; at++) {
       const shard = messages.shard[at] as number;
       const { counts, replayEnd, inheritedEnd, resumedMs } = shards[shard] as ShardProgress;
       const receivedMs = messages.receivedMs[at] as number;
@@ -225,7 +238,9 @@ export class Decoder {
       }
       const index = batch.count;
       const afterEdit = hasEdits ? orders[messages.eraTag[at] as number]?.(receivedMs) : undefined;
-      if (observer === undefined && afterEdit === undefined && this.#plans.read(scanner, messages, at, batch, nowMs)) {
+      // A message from before a merge may have another name than the device's later ones, so it has no plan.
+      const mayPlan = usesPlans && observer === undefined && afterEdit === undefined;
+      if (mayPlan && this.#plans.read(scanner, messages, at, batch, nowMs)) {
         this.counters.received++;
         if (batch.tieBreak[index] !== NONE) batch.tieBreak[index] = tieBreak % TIE_BREAKS;
         batch.flags[index] =
@@ -235,6 +250,8 @@ export class Decoder {
         this.#takeReading(index, era, mayBeReplay, shards[shard] as ShardProgress);
         continue;
       }
+      if (countWork() > workEnd) decoded.next = at;
+      if (decoded.next !== undefined) break;
       this.#noteLive();
       const arrival: Arrival = {
         topic: messages.topic(at),
@@ -258,10 +275,10 @@ export class Decoder {
         continue;
       }
       const update = this.#decodeOne(arrival);
-      // A message from before a merge may have another name than the device's later ones, so it gives no plan.
-      if (update && batch.count > index && afterEdit === undefined)
+      if (update && batch.count > index && mayPlan)
         this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
     }
+    this.#guard?.close();
     this.#noteLive();
     return decoded;
   }
@@ -326,11 +343,17 @@ export class Decoder {
   #decodeOne(arrival: Arrival): DeviceUpdate | undefined {
     const topic = parseMeshTopic(arrival.topic);
     const isBackfill = topic?.kind === 'backfill';
+    countWork(ITEM_WORK + arrival.topic.length + arrival.payload.length);
+    // A message that crashed the process is read again after the restart, so newer ones need no guard.
+    const guard = arrival.mayBeReplay || arrival.receivedMs < (arrival.resumedMs ?? 0) ? this.#guard : undefined;
     try {
+      guard?.enter(`${arrival.receivedMs} ${arrival.tieBreak}`);
       if (topic === undefined || topic.kind === 'state' || isBackfill) return this.#decodeUpdates(arrival, isBackfill);
       this.#decodeOther(topic, arrival);
     } catch (error) {
       this.#refuse(topic, arrival, error);
+    } finally {
+      guard?.leave();
     }
     return undefined;
   }
@@ -371,6 +394,7 @@ export class Decoder {
         return;
       }
       case 'meta':
+        assertPayloadSize(payload);
         // An empty payload clears a retained message.
         if (payload.byteLength > 0) registry.noteMeta(site, device, parseWith(deviceMetaSchema, payload));
         return;
@@ -399,6 +423,7 @@ export class Decoder {
     // After a backward clock step, devices on mesh time are ahead for a while, so `#checkFuture` replaces the usual future check.
     this.#decoding.nowMs = isSetBack(message.era) ? Number.POSITIVE_INFINITY : this.#nowMs;
     const updates = decodeMessage(message, this.#decoding);
+    countWork(ITEM_WORK * updates.length);
     this.counters.received += Math.max(0, updates.length - 1);
     const newestMs = updates.length > 1 ? new Map<string, number>() : undefined;
     let arrival = message;

@@ -1,3 +1,4 @@
+import { setImmediate as turn } from 'node:timers/promises';
 import { parseShardTopic } from '../../../core/protocol/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
@@ -11,6 +12,8 @@ import type { Fetched } from './fetched.ts';
 import { DELETED, OverwriteLookup, STORED, VACATED } from './overwrites.ts';
 
 const REFILLED_MAX = 50_000;
+/** The decoding work (see `spend`) and the number of dead letters after which a batch yields to the event loop. */
+const SLICE = { workMax: 300_000, refusals: 200 };
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
@@ -34,6 +37,8 @@ export class Intake extends Appender {
   /** The deleted points whose timestamps a new reading has taken. The store may not have that reading yet. */
   readonly #refilled = new Set<string>();
   #tieBreak = 0;
+  /** Brokers whose last batch threw. It is retried without plans, since only the general decoder can reject a single message. */
+  readonly #failed = new Set<string>();
   /** The latest append in progress. A duplicate waits for it, so that it is not acknowledged before the original is durable. */
   #lastTaken: Promise<void> | undefined;
 
@@ -60,16 +65,24 @@ export class Intake extends Appender {
   /** Ingests a feed batch and `extra` records. Retries until all are in the buffer; rejects if the signal aborts first. */
   async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
     const { onRefused, onProvisional, declarations, buffer } = this.#options;
-    const ready = declarations?.ready(fetched.messages);
-    if (ready !== undefined) await ready;
-    const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs());
-    const saved = declarations?.save(buffer.end);
-    decoded.records.push(...extra);
-    if (decoded.old.length > 0 || decoded.batch.receipts) await this.#findResent(decoded);
-    if (!isEmpty(decoded)) await this.append(decoded, signal);
-    await Promise.all([saved, ...decoded.refusals.map(onRefused)]);
-    if (decoded.eras.some(Boolean) || decoded.refusals.some(({ era }) => era))
-      await onProvisional?.(fetched.origin, decoded);
+    const slice = { from: 0, workMax: SLICE.workMax, usesPlans: !this.#failed.has(fetched.origin) };
+    this.#failed.add(fetched.origin);
+    do {
+      if (slice.from > 0) await turn(undefined, { signal });
+      const ready = declarations?.ready(fetched.messages);
+      if (ready !== undefined) await ready;
+      const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs(), slice);
+      const saves: unknown[] = [declarations?.save(buffer.end)];
+      if (slice.from === 0) decoded.records.push(...extra);
+      if (decoded.old.length > 0 || decoded.batch.receipts) await this.#findResent(decoded);
+      if (!isEmpty(decoded)) await this.append(decoded, signal);
+      for (const refusal of decoded.refusals) if (saves.push(onRefused(refusal)) % SLICE.refusals === 0) await turn();
+      await Promise.all(saves);
+      if (decoded.eras.some(Boolean) || decoded.refusals.some(({ era }) => era))
+        await onProvisional?.(fetched.origin, decoded);
+      slice.from = decoded.next ?? 0;
+    } while (slice.from > 0);
+    this.#failed.delete(fetched.origin);
   }
 
   /** Ingests a message from the MQTT session, received now or at `keptMs`. Rejects if the broker must redeliver it. */

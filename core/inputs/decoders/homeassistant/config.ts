@@ -1,4 +1,5 @@
-import { convertUnit, type FieldRole } from '../../../protocol/index.ts';
+import { assertNesting } from '../../../errors/index.ts';
+import { convertUnit, type FieldRole, spend } from '../../../protocol/index.ts';
 import { asObject, asText, type JsonObject, metaOf, type Report } from '../../decoder.ts';
 import type { Step } from './extract.ts';
 import { parseTemplate } from './template.ts';
@@ -82,6 +83,9 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
   const name = (id === mac && /^[\da-f]{12}$/.test(id ?? '') ? node : undefined) ?? id ?? mac ?? node ?? account;
   const { meta } = metaOf({ ...device, software: device['sw_version'] });
   const components = isDevice ? asObject(shared['components']) : { [levels.at(-1) as string]: { platform } };
+  assertNesting(json, 'READING_TOO_LARGE', 'The payload');
+  const inherited = JSON.stringify([name, path, { ...shared, components: 0, device: 0, origin: 0, o: 0 }]);
+  spend(2 * Object.keys(components).length * inherited.length, 'components, which each inherit all shared options');
   return Object.entries(components).flatMap(([object, own]) => {
     const config = { ...shared, ...expanded(own) };
     const topic = topicOf(config['state_topic'], config);
@@ -97,7 +101,9 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
 }
 
 function topicOf(topic: unknown, config: JsonObject): string | undefined {
-  return asText(topic)?.replace(/^~|~$/, (tilde) => asText(config['~']) ?? tilde);
+  const full = asText(topic)?.replace(/^~|~$/, (tilde) => asText(config['~']) ?? tilde);
+  spend(150 + (full?.length ?? 0), 'topics');
+  return full;
 }
 
 function stepsOf(template: unknown): Reader['steps'] {

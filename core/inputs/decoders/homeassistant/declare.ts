@@ -1,3 +1,5 @@
+import { getOrCreate } from '../../../collections/index.ts';
+import { fnv1a, spend } from '../../../protocol/index.ts';
 import type { Declarations } from '../../declarations.ts';
 import { parseObject, type RoutedMessage } from '../../decoder.ts';
 import { entitiesOf, type Reader } from './config.ts';
@@ -5,11 +7,13 @@ import { entitiesOf, type Reader } from './config.ts';
 /*
  * An account's declarations. Each is small and written once, since a boiler announces hundreds of values on one topic.
  *   N/TOPIC                    the Nth reader of a topic, or false for a free slot
- *   config/PATH                the topics that a discovery message has readers on
+ *   config/PATH                the topics that a discovery message has readers on, and last (except from release 0.3.0) their slots
  *   meta/DEVICE                the device's name and model
  *   quantity/QUANTITY/DEVICE   the device's first field of that quantity, and whether it is the only one
  *   node/FIELD/DEVICE          the first node to use that field, since object ids are unique only within a node
  */
+
+const PROBES_PER_SLOT = 16;
 
 export type Slot = Reader & { config: string };
 
@@ -31,9 +35,12 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
   const readers = new Map<string, Slot[]>();
   const add = (topic: string, reader: Omit<Slot, 'config'>): void => {
     // The JSON round trip drops undefined values, so that the slot equals its replicated copy.
-    const slot: Slot = JSON.parse(JSON.stringify({ ...reader, config: path }));
-    const others = (readers.get(topic) ?? []).filter((other) => other.field || other.device !== slot.device);
-    readers.set(topic, [...others, slot]);
+    const json = JSON.stringify({ ...reader, config: path });
+    spend(json.length, 'entities');
+    const slots = getOrCreate(readers, topic, () => []);
+    // A message describes one device, so a topic needs only its last availability reader.
+    if (!slots.at(-1)?.field) slots.pop();
+    slots.push(JSON.parse(json));
   };
   for (const { topic, node = '', deviceClass, state, availability, meta } of entities) {
     if (isTaken(topic, state, deviceClass)) continue;
@@ -48,13 +55,38 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
     const [first, isSole] = declared.get<[string, boolean]>(sole) ?? [field, true];
     if (state.quantity) declared.set(sole, [first, isSole && first === field]);
   }
-  for (const topic of new Set([...(declared.get<string[]>(`config/${path}`) ?? []), ...readers.keys()])) {
-    const slots = slotsOf(topic, declared);
-    const waiting = [...(readers.get(topic) ?? [])];
-    const own = [...slots.keys()].filter((at) => (slots[at] as Slot).config === path);
-    const free = [...slots.keys()].filter((at) => slots[at] === false);
-    for (const at of own) declared.set(`${at}/${topic}`, waiting.shift() ?? false);
-    for (const slot of waiting) declared.set(`${free.shift() ?? slots.push(slot) - 1}/${topic}`, slot);
+  replaceSlots(path, readers, declared);
+}
+
+/** Avoids reading all of a topic's slots, since each of a hub's discovery messages may have one on its availability topic. */
+function replaceSlots(path: string, readers: Map<string, Slot[]>, declared: Declarations): void {
+  const before = declared.get<(string | number[][])[]>(`config/${path}`) ?? [];
+  const noted = before.find((each) => typeof each !== 'string');
+  const kept = new Map<string, number[]>();
+  for (const [nth, topic] of before.filter((each) => typeof each === 'string').entries()) {
+    const isOwn = (at: number): boolean => declared.get<Slot>(`${at}/${topic}`)?.config === path;
+    const own = (noted?.[nth] ?? [...slotsOf(topic, declared).keys()]).filter(isOwn);
+    for (const at of own.splice(readers.get(topic)?.length ?? 0)) declared.set(`${at}/${topic}`, false);
+    kept.set(topic, own);
   }
-  declared.set(`config/${path}`, readers.size === 0 ? undefined : [...readers.keys()]);
+  const places = [...readers].map(([topic, { length }]) => {
+    const own = kept.get(topic) ?? [];
+    return own.length === length ? own : [...own, ...freeSlots(topic, length - own.length, fnv1a(path), declared)];
+  });
+  // Written first, so that a full store leaves no slot without an owner.
+  declared.set(`config/${path}`, readers.size === 0 ? undefined : [...readers.keys(), places]);
+  for (const [nth, [topic, slots]] of [...readers].entries())
+    for (const [at, slot] of slots.entries()) declared.set(`${places[nth]?.[at]}/${topic}`, slot);
+}
+
+/** Reuses freed slots near `start`, and takes the others after the topic's last slot, which a galloping search finds. */
+function freeSlots(topic: string, count: number, start: number, declared: Declarations): number[] {
+  let end = 0;
+  for (let step = 1; step >= 1; ) {
+    if (declared.get(`${end + step - 1}/${topic}`) === undefined) step /= 2;
+    else [end, step] = [end + step, 2 * step];
+  }
+  const near = Array.from({ length: Math.min(end, PROBES_PER_SLOT * count) }, (_, nth) => (start + nth) % end);
+  const free = near.filter((at) => declared.get(`${at}/${topic}`) === false).sort((a, b) => a - b);
+  return Array.from({ length: count }, (_, nth) => free[nth] ?? end++);
 }

@@ -54,7 +54,8 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
         steps === null
           ? 'has an unsupported value_template; add a rule for its topic'
           : 'does not fit its discovery message';
-      report.issues = [...(report.issues ?? []), { field: fieldName(name), reason }];
+      report.issues ??= [];
+      report.issues.push({ field: fieldName(name), reason });
     }
     // Report availability only after a reading, so that it does not create a device whose state topics are not ingested.
     if (fields.length === 0) return report.availability && declared.get(`seen/${device}`) ? [report] : [];

@@ -1,4 +1,4 @@
-import { isObject, parseValue } from '../../../protocol/index.ts';
+import { isObject, parseValue, spend } from '../../../protocol/index.ts';
 
 export type Literal = string | number | boolean | null;
 export type Step = readonly [operation: string, ...operands: Literal[]];
@@ -7,6 +7,7 @@ export type Step = readonly [operation: string, ...operands: Literal[]];
 export function extract(steps: readonly Step[], text: string, json: unknown): unknown {
   let value: unknown;
   for (const step of steps) {
+    spend(step.length + (step[0] === 'at' ? 0 : lengthOf(value) / 8), 'templates');
     const [operation, operand = null, other] = step;
     if (operation === 'value') value = text;
     else if (operation === 'value_json') value = json;
@@ -19,8 +20,11 @@ export function extract(steps: readonly Step[], text: string, json: unknown): un
     else if (operation === 'lookup') value = lookUp(value, step);
     else value = apply(value, operation, operand);
   }
+  spend(lengthOf(value) / 8, 'templates');
   return value;
 }
+
+const lengthOf = (value: unknown): number => (typeof value === 'string' || Array.isArray(value) ? value.length : 0);
 
 function member(value: unknown, key: Literal): unknown {
   if (Array.isArray(value)) return value.at(Number.isInteger(Number(key)) ? Number(key) : value.length);

@@ -1,3 +1,4 @@
+import { spend } from '../../../protocol/index.ts';
 import type { Report, RoutedMessage } from '../../decoder.ts';
 import type { Field } from '../../fields.ts';
 
@@ -39,6 +40,7 @@ export function setOffTimer(
   const last = timers.find((each) => each.device === device && each.field === field && each.endedMs === undefined);
   // Another broker may deliver an older "off" after the "on".
   if (delayMs === undefined && (last === undefined || receivedMs < last.onMs)) return [];
+  spend(20 * timers.length, 'off_delay timers');
   const kept = timers.filter((each) => each !== last);
   if (delayMs !== undefined) kept.push({ topic, device, field, onMs: receivedMs, offMs: receivedMs + delayMs });
   declared.put(OFF_TIMERS, kept);

@@ -1,3 +1,4 @@
+import { spend } from '../../../protocol/index.ts';
 import { extract, type Literal, type Step } from './extract.ts';
 
 /*
@@ -67,6 +68,7 @@ function body(text = '', variable?: Variable): Term {
 }
 
 function followedBy({ steps }: Term, ...step: Step): Term {
+  spend(((steps?.length ?? 0) + step.length) / 4, 'templates');
   return { steps: [...(steps ?? unsupported()), step] };
 }
 

@@ -1,4 +1,12 @@
-import { isObject, metricOf, PAYLOAD_LIMITS, parseTimestamp, parseValue, timeKeysOf } from '../../../protocol/index.ts';
+import {
+  isObject,
+  metricOf,
+  PAYLOAD_LIMITS,
+  parseTimestamp,
+  parseValue,
+  spend,
+  timeKeysOf,
+} from '../../../protocol/index.ts';
 import { asObject, asText, type JsonObject } from '../../decoder.ts';
 import { type Field, leavesOf, quantities, withStatedUnits } from '../../fields.ts';
 
@@ -88,6 +96,7 @@ export class Measurements {
     listMs: number | undefined,
     depth: number,
   ): void {
+    spend(list.length, 'field names');
     const timeKey = timeKeyOf(asObject(entry));
     const { [timeKey ?? '']: time, ...rest } = asObject(entry);
     const timeMs = timeKey === undefined ? listMs : this.#timeOf(time, list);
@@ -104,7 +113,13 @@ export class Measurements {
         this.at(timeMs).push({ source: join(list, name ?? join(asText(kind) ?? '', source)), name, value });
       }
     } else if (Object.keys(rest).join() === 'value') this.addDecoded(rest['value'], list, timeMs, depth);
-    else this.addDecoded(rest, join(list.replace(/\.?[^.]*$/, ''), sensorOf(rest, list)), timeMs, depth);
+    else
+      this.addDecoded(
+        rest,
+        join(list.slice(0, Math.max(0, list.lastIndexOf('.'))), sensorOf(rest, list)),
+        timeMs,
+        depth,
+      );
   }
 
   /** Parses an entry's timestamp; undefined if it is implausible. It is read as UTC, the zone of the server that runs the codec. */
@@ -140,6 +155,7 @@ export class Measurements {
 
 /** Adds a normalized value. If a codec's field duplicates it, that field is renamed or given the normalized value instead. */
 function merge(fields: Field[], normalized: Field, path: string): void {
+  for (const { source, value } of fields) spend(4 + (source.length + String(value).length) / 8, 'normalized values');
   const key = path.slice(path.lastIndexOf('.') + 1);
   const stems = STEMS.get(key) ?? [key.slice(0, 3).toLowerCase()];
   const decoded = fields.filter(({ source }) => !source.startsWith('normalized.'));

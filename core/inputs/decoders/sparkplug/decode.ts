@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../errors/index.ts';
-import { metricOf } from '../../../protocol/index.ts';
+import { metricOf, spend } from '../../../protocol/index.ts';
 import { joinLevels, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, reportOf } from '../../fields.ts';
 import { type Metric, metricValue, parseSparkplug } from './payload.ts';
@@ -25,6 +25,8 @@ type NamedMetric = Metric & { name: string };
 
 const CONTROL = /^(bdSeq$|(Node|Device) Control\/)/;
 const TEMPLATE_DEPTH_MAX = 8;
+/** Each birth's definitions by name and names by alias, so that a small data message costs little after a large birth. */
+const indexes = new WeakMap<Definition[], [Map<string, Definition>, Map<string | undefined, string>]>();
 
 export function decodeSparkplug(message: RoutedMessage): Report[] {
   const { key, path, captures, payload, receivedMs, declared } = message;
@@ -38,8 +40,10 @@ export function decodeSparkplug(message: RoutedMessage): Report[] {
   const birth = declared.get<Birth>(`birth/${device}`) ?? declared.latest<Birth>(`birth/${device}`);
   const known = birth !== undefined && receivedMs >= birth.sinceMs ? birth.definitions : [];
   const definitions = path === 'BIRTH' ? declareBirth(message, device, expand(metrics, new Map())) : known;
-  const byName = new Map(definitions.map((definition) => [definition[0], definition]));
-  const stored = expand(metrics, aliasesOf(definitions)).filter((one) => !one.isTransient && !CONTROL.test(one.name));
+  const byName = indexes.get(definitions)?.[0] ?? new Map(definitions.map((each) => [each[0], each]));
+  const aliases = indexes.get(definitions)?.[1] ?? aliasesOf(definitions);
+  indexes.set(definitions, [byName, aliases]);
+  const stored = expand(metrics, aliases).filter((one) => !one.isTransient && !CONTROL.test(one.name));
   const byTime = Map.groupBy(stored, (metric) => metric.timestamp ?? timestamp);
   return [...availability, ...[...byTime].flatMap(([time, some]) => readingReport({ device, time }, some, byName))];
 }
@@ -64,6 +68,7 @@ function expand(
       const remedy = 'Restart the edge node or request a rebirth, then replay this message.';
       throw new LatticeError('READING_SCHEMA', `No birth message defines Sparkplug alias ${metric.alias}. ${remedy}`);
     }
+    spend(name.length / 2, 'metric names');
     const named = { ...(parent?.timestamp && { timestamp: parent.timestamp }), ...metric, name };
     if (metric.template === undefined) return [named];
     const template = parseSparkplug('Template', metric.template);
@@ -117,7 +122,8 @@ function trackSession({ path, captures, declared }: RoutedMessage, device: strin
   const counter = metrics.find((metric) => metric.name === 'bdSeq');
   const bdSeq = String(counter?.long ?? counter?.int ?? '');
   if (path === 'BIRTH') {
-    declared.set(name, { bdSeq: isNode ? bdSeq : session.bdSeq, devices: [...new Set([...session.devices, device])] });
+    const devices = session.devices.includes(device) ? session.devices : [...session.devices, device];
+    declared.set(name, { bdSeq: isNode ? bdSeq : session.bdSeq, devices });
     return [{ device, availability: 'online' }];
   }
   if (isNode && bdSeq !== '' && session.bdSeq !== '' && bdSeq !== session.bdSeq) return [];

@@ -5,31 +5,30 @@ import type { Declarations } from '../../declarations.ts';
 import { asObject, asText, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
 import { propertiesOf } from './exposes.ts';
 
-/** The members must fit one declaration. Devices beyond this size are not marked offline when the hub goes offline. */
-const MEMBERS_BYTES_MAX = 60_000;
-
-function isFull(members: Map<string, boolean>): true | undefined {
-  return Buffer.byteLength(JSON.stringify([...members])) >= MEMBERS_BYTES_MAX || undefined;
-}
-
-/**
- * Maps each device that has published through the hub to whether it was reported offline. The hub's device list is not used,
- * because it includes devices that a rule ignores.
+/*
+ * A hub's members are the devices that have published through it; its list also includes devices that a rule ignores. A member has
+ * its own declaration `isOffline`. Release 0.3.0 kept `isMember` there instead, and the offline states in the hub's `members`.
  */
-function membersOf(declared: Declarations): Map<string, boolean> {
-  return new Map(declared.get<[string, boolean][]>('members'));
-}
+
+const LISTED_MAX = 4_096;
+/** An unlisted device does not become a member once this many have declarations, so it does not go offline with the hub. */
+const DECLARED_MAX = 2 * LISTED_MAX;
+const DECLARATIONS = ['isOffline', 'isMember', 'properties', 'description', 'states'];
+/** How long a removed member's declarations stay available for its replayed messages. */
+const REPLAY_MS = 3_600_000;
+
+/** Limited, because release 0.3.0 never deleted the devices of replaced lists. */
+const devicesOf = ({ devices }: Declarations): string[] => [...devices].slice(0, DECLARED_MAX + LISTED_MAX);
+const isMember = (own: Declarations): boolean => (own.get('isOffline') ?? own.get('isMember')) !== undefined;
+const unlessEmpty = (value: object): object | undefined => (Object.keys(value).length > 0 ? value : undefined);
 
 /** Adds a device to the hub's members; call it with each of its messages. Returns the device's metadata the first time. */
 export function noteMember(declared: Declarations, device: string, isOffline?: boolean): Pick<Report, 'meta'> {
   const own = declared.of(device);
-  const isMember = own.get('isMember');
-  if (isMember ? isOffline === undefined : declared.get('isFull')) return {};
-  const members = membersOf(declared).set(device, isOffline ?? false);
+  if (isOffline === undefined && isMember(own)) return {};
+  if (declared.devices.size >= DECLARED_MAX && !declared.devices.has(device)) return {};
   try {
-    declared.set('members', [...members]);
-    declared.set('isFull', isFull(members));
-    own.set('isMember', true);
+    own.set('isOffline', isOffline ?? false);
   } catch {
     // Ignore a full decoder state store, so that the reading is still stored.
   }
@@ -41,7 +40,10 @@ export function hubReports(declared: Declarations, state: unknown): Report[] {
   const availability = availabilityReport('', state)[0]?.availability;
   if (availability === undefined || (availability === 'online' && !declared.get('isOffline'))) return [];
   declared.set('isOffline', availability === 'offline' || undefined);
-  return [...membersOf(declared)].flatMap(([device, isOffline]) => (isOffline ? [] : { device, availability }));
+  const earlier = new Map(declared.get<[string, boolean][]>('members'));
+  return [...new Set([...earlier.keys(), ...devicesOf(declared)])].flatMap((device) =>
+    (declared.of(device).get('isOffline') ?? earlier.get(device)) === false ? { device, availability } : [],
+  );
 }
 
 export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
@@ -49,28 +51,32 @@ export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
   // applies.
   const list: unknown = tryParseJson(Buffer.from(payload).toString());
   if (!Array.isArray(list)) throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON list of devices.');
-  const [members, kept] = [membersOf(declared), new Map<string, boolean>()];
-  const reports = list.map(asObject).flatMap(({ friendly_name: name, definition, software_build_id: software }) => {
-    const device = asText(name);
-    if (device === undefined) return [];
+  if (list.length > LISTED_MAX)
+    throw new LatticeError('READING_TOO_LARGE', `The list has ${list.length} devices; the limit is ${LISTED_MAX}.`);
+  // Read the whole list first, so that a rejected one changes nothing.
+  const listed = new Map<string, [properties: object, description: Pick<Report, 'meta'>]>();
+  for (const { friendly_name: name, definition, software_build_id: software } of list.map(asObject)) {
     const { vendor: manufacturer, model, exposes } = asObject(definition);
-    const description = metaOf({ manufacturer, model, software });
-    if (members.has(device)) kept.set(device, members.get(device) as boolean);
+    if (asText(name))
+      listed.set(String(name), [Object.fromEntries(propertiesOf(exposes)), metaOf({ manufacturer, model, software })]);
+  }
+  // Forget the devices that are no longer in the hub's list: they were renamed or removed.
+  for (const device of devicesOf(declared).filter((each) => !listed.has(each))) {
+    const own = declared.of(device);
+    const keepMs = own.isKnown('isOffline') || own.isKnown('isMember') ? REPLAY_MS : 0;
+    for (const name of DECLARATIONS) own.delete(name, keepMs);
+  }
+  const members = declared.get<[string, boolean][]>('members')?.filter(([device]) => listed.has(device));
+  declared.set('members', members);
+  return [...listed].flatMap(([device, [properties, description]]) => {
+    const own = declared.of(device);
     try {
-      declared.of(device).set('properties', Object.fromEntries(propertiesOf(exposes)));
-      declared.of(device).set('description', description);
+      own.set('properties', unlessEmpty(properties));
+      own.set('description', unlessEmpty(description));
     } catch (error) {
       // Report the failure for this device and continue, so that the others still get their units.
       return { device, issues: [{ field: 'definition', reason: `cannot be stored: ${messageOf(error)}` }] };
     }
-    return members.has(device) ? { device, ...description } : [];
+    return isMember(own) ? { device, ...description } : [];
   });
-  // Forget the devices that are no longer in the hub's list: they were renamed or removed.
-  for (const device of members.keys()) {
-    if (!kept.has(device))
-      for (const name of ['isMember', 'properties', 'description', 'states']) declared.of(device).set(name, undefined);
-  }
-  declared.set('members', [...kept]);
-  declared.set('isFull', isFull(kept));
-  return reports;
 }

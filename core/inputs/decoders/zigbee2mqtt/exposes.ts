@@ -1,4 +1,4 @@
-import { metricOf, PAYLOAD_LIMITS, parseValue } from '../../../protocol/index.ts';
+import { metricOf, PAYLOAD_LIMITS, parseValue, spend } from '../../../protocol/index.ts';
 import { asObject, asText, type JsonObject } from '../../decoder.ts';
 import { type Field, leavesOf, quantities } from '../../fields.ts';
 
@@ -32,6 +32,7 @@ export interface StateField extends Field {
 
 export function propertiesOf(exposes: unknown, prefix = '', depth = 0): [string, Property][] {
   if (!Array.isArray(exposes) || depth >= PAYLOAD_LIMITS.depthMax) return [];
+  spend(exposes.length * (40 + prefix.length), 'exposes');
   return exposes.map(asObject).flatMap((expose): [string, Property][] => {
     const key = asText(expose['property']);
     // Recurse into features. A composite has a property that prefixes their names; a light or a thermostat has none.
@@ -51,6 +52,7 @@ function propertyOf(source: string, { type, unit, category, access, values, valu
     property.isSetting = true;
   if (category === 'diagnostic' || category === 'config') property.role = 'diagnostic';
   const states: unknown[] = Array.isArray(values) ? values : [on];
+  spend(states.length * (4 + source.length / 8), 'exposes');
   // An enum is text if it has values other than numbers and on/off. TOGGLE is ignored, since it is only a command.
   const isText = type === 'enum' && states.some((state) => state !== 'TOGGLE' && isWord(state));
   const isMisread = (state: unknown): boolean => isTextByName(source, state) !== isText && !isWord(state);

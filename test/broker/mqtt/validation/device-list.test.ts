@@ -45,6 +45,7 @@ test.each([
   ['another topic', publish(listOf(['a', 'b'], 'x'.repeat(600)), 4, 0, 'other')],
   ['no list', publish('x'.repeat(2_000))],
   ['a truncated list', publish(listOf(['a', 'b'], 'x'.repeat(600)).slice(0, -9))],
+  ['a list that is mostly brackets', publish(JSON.stringify(Array(4).fill({ x: Array(200).fill({}) })))],
   ['a list that stays too long', publish(listOf(Array(99).fill('a')))],
   ['a list of over eight times the limit', publish(listOf(Array(20).fill('a'), 'x'.repeat(600)))],
 ])('refuses %s', (_, packet) => {

@@ -1,0 +1,36 @@
+import { LatticeError } from '../../errors/index.ts';
+
+/*
+ * Code that multiplies one part of a message by another, or by earlier declarations, first calls `spend`. A unit is about the work
+ * of parsing one byte. Work is counted instead of time, so that every gateway rejects the same messages. Decoding is synchronous,
+ * so one counter serves the process.
+ */
+const BUDGET = { base: 300_000, perByte: 32, max: 4_000_000 };
+
+let left = Number.POSITIVE_INFINITY;
+let total = 0;
+
+/** Throws READING_TOO_LARGE once the budget is exhausted; `what` names the cause. There is no limit outside `withBudget`. */
+export function spend(units: number, what: string): void {
+  total += units;
+  left -= units;
+  if (left < 0) throw new LatticeError('READING_TOO_LARGE', `The message exceeds its decoding budget in its ${what}.`);
+}
+
+/** Counts work that must not reject a message, because it differs when the message is read again. Returns all work so far. */
+export function countWork(units = 0): number {
+  total += units;
+  return total;
+}
+
+export function withBudget<T>(bytes: number, decode: () => T): T {
+  left = Math.min(BUDGET.max, BUDGET.base + BUDGET.perByte * bytes);
+  try {
+    const result = decode();
+    // A decoder that skips an invalid part may have caught the error.
+    spend(0, 'parts');
+    return result;
+  } finally {
+    left = Number.POSITIVE_INFINITY;
+  }
+}

@@ -1,0 +1,51 @@
+import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { LatticeError } from '../../../core/errors/index.ts';
+
+/** One crash may be a SIGKILL that had nothing to do with the message. */
+const CRASHES_MAX = 2;
+const BLANK = ' '.repeat(64);
+
+/**
+ * Finds a message that ends the process, as by exhausting the heap. A message's id is the file's last line while it is decoded, so
+ * each line that remains stands for a crash. The file is never synced, and decoding continues without it if the disk fails.
+ */
+export class CrashGuard {
+  readonly #path: string;
+  #fd: number | undefined;
+  #crashes = '';
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Call before decoding a message. Throws READING_SCHEMA if it has crashed the process repeatedly. */
+  enter(id: string): void {
+    this.#write(`\n${id};`);
+    if (this.#crashes.split(`\n${id};`).length > CRASHES_MAX)
+      throw new LatticeError('READING_SCHEMA', `Decoding this message crashed the gateway ${CRASHES_MAX} times.`);
+  }
+
+  leave(): void {
+    this.#write(BLANK);
+  }
+
+  /** Call after each batch. */
+  close(): void {
+    if (this.#fd === undefined) return;
+    try {
+      closeSync(this.#fd);
+      if (this.#crashes === '') rmSync(this.#path);
+    } catch {}
+    this.#fd = undefined;
+  }
+
+  #write(line: string): void {
+    try {
+      if (this.#fd === undefined) {
+        this.#fd = openSync(this.#path, constants.O_RDWR | constants.O_CREAT, 0o600);
+        this.#crashes = readFileSync(this.#fd, 'latin1').trimEnd();
+      }
+      writeSync(this.#fd, line, this.#crashes.length);
+    } catch {}
+  }
+}
