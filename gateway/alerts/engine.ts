@@ -32,6 +32,7 @@ import { Fallback, type FallbackOptions } from './fallback.ts';
 import { Heartbeat, type HeartbeatOptions } from './heartbeat.ts';
 import { InboxWriter } from './inbox-writer.ts';
 import { Mirror } from './mirror.ts';
+import { Overflow } from './overflow.ts';
 import type { Head } from './records.ts';
 import { Reports } from './reports.ts';
 import { UnconfirmedNotice } from './site-notices.ts';
@@ -46,6 +47,8 @@ const WARM_UP_MS = 15_000;
 const MERGE_WAIT_MS = 8_000;
 /** Nodes that are found down within this time of losing the KV store count as down since that loss. */
 const BACKDATE_MS = 20_000;
+/** A full round reads every last-seen time, so a large fleet has fewer of them. */
+const ROUND_MS_PER_DEVICE = 0.05;
 const ANNOUNCED = { max: 1_000, perCommit: 50 };
 const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 
@@ -99,6 +102,7 @@ export class Engine {
   readonly #dispatcher: Dispatcher;
   readonly #outage: BrokerOutage;
   readonly #unconfirmed: UnconfirmedNotice;
+  readonly #overflow = new Overflow();
   readonly #stopped = new AbortController();
   #stops: (() => void)[] = [];
   #running: Promise<void>[] = [];
@@ -146,7 +150,16 @@ export class Engine {
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
     const hasPeers = (): boolean => this.gateways.length > 1;
     this.directory = directory;
-    this.watcher = new Watcher({ ...options, mirror, writer: this.#writer, directory, hasOldPeer, hasPeers });
+    const onUntracked = (rule: Rule, key: string): void => this.#overflow.note(rule, key, clock.wallMs());
+    this.watcher = new Watcher({
+      ...options,
+      mirror,
+      writer: this.#writer,
+      directory,
+      hasOldPeer,
+      hasPeers,
+      onUntracked,
+    });
     this.excursions = new Excursions({
       site,
       timeZone: options.timeZone,
@@ -166,6 +179,7 @@ export class Engine {
       names: options.names,
       stores: stores.length,
       nowMs: () => clock.wallMs(),
+      onUntracked,
       isMine: (rule, device) => this.#isMine(rule, device),
     });
     this.#unconfirmed = new UnconfirmedNotice({ ...options, mirror });
@@ -291,12 +305,7 @@ export class Engine {
       firing,
       deliveries: deliveriesOf(mirror),
       unsent: this.#writer.unsent + this.#announced.length,
-      discarded:
-        this.#writer.discarded +
-        this.watcher.untracked +
-        this.#evaluator.untracked +
-        this.#unannounced +
-        this.excursions.discarded,
+      discarded: this.#writer.discarded + this.#overflow.count + this.#unannounced + this.excursions.discarded,
       ...(heartbeat && { heartbeat }),
       ...(this.isAlone && { alone: this.cause() }),
     };
@@ -369,7 +378,9 @@ export class Engine {
   }
 
   #tick(): void {
-    this.watcher.tick(this.#options.clock.wallMs(), this.#isCaughtUp);
+    const { site, clock } = this.#options;
+    this.watcher.tick(clock.wallMs(), this.#isCaughtUp);
+    for (const event of this.#overflow.take(site, this.mirror, Math.floor(clock.wallMs()))) this.announce(event);
   }
 
   #wake(): void {
@@ -391,7 +402,7 @@ export class Engine {
           'alerting failed; retrying',
         );
       });
-      await delay(clock, intervalMs, this.signal);
+      await delay(clock, intervalMs, this.signal, 'coarse');
     }
   }
 
@@ -427,7 +438,9 @@ export class Engine {
     const signal = this.#tenure?.signal;
     const isSettled = this.reports.isSettled();
     if (signal === undefined || this.mirror.revision === 0 || this.#awaitsMerge()) return;
-    const isFull = clock.monotonicMs() - this.#fullRoundMs >= INTERVAL_MS.fullRound;
+    const isFull =
+      clock.monotonicMs() - this.#fullRoundMs >=
+      Math.max(INTERVAL_MS.fullRound, this.#seenMs.size * ROUND_MS_PER_DEVICE);
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
     await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal).catch((error: unknown) => {
       // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.

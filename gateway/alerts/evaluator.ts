@@ -58,6 +58,7 @@ export interface EvaluatorOptions {
   /** The number of stores to which alert history is written. */
   stores: number;
   nowMs: () => number;
+  onUntracked: (rule: Rule, key: string) => void;
   /** Whether this gateway runs an alert's timers. Without a quorum, another reachable gateway may do that. */
   isMine: (rule: Rule, device: string) => boolean;
 }
@@ -67,8 +68,6 @@ export interface EvaluatorOptions {
  * resulting notifications.
  */
 export class Evaluator {
-  /** Counts the breaches that were ignored because their rule already had ALERTS_PER_RULE_MAX alerts. */
-  untracked = 0;
   clockStep: ClockStep | undefined;
   readonly #options: EvaluatorOptions;
 
@@ -128,7 +127,7 @@ export class Evaluator {
       : site?.isWarm === true;
     const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
-    this.untracked += untracked;
+    for (const key of untracked) this.#options.onUntracked(rule, key);
     const events = transitions.flatMap((transition) => this.#event(rule, transition, head));
     return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }

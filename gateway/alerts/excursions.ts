@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { duration } from '../../core/command/output.ts';
+import { DEVICES_MAX } from '../../core/process/index.ts';
 import { isProbe, type MetricValue } from '../../core/protocol/index.ts';
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
@@ -33,7 +34,7 @@ const WAIT_MS = { quiet: 5_000, max: 60_000 };
 const GAP_MS_MAX = 7_200_000;
 /** The watcher accepts a device clock that is this slow, and then times its alert by the broker's clock. */
 const LAG_MS_MAX = 300_000;
-const LIMITS = { devices: 10_000, ended: 10_000, single: 3, named: 20 };
+const LIMITS = { devices: DEVICES_MAX, ended: 10_000, single: 3, named: 20 };
 
 interface Excursion {
   rule: Rule;

@@ -59,15 +59,17 @@ export class InboxWriter {
     return queued?.rule.id === rule.id ? queued.observation.level : undefined;
   }
 
-  add(rule: Rule, observation: Observation): void {
+  /** Returns false if the queue is full. */
+  add(rule: Rule, observation: Observation): boolean {
     if (this.#queue.length >= QUEUE_MAX) {
       this.discarded++;
-      return;
+      return false;
     }
     const queued = { rule, observation };
     this.#queue.push(queued);
     getOrCreate(this.inFlight, observation.device, () => new Map()).set(rule.name, queued);
     if (this.#queue.length === 1) this.#options.onQueued();
+    return true;
   }
 
   /** Writes the queued observations. Rejects with a KV store error; the next call then retries the same batch. */

@@ -3,7 +3,7 @@ import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { type Coordinator, follow, type KeyValue, type Operation } from '../cluster/coordination/index.ts';
-import { type Alert, type Rule, type RuleRecord, ruleOf } from './core/index.ts';
+import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf } from './core/index.ts';
 import { type Bucket, type EventRecord, type Head, type InboxEntry, PREFIX } from './records.ts';
 
 const CATCH_UP = { pollMs: 5, timeoutMs: 5_000 };
@@ -14,6 +14,8 @@ export interface RuleState {
   ruleId: string;
   when: string;
   alerts: Map<string, Alert>;
+  /** How many of them are pending or firing. */
+  active: number;
 }
 
 export interface MirrorOptions {
@@ -78,6 +80,11 @@ export class Mirror {
   alertsOf({ name, id }: Rule): ReadonlyMap<string, Alert> {
     const state = this.states.get(name);
     return state?.ruleId === id ? state.alerts : new Map();
+  }
+
+  isFull({ name, id }: Rule): boolean {
+    const state = this.states.get(name);
+    return state?.ruleId === id && state.active >= ALERTS_PER_RULE_MAX;
   }
 
   eventWithId(id: string): EventRecord | undefined {
@@ -145,8 +152,9 @@ export class Mirror {
   }
 
   #applyBucket(key: string, name: string, bucket: Bucket | undefined): void {
-    const state = getOrCreate(this.states, name, () => ({ ruleId: '', when: '', alerts: new Map() }));
-    for (const [device] of this.#buckets.get(key)?.alerts ?? []) {
+    const state = getOrCreate(this.states, name, () => ({ ruleId: '', when: '', alerts: new Map(), active: 0 }));
+    for (const [device, { phase }] of this.#buckets.get(key)?.alerts ?? []) {
+      if (phase !== 'over') state.active--;
       state.alerts.delete(device);
       const rules = this.open.get(device);
       if (rules?.delete(name) && rules.size === 0) this.open.delete(device);
@@ -155,6 +163,7 @@ export class Mirror {
     if (bucket !== undefined) [state.ruleId, state.when] = [bucket.ruleId, bucket.when];
     for (const [device, alert] of bucket?.alerts ?? []) {
       state.alerts.set(device, alert);
+      if (alert.phase !== 'over') state.active++;
       if (alert.phase !== 'over' && alert.end === undefined) getOrCreate(this.open, device, () => new Set()).add(name);
     }
     if (state.alerts.size === 0) this.states.delete(name);

@@ -1,18 +1,20 @@
+import { inSlices } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { ALERTS, type MetricAlerts } from '../../core/operations/alerts.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../core/protocol/heartbeat.ts';
-import type {
-  AlertEvent,
-  AlertNotification,
-  AlertRule,
-  AlertSilenceRequest,
-  AlertsView,
-  AlertTestResult,
+import {
+  type AlertEvent,
+  type AlertNotification,
+  type AlertRule,
+  type AlertSilenceRequest,
+  type AlertsView,
+  type AlertTestResult,
+  isProbe,
 } from '../../core/protocol/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import { clarifiedWhen, type RuleRecord, ruleOf, writtenWhen } from './core/index.ts';
+import { clarifiedWhen, type Rule, type RuleRecord, ruleOf, writtenWhen } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
@@ -21,8 +23,12 @@ import { RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { type WarningSources, warningsOf } from './warnings.ts';
 
+/** Warnings read every device, and an open console polls them, so those of a large fleet are cached. */
+const CACHED = { devicesMin: 1_000, msPerDevice: 1 };
 const ALONE = 'This gateway notifies on its own, and shows only the alerts that it knows.';
 const UNCONFIRMED = ' The rule is unconfirmed: it may have been changed or removed on another node.';
+
+type Sources = WarningSources & { devices: Map<string, DeviceEntry> };
 
 export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
@@ -33,6 +39,7 @@ export class AlertService {
   readonly engine: Engine;
   readonly #options: AlertServiceOptions;
   readonly #book: RuleBook;
+  #checked: { version: number; untilMs: number; warnings: Promise<Map<string, string[]>> } | undefined;
 
   constructor(options: AlertServiceOptions) {
     this.#options = options;
@@ -50,9 +57,9 @@ export class AlertService {
 
   async rules(): Promise<AlertRule[]> {
     await this.#loaded();
-    const sources = this.#sources();
     const rules = [...this.engine.mirror.rules.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-    return rules.map((rule) => this.#viewOf(rule, sources));
+    const warnings = rules.length === 0 ? undefined : await this.#warnings(rules);
+    return rules.map((rule) => this.#viewOf(rule, warnings?.get(rule.name) ?? []));
   }
 
   async history(query: HistoryQuery): Promise<AlertEvent[]> {
@@ -90,11 +97,11 @@ export class AlertService {
   }
 
   async silence(name: string, request: AlertSilenceRequest, by: string): Promise<AlertRule> {
-    return this.#viewOf(await this.#book.silence(name, request, by), this.#sources());
+    return this.#checkedView(await this.#book.silence(name, request, by), await this.#sources());
   }
 
   async unsilence(name: string, by: string): Promise<AlertRule> {
-    return this.#viewOf(await this.#book.unsilence(name, by), this.#sources());
+    return this.#checkedView(await this.#book.unsilence(name, by), await this.#sources());
   }
 
   /** Sends a test notification from this gateway to each of the rule's destinations, without retries. */
@@ -166,16 +173,12 @@ export class AlertService {
   async #started(record: RuleRecord): Promise<AlertRule> {
     const { engine } = this;
     await Promise.all([engine.refreshReport(), this.#options.labels.load()]);
-    const sources = this.#sources();
     const rule = engine.mirror.rules.get(record.name);
-    if (rule !== undefined) for (const entry of sources.devices.values()) engine.watcher.seed(rule, entry);
-    return this.#viewOf(record, sources);
+    return this.#checkedView(record, await this.#sources(rule));
   }
 
   #clarified(when: string): string {
-    return clarifiedWhen(when, (metric) =>
-      [...this.#sources().devices.values()].some(({ metrics }) => Object.hasOwn(metrics, metric)),
-    );
+    return clarifiedWhen(when, (metric) => [...this.#entries()].some(({ metrics }) => Object.hasOwn(metrics, metric)));
   }
 
   async #loaded(): Promise<void> {
@@ -185,21 +188,50 @@ export class AlertService {
       throw new LatticeError('COORDINATION_UNAVAILABLE', 'The alert rules cannot be read yet.');
   }
 
-  #viewOf(record: RuleRecord, sources: WarningSources): AlertRule {
+  #warnings(rules: Rule[]): Promise<Map<string, string[]>> {
+    const [{ clock }, version] = [this.#options, this.engine.mirror.rulesVersion];
+    if (this.#checked?.version === version && clock.monotonicMs() < this.#checked.untilMs)
+      return this.#checked.warnings;
+    const check = async ({ devices, ...rest }: Sources): Promise<Map<string, string[]>> => {
+      const [found, isLarge] = [new Map<string, string[]>(), devices.size > CACHED.devicesMin];
+      checked.untilMs = clock.monotonicMs() + (isLarge ? devices.size * CACHED.msPerDevice : 0);
+      for (const rule of rules) {
+        found.set(rule.name, warningsOf(rule, { devices, ...rest }));
+        if (isLarge) await new Promise(setImmediate);
+      }
+      return found;
+    };
+    const checked = { version, untilMs: Number.POSITIVE_INFINITY, warnings: this.#sources().then(check) };
+    this.#checked = checked;
+    return checked.warnings;
+  }
+
+  #checkedView(record: RuleRecord, sources: WarningSources): AlertRule {
+    return this.#viewOf(record, warningsOf(ruleOf(record), sources));
+  }
+
+  #viewOf(record: RuleRecord, found: string[]): AlertRule {
     const rule = ruleOf(record);
     const isUnconfirmed = this.engine.isAlone && this.engine.gateways.length > 1;
     const warnings = [
       ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}${isUnconfirmed ? UNCONFIRMED : ''}`] : []),
-      ...warningsOf(rule, sources),
+      ...found,
     ];
     return { ...ruleView(rule, warnings, this.#options.clock.wallMs()), ...(isUnconfirmed && { isUnconfirmed }) };
   }
 
-  #sources(): WarningSources {
-    const { site, detector } = this.#options;
+  *#entries(): Generator<DeviceEntry> {
+    for (const entry of this.#options.devices.entries())
+      if (entry.site === this.#options.site && entry.lastSeenMs !== undefined && !isProbe(entry.device)) yield entry;
+  }
+
+  /** Also checks the rule `started` against each device's latest values. */
+  async #sources(started?: Rule): Promise<Sources> {
+    const { detector } = this.#options;
     const devices = new Map<string, DeviceEntry>();
-    for (const entry of this.#options.devices.entries()) {
-      if (entry.site === site && entry.lastSeenMs !== undefined) devices.set(entry.device, entry);
+    for await (const slice of inSlices(this.#entries())) {
+      for (const entry of slice) devices.set(entry.device, entry);
+      if (started !== undefined) for (const entry of slice) this.engine.watcher.seed(started, entry);
     }
     const locationOf = (device: string): string | undefined => this.engine.directory.locationOf(device);
     return {

@@ -28,7 +28,7 @@ import {
 const NAMED_MAX = { names: 8, missed: 50 };
 
 export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports'> {
-  devices: ReadonlyMap<string, DeviceEntry>;
+  devices: { keys(): Iterable<string>; get(device: string): DeviceEntry | undefined };
   locationOf: (device: string) => string | undefined;
   detector: Pick<Detector, 'monitors'> | undefined;
 }

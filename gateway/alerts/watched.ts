@@ -43,6 +43,8 @@ interface Plan {
 export interface WatchedOptions {
   entryOf: (device: string) => DeviceEntry | undefined;
   freshnessOf: (device: string) => Freshness | undefined;
+  /** How long to wait after a lookup found no change, if longer than RECHECK_MS. */
+  recheckMs: () => number;
   /** Called when a device that `battery low` covers sends a new set of fields. */
   onNewFields: (device: string) => void;
 }
@@ -213,7 +215,7 @@ export class Watched {
   recheck(): void {
     const { units, roles, labels, input, metrics = {} } = this.#options.entryOf(this.device) ?? {};
     const notes = JSON.stringify([units, roles, labels, input, Object.keys(metrics).length]);
-    this.#recheckMs = this.newestMs + RECHECK_MS;
+    this.#recheckMs = this.newestMs + Math.max(RECHECK_MS, this.#options.recheckMs());
     if (notes !== this.#notes) this.assign([]);
     this.#notes = notes;
   }
@@ -238,7 +240,7 @@ export class Watched {
       field.isOnlyGauge = field.gauge !== undefined && groups.every(({ input }) => isBatteryLow(input));
       // The limits of a quantity are in its unit, so they say nothing about a field that needs conversion.
       const isConverted = field.gauge ? !field.isOnlyGauge : quantity !== undefined && quantity.convert(50) !== 50;
-      [field.quantity, field.groups] = [quantity, groups];
+      [field.quantity, field.groups] = [quantity, groups.length === thresholds.length ? thresholds : groups];
       field.low = groups.reduce((low, group) => Math.max(low, group.low), -Infinity);
       field.high = groups.reduce((high, group) => Math.min(high, group.high), isConverted ? -Infinity : Infinity);
       // A metric that is first seen as unavailable had a value earlier if the live state lists it.
@@ -246,7 +248,8 @@ export class Watched {
       field.isExpected ||= isListed && groups.some(({ high }) => high > -Infinity);
       return field;
     });
-    this.fields = fields;
+    // A copy has no spare capacity.
+    this.fields = fields.slice();
   }
 
   #plan(shape: Shape): Plan {

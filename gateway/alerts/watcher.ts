@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { oneLine } from '../../core/command/output.ts';
+import { DEVICES_MAX } from '../../core/process/index.ts';
 import { isProbe, type MetricValue } from '../../core/protocol/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import { ageLimitOf } from '../devices/live-state/index.ts';
@@ -7,7 +8,6 @@ import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import type { IsDeleted } from '../edits/index.ts';
 import { type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
-  ALERTS_PER_RULE_MAX,
   alertVerdictOf,
   causeText,
   hysteresisOf,
@@ -35,8 +35,10 @@ import { type Field, Watched, type WatchedOptions } from './watched.ts';
 const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
 /** A reading older than `afterMs` is held back until no newer one follows, so that only the device's newest is evaluated. */
 const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
-/** The per-device caches are cleared when they reach this size. */
-const DEVICES_MAX = 100_000;
+/** Beyond this many devices, their cache is cleared, and late readings are evaluated without being held back. */
+const WATCHED_MAX = Math.max(100_000, 2 * DEVICES_MAX);
+const RELEASED_PER_TICK = 2_000;
+const RECHECK_MS_PER_DEVICE = 2;
 const LAGGING_MAX = 20;
 const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
 /** For this long after taking over a device, a stored value of a probe that has not reported yet can keep an alert firing. */
@@ -70,6 +72,7 @@ export interface WatcherOptions {
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
   hasOldPeer: () => boolean;
   hasPeers: () => boolean;
+  onUntracked: (rule: Rule, key: string) => void;
   freshnessOf: WatchedOptions['freshnessOf'];
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
@@ -78,8 +81,6 @@ export interface WatcherOptions {
 export class Watcher {
   /** Devices whose latest live reading was too old to be evaluated. */
   readonly lagging = new Set<string>();
-  /** Counts the breaches that were ignored because their rule already had ALERTS_PER_RULE_MAX alerts. */
-  untracked = 0;
   readonly #options: WatcherOptions;
   readonly #devices = new Map<string, Watched>();
   readonly #held = new Map<string, Held>();
@@ -101,6 +102,7 @@ export class Watcher {
     this.#watchedOptions = {
       entryOf: options.directory.entryOf,
       freshnessOf: options.freshnessOf,
+      recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
       onNewFields: (device) => this.#undescribed.set(device, this.#nowMs),
     };
   }
@@ -146,15 +148,14 @@ export class Watcher {
     const mustWait = !isLoaded || receivedMs === undefined || isLate;
     if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
     const merged = { ...held?.metrics, ...metricsOf(batch, index) };
-    if (mustWait) {
-      if (this.#held.size >= DEVICES_MAX) this.#held.clear();
+    if (mustWait && (held !== undefined || this.#held.size < WATCHED_MAX)) {
       // Restarts the wait while the lag shrinks (the device is sending its backlog), but not for a constant lag (a slow clock).
       const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
       this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
       return;
     }
     if (held !== undefined) this.#held.delete(device);
-    this.#evaluate(watched, merged, { atMs, ...(held !== undefined && { isLate: true }) });
+    this.#evaluate(watched, merged, { atMs, ...((mustWait || held !== undefined) && { isLate: true }) });
   }
 
   /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
@@ -265,8 +266,10 @@ export class Watcher {
     this.#nowMs = nowMs;
     this.#entries.clear();
     if (this.#options.mirror.revision === 0) return;
+    let released = 0;
     for (const [device, { metrics, atMs, heldMs }] of this.#held) {
       if (Math.abs(nowMs - heldMs) < (isCaughtUp ? LATE.holdMs : LATE.holdMsMax)) continue;
+      if (++released > RELEASED_PER_TICK) break;
       this.#held.delete(device);
       const watched = this.#watched(device);
       // The reading may have arrived before the rules were loaded.
@@ -457,18 +460,15 @@ export class Watcher {
   }
 
   #report(rule: Rule, watched: Watched, observation: Observation): void {
-    const { mirror, writer } = this.#options;
+    const { mirror, writer, onUntracked } = this.#options;
     const { device, level, atMs } = observation;
     if (!this.#isNews(rule, device, level)) return;
-    const alerts = mirror.alertsOf(rule);
-    if (alerts.size >= ALERTS_PER_RULE_MAX && !alerts.has(device)) {
-      this.untracked++;
-      return;
-    }
+    const hasRoom = level !== 'breach' || !mirror.isFull(rule) || mirror.alertsOf(rule).has(device);
     // Breaks ties by adding 1 µs: the leader orders observations by time, and several readings may arrive in one millisecond.
     const isTied = atMs <= watched.observedMs && watched.observedMs - atMs < 1;
     watched.observedMs = isTied ? watched.observedMs + 0.001 : atMs;
-    writer.add(rule, { ...observation, atMs: watched.observedMs });
+    const isQueued = hasRoom && writer.add(rule, { ...observation, atMs: watched.observedMs });
+    if (!isQueued && level === 'breach') onUntracked(rule, device);
   }
 
   #currentIndex(): RuleIndex {
@@ -482,7 +482,7 @@ export class Watcher {
     const index = this.#currentIndex();
     const known = this.#devices.get(device);
     if (known?.index === index) return known;
-    if (this.#devices.size >= DEVICES_MAX) this.#devices.clear();
+    if (known === undefined && this.#devices.size >= WATCHED_MAX) this.#devices.clear();
     const { directory } = this.#options;
     const watched = known ?? new Watched(device, this.#watchedOptions);
     watched.setRules(

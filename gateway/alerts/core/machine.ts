@@ -89,19 +89,26 @@ const FLAP_NOTICES_MAX = 4;
 /** A metric must be missing for at least this long, since sensors fail single readings. */
 const MISSING_MS_MIN = 20_000;
 
-/** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` counts breaches beyond ALERTS_PER_RULE_MAX. */
+/** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` has the breaches beyond ALERTS_PER_RULE_MAX. */
 export function step(
   rule: Rule,
   before: Alerts,
   input: Step,
-): { alerts: Alerts; transitions: Transition[]; untracked: number } {
+): { alerts: Alerts; transitions: Transition[]; untracked: string[] } {
   const alerts = new Map(before);
-  let untracked = 0;
+  const untracked: string[] = [];
+  const evictable = alerts.entries();
+  const hasRoom = (): boolean => {
+    if (alerts.size < ALERTS_PER_RULE_MAX) return true;
+    // Each call continues where the last one stopped.
+    for (const [key, { phase }] of evictable) if (phase === 'over') return alerts.delete(key);
+    return false;
+  };
   for (const observation of input.observations) {
     const known = alerts.get(observation.device);
     const next = observe(rule, known, observation, input);
     if (next === undefined) continue;
-    if (known === undefined && alerts.size >= ALERTS_PER_RULE_MAX) untracked++;
+    if (known === undefined && !hasRoom()) untracked.push(observation.device);
     else alerts.set(observation.device, next);
   }
   for (const [device, alert] of alerts) {

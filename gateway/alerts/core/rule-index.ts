@@ -30,6 +30,8 @@ export class RuleIndex {
   readonly #selectors = new Map<string, SelectorRules>();
   /** Those that are more than one device's name. */
   readonly #broad: SelectorRules[];
+  /** The last result, which the next device usually shares. */
+  #last: { entries: SelectorRules[]; rules: DeviceRules } | undefined;
 
   constructor(rules: Iterable<Rule>) {
     for (const rule of rules) {
@@ -68,9 +70,14 @@ export class RuleIndex {
   of(device: string, location: string | undefined): DeviceRules {
     const broad = this.#broad.filter(({ selector }) => selects(selector, device, location));
     const entries = [this.#selectors.get(device) ?? [], broad].flat();
-    return {
+    const last = this.#last;
+    if (last?.entries.length === entries.length && entries.every((each, at) => each === last.entries[at]))
+      return last.rules;
+    const rules = {
       thresholds: entries.flatMap(({ inputs }) => [...inputs.values()]),
       anomalies: entries.flatMap(({ anomalies }) => anomalies),
     };
+    this.#last = { entries, rules };
+    return rules;
   }
 }

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { ALERTS_PER_RULE_MAX } from '../../../gateway/alerts/core/index.ts';
 import { entryAt } from '../../../gateway/cluster/audit-log/index.ts';
 import { Site } from './site.ts';
 
@@ -50,6 +51,24 @@ describe("a metric's limits and firings, for its chart", () => {
     ]);
     expect([(await of('freezer', 'humidity')).firings, (await of('shed', 'temperature')).firings]).toEqual([[], []]);
   });
+});
+
+it('reports the breaches that a full rule cannot track, once, and reuses the room of resolved alerts', async () => {
+  await site.add({ when: WARM });
+  for (let at = 0; at < ALERTS_PER_RULE_MAX + 2; at++) site.send(`d${at}`, { temperature: 0 });
+  await site.pass(S);
+  for (let times = 0; times < 2; times++) {
+    await report(0, 0);
+    site.clock.setWallMs(site.clock.wallMs() + 61 * S);
+    await site.pass(S);
+  }
+  expect(site.sent.map(({ count }) => count)).toEqual([ALERTS_PER_RULE_MAX, 3]);
+  expect(site.sent[1]?.devices).toContain('freezer');
+  site.send('d0', { temperature: -30 });
+  site.clock.setWallMs(site.clock.wallMs() + 61 * S);
+  await site.pass(S);
+  await report(0, S);
+  expect(site.summaries.at(-1)).toMatch(/^firing: freezer: /);
 });
 
 describe('a threshold', () => {
