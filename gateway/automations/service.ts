@@ -42,6 +42,8 @@ export interface AutomationServiceOptions {
   clock: Clock;
 }
 
+type Devices = Parameters<typeof deviceWarnings>[1]['devices'];
+
 /** The automation operations of the API. In each method, `by` is the user. Reads and `switch` need no quorum. */
 export class AutomationService {
   readonly #options: AutomationServiceOptions;
@@ -293,11 +295,18 @@ export class AutomationService {
     }, SETTLE_MS.confirm);
   }
 
-  #entries(): Map<string, DeviceEntry> {
-    return new Map([...this.#options.directory.entries()].map((entry) => [entry.device, entry]));
+  /** Lists the fleet only if a rule has a pattern. */
+  #entries(): Devices {
+    const { directory } = this.#options;
+    let all: Map<string, DeviceEntry> | undefined;
+    const keys = (): Iterable<string> => {
+      all ??= new Map([...directory.entries()].map((entry) => [entry.device, entry]));
+      return all.keys();
+    };
+    return { keys, get: (device) => all?.get(device) ?? directory.entry(device) };
   }
 
-  #viewOf(rule: Rule, devices = new Map<string, DeviceEntry>()): api.Automation {
+  #viewOf(rule: Rule, devices: Devices = new Map()): api.Automation {
     const { engine, tap, directory } = this.#options;
     const { name, when = '', target } = rule;
     const threshold = thresholdOf(rule);

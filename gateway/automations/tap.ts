@@ -1,3 +1,4 @@
+import { DEVICES_MAX } from '../../core/process/index.ts';
 import { isProbe, shardOf } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import { readsField } from '../alerts/core/index.ts';
@@ -13,7 +14,7 @@ export const AGE_MS_MAX = 30_000;
 /** A reading older than `afterMs` may be part of a backlog, and waits for a newer one while the device is catching up. */
 const LATE = { afterMs: 3_000, holdMs: 1_000, gainMs: 200 };
 /** The cache of devices is cleared at this size, and at this age, since locations change. */
-const CACHE = { devicesMax: 100_000, ageMsMax: 10_000 };
+const CACHE = { devicesMax: Math.max(100_000, 2 * DEVICES_MAX), ageMsMax: 10_000 };
 const LAGGING_MAX = 20;
 /** The age of a value whose receive time is not known: more than any rule accepts. */
 const UNKNOWN_AGE_MS = 31 * 86_400_000;

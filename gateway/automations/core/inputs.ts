@@ -2,11 +2,21 @@ import { getOrCreate } from '../../../core/collections/index.ts';
 import { STALE_MS_DEFAULT } from '../../../core/protocol/automations.ts';
 import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { type Directory, type Evaluation, evaluate, inputName, inputsFrom, type Samples } from './condition.ts';
+import {
+  type Directory,
+  type Evaluation,
+  evaluate,
+  inputName,
+  inputsFrom,
+  type Samples,
+  thresholdOf,
+} from './condition.ts';
 import type { Report } from './relay.ts';
 import type { Now, Rule, Sample, Target } from './rule.ts';
 
 export const INPUT_DEVICES_MAX = 1_000;
+/** Limits the devices that one eviction evaluates. */
+const SPARED_MAX = 16;
 /** Longer than the stored state takes to reach every gateway. */
 const RECENT_MS = 30_000;
 
@@ -16,10 +26,12 @@ export class Inputs {
   evicted = 0;
   readonly #devices = new Map<string, Map<string, Sample>>();
   readonly #directory: Directory;
+  readonly #rules: () => Iterable<Rule>;
   /** Shared by the rules that are evaluated together. */
   readonly #entries = new WeakMap<Now, Map<string, DeviceEntry | undefined>>();
 
-  constructor(directory: Directory) {
+  constructor(directory: Directory, rules: () => Iterable<Rule> = () => []) {
+    this.#rules = rules;
     this.#directory = directory;
   }
 
@@ -31,8 +43,28 @@ export class Inputs {
     // Keeps the devices in the order of their last samples.
     this.#devices.delete(sample.device);
     this.#devices.set(sample.device, metrics);
-    if (this.#devices.size <= INPUT_DEVICES_MAX) return;
-    this.#devices.delete(this.#devices.keys().next().value as string);
+    if (this.#devices.size > INPUT_DEVICES_MAX) this.#evict();
+  }
+
+  /** Evicts the longest-silent device, but spares those that a rule names and, if it can, those that may hold a rule on. */
+  #evict(): void {
+    const rules = [...this.#rules()];
+    let spared = 0;
+    for (const [device, metrics] of this.#devices) {
+      const isNamed = (rule: Rule): boolean =>
+        rule.devices.includes(device) ||
+        rule.target?.device === device ||
+        inputsFrom(rule, device, this.#directory).some((input) => input.device === device);
+      const mayHold = (rule: Rule): boolean => {
+        const others = thresholdOf(rule)?.inputs.flatMap((input) => this.#devices.get(input.device ?? '') ?? []) ?? [];
+        const fresh = [metrics, ...others].flatMap((each) => [...each.values()]);
+        return (evaluate(rule, { fresh, stale: [] }, this.#directory).levels.get(device) ?? 'clear') !== 'clear';
+      };
+      this.#devices.delete(device);
+      if (++spared > INPUT_DEVICES_MAX || !(rules.some(isNamed) || (spared <= SPARED_MAX && rules.some(mayHold))))
+        break;
+      this.#devices.set(device, metrics);
+    }
     this.evicted++;
   }
 

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import { INPUT_DEVICES_MAX } from '../../../gateway/automations/core/inputs.ts';
 import { FLAGS } from '../../../gateway/series/index.ts';
 import { Site } from './site.ts';
 
@@ -13,6 +14,17 @@ const tried = async (values: Record<string, string>) =>
   (await site.service.test('fan', Object.entries(values), undefined)).state;
 const TANK = 'temperature < 55 and power@solar > 2000';
 afterEach(() => site.stop());
+
+test.each(['*', 'greenhouse'])(
+  'a fleet beyond the limit does not evict the input that holds a rule on %s',
+  async (name) => {
+    await start({ devices: [name, 'd*'] });
+    await site.hold(35);
+    for (let at = 0; at < INPUT_DEVICES_MAX + 5; at++) site.send(`d${at}`, { temperature: 20 });
+    await site.pass(1_000);
+    expect([site.toggles, fan()?.warnings]).toEqual([[true], [expect.stringContaining('dropped')]]);
+  },
+);
 
 describe('a hysteresis', () => {
   test('is refused for unlike quantities, and draws a warning if it is implausible', async () => {
