@@ -34,6 +34,8 @@ import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
 
 /** Limits the store queries for quiet devices' reporting intervals, one per device. Others load when a page shows them. */
 const QUIET_DEVICES_MAX = 1_000;
+/** The first page waits for a large fleet to load, since it would otherwise show partial totals. */
+const LOAD_MS_PER_DEVICE = 0.1;
 const IMPORTED_WAIT_MS = 1_000;
 
 /** Resolves once the console listens, even if the mesh is still down. Rejects with PORT_TAKEN. */
@@ -75,13 +77,17 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
       fault: (id, reason) => log.debug({ broker: id, reason }, 'broker error'),
     },
   });
+  let fleetSize = 0;
   const poller = new Poller({
     clock,
     gateways: config.gateways,
     store,
     password,
     events: {
-      gateway: (id, status) => apply({ type: 'gatewayStatus', id, status }),
+      gateway(id, status) {
+        fleetSize = Math.max(fleetSize, (status?.devices ?? 0) * config.gateways.length);
+        apply({ type: 'gatewayStatus', id, status });
+      },
       store: (up, roundTripMs) => apply({ type: 'storeProbe', up, roundTripMs }),
       storeDamage: (problems) => apply({ type: 'storeDamage', problems }),
     },
@@ -116,6 +122,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
         lastReadings.ready.then(() => roster.poll()),
         waitAtMost(clock, IMPORTED_WAIT_MS, imported.ready),
       ]),
+      extraMs: () => Math.floor(fleetSize * LOAD_MS_PER_DEVICE),
       stop() {
         for (const timer of timers) timer.cancel();
         void feed.followReadings(false);

@@ -8,6 +8,8 @@ const READY_TIMEOUT_MS = 2_000;
 export interface Running {
   /** Resolves once the first data has arrived. Never rejects. */
   ready: Promise<unknown>;
+  /** How much longer to wait for it, asked when the usual wait is over. */
+  extraMs?(): number;
   stop(): void;
 }
 
@@ -29,8 +31,9 @@ export class Demand {
     this.#linger?.cancel();
     this.#linger = this.#clock.setTimer(LINGER_MS, () => this.#pause());
     if (this.#running === undefined) {
-      const { ready, stop } = this.#start();
-      this.#running = { ready: waitAtMost(this.#clock, READY_TIMEOUT_MS, ready), stop };
+      const { ready, extraMs, stop } = this.#start();
+      const waitLonger = (): unknown => extraMs?.() && waitAtMost(this.#clock, extraMs(), ready);
+      this.#running = { ready: waitAtMost(this.#clock, READY_TIMEOUT_MS, ready).then(waitLonger), stop };
     }
     await this.#running.ready;
   }

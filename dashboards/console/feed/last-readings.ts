@@ -1,4 +1,5 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
+import { inSlices } from '../../../core/collections/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isProbe } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
@@ -8,6 +9,7 @@ import type { GatewayClient } from './gateways.ts';
 const RETRY_MS = 1_000;
 /** The pause between polls doubles, as each response holds the whole fleet. Polls repeat since a gateway may be catching up. */
 const PAUSE_MS_MIN = 5_000;
+const PAUSE_MS_PER_DEVICE = 1;
 const PAUSE_MS_MAX = 600_000;
 
 export interface LastReadingsOptions {
@@ -25,7 +27,7 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
   let pauseMs = PAUSE_MS_MIN;
   const attempt = async (): Promise<void> => {
     if (clock.monotonicMs() < dueMs || !(await restore(options))) return;
-    dueMs = clock.monotonicMs() + pauseMs;
+    dueMs = clock.monotonicMs() + Math.max(pauseMs, options.devices.size * PAUSE_MS_PER_DEVICE);
     pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
   };
   const ready = attempt();
@@ -36,14 +38,17 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
 async function restore({ site, directory, gateways, devices, clock }: LastReadingsOptions): Promise<boolean> {
   const { removals } = devices;
   const entries = await gateways.read(DEVICES.list, { query: { all: true } }).catch(() => undefined);
-  // Retries if a device was removed during the request, since the response may still contain it.
-  if (entries === undefined || devices.removals !== removals) return false;
-  const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-  for (const entry of entries) {
-    if (entry.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
-    // Skips a device with neither a reading nor an input decoder: its state arrives in retained MQTT messages.
-    if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
-    devices.restore(entry, now);
+  if (entries === undefined) return false;
+  for await (const slice of inSlices(entries)) {
+    // Retries if a device was removed since the request, as the response may still contain it.
+    if (devices.removals !== removals) return false;
+    const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    for (const entry of slice) {
+      if (entry.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
+      // Skips a device with neither a reading nor an input decoder: its state arrives in retained MQTT messages.
+      if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
+      devices.restore(entry, now);
+    }
   }
   return true;
 }

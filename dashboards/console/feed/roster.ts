@@ -1,9 +1,10 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { DeviceLabel } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
-import { DEVICES_MAX, type DeviceTable } from '../model/devices.ts';
+import type { DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const POLL_MS = 1_000;

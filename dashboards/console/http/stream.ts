@@ -5,6 +5,8 @@ import type { DeviceRow, DeviceView, MeshDelta } from '../model/types.ts';
 
 /** Two deltas per second at most. */
 const TICK_MS = 500;
+/** A delta reads every device, so a larger fleet skips ticks. */
+const DEVICES_PER_TICK = 30_000;
 export const STREAMS_MAX = 64;
 /** A stream with this much unread data is paused; after STALLED_MS_MAX it is closed and the page reconnects. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
@@ -38,6 +40,7 @@ export class StreamHub {
   readonly #onShown: (ids: string[]) => void;
   readonly #streams = new Set<Stream>();
   #timer: Timer | undefined;
+  #ticks = 0;
 
   /** `onShown` is called at least every RECHECK_MS for each open page, with the devices that it shows. */
   constructor(model: MeshModel, clock: Clock, onShown: (ids: string[]) => void) {
@@ -81,7 +84,8 @@ export class StreamHub {
   }
 
   #tickAll(): void {
-    for (const stream of this.#streams) this.#tick(stream);
+    const isDue = ++this.#ticks % Math.ceil((this.#model.devices.size + 1) / DEVICES_PER_TICK) === 0;
+    if (isDue) for (const stream of this.#streams) this.#tick(stream);
     if (this.#streams.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;

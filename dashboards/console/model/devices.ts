@@ -1,5 +1,6 @@
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import {
   type Decoded,
   type DeviceMeta,
@@ -15,9 +16,6 @@ import { chartRolesOf, trendMetricOf } from './metric-order.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
-
-/** Beyond this, the longest-silent device is evicted and counted. */
-export const DEVICES_MAX = 20_000;
 
 /** A device is silent after SILENT_INTERVALS reporting intervals, and at least this long. */
 const SILENT_MS_MIN = 60_000;
@@ -40,6 +38,7 @@ export interface DeviceDetails {
 
 interface Device {
   id: string;
+  sortKey: string;
   details: DeviceDetails;
   meta: DeviceMeta | undefined;
   availability: 'online' | 'offline' | undefined;
@@ -283,9 +282,10 @@ export class DeviceTable {
   #device(id: string, now: Instant): Device {
     let device = this.#devices.get(id);
     if (device === undefined) {
-      if (this.#devices.size >= this.#max) this.#forgetOne();
+      if (this.#devices.size >= this.#max) this.#evict();
       device = {
         id,
+        sortKey: naturalKey(id),
         meta: undefined,
         details: {},
         availability: undefined,
@@ -325,22 +325,22 @@ export class DeviceTable {
     }
   }
 
-  #forgetOne(): void {
-    let oldest: Device | undefined;
-    for (const device of this.#devices.values()) {
-      if (oldest === undefined || device.lastMessageMs < oldest.lastMessageMs) oldest = device;
-    }
-    if (oldest === undefined) return;
-    this.#devices.delete(oldest.id);
-    this.#forgotten++;
+  /** Evicts a hundredth of the table, so that it is not searched for every new device. */
+  #evict(): void {
+    const bySilence = [...this.#devices.values()].sort((a, b) => a.lastMessageMs - b.lastMessageMs);
+    for (const { id } of bySilence.slice(0, Math.ceil(this.#max / 100))) this.#devices.delete(id);
+    this.#forgotten += bySilence.length - this.#devices.size;
   }
 
   #inOrder(sort: DeviceSort, order: 'asc' | 'desc', now: Instant): Device[] {
     const cached = this.#sorted.get(`${sort} ${order}`);
     if (cached !== undefined) return cached;
     const isBase = sort === 'id' && order === 'asc';
-    const devices = isBase ? [...this.#devices.values()] : this.#inOrder('id', 'asc', now);
-    const sorted = sortedBy(devices, (device) => SORT_KEYS[sort](device, now), order);
+    const sorted = isBase
+      ? [...this.#devices.values()].sort((a, b) =>
+          (a.sortKey === b.sortKey ? a.id > b.id : a.sortKey < b.sortKey) ? -1 : 1,
+        )
+      : sortedBy(this.#inOrder('id', 'asc', now), (device) => SORT_KEYS[sort](device, now), order);
     // Caches the order for text keys, which are slow to compare and do not change with each reading.
     if (sort === 'id' || sort === 'name' || sort === 'location') this.#sorted.set(`${sort} ${order}`, sorted);
     return sorted;
@@ -396,6 +396,13 @@ const SORT_KEYS: Record<DeviceSort, (device: Device, now: Instant) => SortKey> =
   lastSeen: ({ seen }) => seen?.monotonicMs,
   interval: ({ intervalMs }) => intervalMs,
 };
+
+/** Orders ids as the collator does, but compares far faster: `_` comes first, and a number is prefixed with its length. */
+function naturalKey(id: string): string {
+  return id
+    .toLowerCase()
+    .replace(/_|0*(\d+)/g, (_, digits) => (digits ? `0${String.fromCharCode(digits.length)}${digits}` : '!'));
+}
 
 function sortedBy(devices: readonly Device[], keyOf: (device: Device) => SortKey, order: 'asc' | 'desc'): Device[] {
   collator ??= new Intl.Collator('en', { numeric: true });

@@ -122,6 +122,15 @@ describe('devices', () => {
     expect(list({ ...ALL, query: 'cellar south' }).matched).toBe(0);
   });
 
+  it('are in the order of a numeric collator', () => {
+    const [table, now] = [new DeviceTable(), { wallMs: 0, monotonicMs: 0 }];
+    const ids = 'd10 D2 d2 d009 d d_1 d-1 d.1 da d0 d1b d1-b 10 9 Z'.split(' ');
+    for (const id of ids) table.availability(id, 'online', now);
+    expect(table.list({ ...ALL, limit: 20 }, now).rows.map(({ id }) => id)).toEqual(
+      ids.sort(new Intl.Collator('en', { numeric: true }).compare),
+    );
+  });
+
   it('are limited: the longest silent one is evicted and counted', () => {
     const clock = new VirtualClock();
     const table = new DeviceTable(2);
