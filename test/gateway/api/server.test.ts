@@ -34,6 +34,8 @@ const status: GatewayStatus = {
 };
 
 let api: ReturnType<typeof createApi>;
+let names: string[];
+let built: number;
 let statusesAsked: number;
 let health: Partial<GatewayStatus>;
 const passwordHash = hashPassword('right');
@@ -41,6 +43,7 @@ beforeEach(async () => {
   const accounts = [{ username: 'operator', passwordHash: await passwordHash, role: 'operator' as const }];
   statusesAsked = 0;
   health = {};
+  [names, built] = [['d'], 0];
   api = createApi({
     authenticator: new Authenticator({ accounts, siteKey: SITE_KEY, clock: new VirtualClock() }),
     // The status changes on every call, as it does during ingestion.
@@ -56,7 +59,12 @@ beforeEach(async () => {
       gaps: async () => [],
       acknowledgeGaps: async (ids) => [...ids],
     },
-    devices: () => [{ site: 'home', device: 'd', availability: 'online', meta: undefined, lastSeenMs: 9, metrics: {} }],
+    *devices() {
+      for (const device of names) {
+        built++;
+        yield { site: 'home', device, availability: 'online', meta: undefined, lastSeenMs: 9, metrics: {} };
+      }
+    },
     timestampOf: () => 7,
     device: () => undefined,
     agreement: undefined,
@@ -105,6 +113,18 @@ describe('the API of a gateway', () => {
       }
     },
   );
+
+  it('lists a large fleet whole, and lets other work run meanwhile', async () => {
+    names = Array.from({ length: 1_500 }, (_, at) => `d${at}`);
+    const headers = as('console', 'console');
+    const response = api
+      .inject({ url: '/devices?all=true', headers })
+      .then((each) => each.json<{ device: string }[]>());
+    while (built === 0) await new Promise(setImmediate);
+    expect(built).toBeLessThan(names.length);
+    expect((await response).map(({ device }) => device)).toEqual(names);
+    expect((await api.inject({ url: '/devices', headers })).json()).toHaveLength(1_000);
+  });
 
   it('exposes only its health to anyone', async () => {
     expect((await api.inject('/health')).json()).toEqual({
