@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import type { LocalFeed } from '../core/net/mqtt/index.ts';
 import { type BridgeState, HEALTH_INTERVAL_MS } from '../core/protocol/index.ts';
-import { repeat, type Timer } from '../core/time/index.ts';
+import { repeat, repeatAligned, type Timer } from '../core/time/index.ts';
 import { Bridges } from './bridge/index.ts';
 import type { BrokerConfig } from './config/config.ts';
 import { Counters } from './counters.ts';
@@ -221,7 +221,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
       }
       for (const part of parts) part.ready?.();
       timers.push(
-        repeat(clock, HEALTH_INTERVAL_MS, () => {
+        repeatAligned(clock, HEALTH_INTERVAL_MS, () => {
           for (const part of parts) part.tick?.();
         }),
         repeat(clock, SWEEP_INTERVAL_MS, async () => {

@@ -4,7 +4,7 @@ import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { makePrivateDirectory } from '../core/files/index.ts';
 import type { Service } from '../core/process/index.ts';
 import { HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
-import { delay, repeat } from '../core/time/index.ts';
+import { delay, repeatAligned } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { openLog } from '../core/wal/index.ts';
 import type { Consensus } from './cluster/bootstrap/index.ts';
@@ -65,7 +65,7 @@ async function run(site: Site, features: readonly Feature[]): Promise<GatewaySer
   await site.features.start(features, site);
   const { app, url } = await listen(site);
   await site.start();
-  const health = repeat(clock, HEALTH_INTERVAL_MS, () => publishHealth(site));
+  const health = repeatAligned(clock, HEALTH_INTERVAL_MS, () => publishHealth(site));
   // Clients may publish once the gateway is ready, so wait for the subscription, but not indefinitely for an unreachable broker.
   await Promise.race([site.broker.client.subscribed, delay(clock, SUBSCRIBE_TIMEOUT_MS)]);
   let stopping: Promise<void> | undefined;

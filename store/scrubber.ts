@@ -54,7 +54,7 @@ export class Scrubber {
   async #heal(): Promise<void> {
     const { clock, log } = this.#options;
     const { signal } = this.#stopping;
-    for (let waitMs = HEAL_WAIT_MS.min; !signal.aborted; await delay(clock, waitMs, signal)) {
+    for (let waitMs = HEAL_WAIT_MS.min; !signal.aborted; await delay(clock, waitMs, signal, 'coarse')) {
       const startMs = clock.monotonicMs();
       const isWhole = await this.#healOnce().catch((error: unknown) => {
         if (!signal.aborted) log.warn({ reason: messageOf(error) }, 'healing the store failed; will retry');

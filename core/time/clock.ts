@@ -56,6 +56,19 @@ export function repeat(clock: Clock, intervalMs: number, callback: () => void | 
   };
 }
 
+/** Calls back at each multiple of intervalMs on the wall clock, so that the writes of a site's machines share their syncs. */
+export function repeatAligned(clock: Clock, intervalMs: number, callback: () => void): Timer {
+  // The margin keeps a timer that fires slightly early from firing twice.
+  const marginMs = intervalMs / 10;
+  const arm = (): Timer =>
+    clock.setTimer(intervalMs + marginMs - ((clock.wallMs() + marginMs) % intervalMs), () => {
+      timer = arm();
+      callback();
+    });
+  let timer = arm();
+  return { cancel: () => timer.cancel() };
+}
+
 /** Waits up to timeoutMs for the work, and rejects if it fails in that time. Leaves no timer running. */
 export async function waitAtMost(clock: Clock, timeoutMs: number, work: unknown): Promise<void> {
   const over = new AbortController();

@@ -1,4 +1,4 @@
-import { type Clock, COARSE_GRID_MS } from './clock.ts';
+import { type Clock, COARSE_GRID_MS, type Timer } from './clock.ts';
 
 const NS_PER_MS = 1_000_000;
 const MS_PER_S = 1_000;
@@ -33,6 +33,30 @@ export function onGridMs(delayMs: number, nowMs: number): number {
   return Math.round((nowMs + delayMs) / COARSE_GRID_MS) * COARSE_GRID_MS - Math.floor(nowMs);
 }
 
+/** Coarse timers by due time. Node.js would spread them over several wakeups, since it has a list for each duration. */
+const coarseTimers = new Map<number, { calls: Set<() => void>; handle: NodeJS.Timeout }>();
+
+function setCoarseTimer(delayMs: number, callback: () => void): Timer {
+  const nowMs = systemClock.monotonicMs();
+  const waitMs = onGridMs(delayMs, nowMs);
+  const dueMs = Math.floor(nowMs) + waitMs;
+  const fire = (): void => {
+    coarseTimers.delete(dueMs);
+    for (const each of due.calls) each();
+  };
+  const due = coarseTimers.get(dueMs) ?? { calls: new Set(), handle: setTimeout(fire, waitMs) };
+  const call = (): void => callback();
+  coarseTimers.set(dueMs, due);
+  due.calls.add(call);
+  return {
+    cancel() {
+      if (!due.calls.delete(call) || due.calls.size > 0 || coarseTimers.get(dueMs) !== due) return;
+      clearTimeout(due.handle);
+      coarseTimers.delete(dueMs);
+    },
+  };
+}
+
 /**
  * The only file in core/ that may use Date, performance and timers.
  *
@@ -49,10 +73,8 @@ export const systemClock: Clock = {
       });
       return { cancel: () => timer.cancel() };
     }
-    const handle = setTimeout(
-      callback,
-      precision === 'coarse' ? onGridMs(delayMs, systemClock.monotonicMs()) : delayMs,
-    );
+    if (precision === 'coarse') return setCoarseTimer(delayMs, callback);
+    const handle = setTimeout(callback, delayMs);
     return { cancel: () => clearTimeout(handle) };
   },
 };

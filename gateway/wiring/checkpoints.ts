@@ -6,6 +6,8 @@ import { PACES } from './paces.ts';
 import type { Readings, ReadingsOptions } from './readings.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
+/** A restart replays so few records at once, so they justify a checkpoint only at this interval. */
+const QUIET = { records: 5_000, intervalMs: 60_000 };
 
 export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, 'progress.json');
 
@@ -15,7 +17,7 @@ export class Checkpoints {
   readonly #readings: Readings;
   readonly #saver: ProgressSaver;
   #timer: Timer | undefined;
-  #last = { atMs: 0, version: 0 };
+  #last = { atMs: 0, version: 0, position: Number.NEGATIVE_INFINITY };
 
   constructor(options: ReadingsOptions, readings: Readings) {
     this.#options = options;
@@ -50,14 +52,21 @@ export class Checkpoints {
       buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.#readings.replicator.position);
     const isPrompt = freesSegment || recovered.delivery.version !== this.#last.version;
     const ageMs = deps.clock.monotonicMs() - this.#last.atMs;
-    if (ageMs >= (isPrompt ? promptMs : checkpointMs)) await this.#saver.saveThrottled();
+    const { intake, replicator } = this.#readings;
+    const isQuiet = replicator.isStoreUp && intake.takenPosition - this.#last.position < QUIET.records;
+    const intervalMs = isQuiet ? QUIET.intervalMs : checkpointMs;
+    if (ageMs >= (isPrompt ? promptMs : intervalMs)) await this.#saver.saveThrottled();
   }
 
   #currentProgress(): GatewayProgress {
     const { recovered, feed, intake, replicator, live } = this.#readings;
     const { dedupIndex, tally, touched, delivery } = recovered;
     feed.settle();
-    this.#last = { atMs: this.#options.deps.clock.monotonicMs(), version: delivery.version };
+    this.#last = {
+      atMs: this.#options.deps.clock.monotonicMs(),
+      version: delivery.version,
+      position: intake.takenPosition,
+    };
     return {
       version: 3,
       takenPosition: intake.takenPosition,

@@ -240,6 +240,7 @@ export class Readings {
   /** Call it after closing the broker connection, and before closing the buffer's log. */
   async stop(): Promise<void> {
     this.checkpoints.stop();
+    await this.intake.flushHealth();
     await this.live.stop();
     await this.retimer.stop();
     await this.#maintenance.stop();

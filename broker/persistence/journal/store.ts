@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
+import { parseMeshTopic } from '../../../core/protocol/index.ts';
 import type { Clock, HlcClock, HlcPutBack, Timer } from '../../../core/time/index.ts';
 import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
 import {
@@ -51,6 +52,8 @@ const CHECKPOINT_RETRY_MS = 5_000;
 const MOVE_RETRY_MS = 5_000;
 /** How long subscribers' acknowledgements wait for another write. After a crash, their messages may be redelivered. */
 const ACK_DELAY_MS = 50;
+/** How long a health report waits for others to share its sync. A site's brokers and gateways all report at the same time. */
+const HEALTH = { delayMs: 50, reportsMax: 16 };
 /** Total id length per acknowledgement record, far below the record size limit. */
 const ACK_CHARS_MAX = 128 * 1_024;
 
@@ -65,6 +68,7 @@ export class BrokerStore {
   /** Client ids whose `end` record is not yet synced. */
   readonly #ending = new Set<string>();
   readonly #seenGaps = new Set<number>();
+  #health: { writes: (() => void)[]; timer: Timer } | undefined;
   #ackTimer: Timer | undefined;
   #retryTimer: Timer | undefined;
   #moveTimer: Timer | undefined;
@@ -183,6 +187,9 @@ export class BrokerStore {
         if (own.kind === 'end') this.#ending.delete(own.clientId);
         onFailed(error);
       },
+      own.kind === 'batch'
+        ? own.link !== undefined && own.messages.every(isHealth)
+        : own.kind === 'publish' && isHealth(own),
     );
   }
 
@@ -212,6 +219,7 @@ export class BrokerStore {
   /** Calls back once all earlier changes have taken effect; synchronously if none is pending. */
   after(callback: () => void): void {
     this.beforeAppend();
+    this.#writeHealth();
     this.queue.after(callback);
   }
 
@@ -231,6 +239,7 @@ export class BrokerStore {
 
   async #close(): Promise<void> {
     this.beforeAppend();
+    this.#writeHealth();
     this.#recordAcks();
     this.#retryTimer?.cancel();
     this.#moveTimer?.cancel();
@@ -242,7 +251,26 @@ export class BrokerStore {
     await this.log.close();
   }
 
-  #append(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
+  #writeHealth(): void {
+    if (this.#health === undefined) return;
+    const { writes, timer } = this.#health;
+    this.#health = undefined;
+    timer.cancel();
+    for (const write of writes) write();
+  }
+
+  #append(
+    encoded: Buffer,
+    onCommitted: (position: number) => void,
+    onFailed: (error: unknown) => void,
+    mayWait = false,
+  ): void {
+    if (mayWait && this.queue.isIdle && (this.#health?.writes.length ?? 0) < HEALTH.reportsMax) {
+      this.#health ??= { writes: [], timer: this.#options.clock.setTimer(HEALTH.delayMs, () => this.#writeHealth()) };
+      this.#health.writes.push(() => this.#append(encoded, onCommitted, onFailed));
+      return;
+    }
+    this.#writeHealth();
     this.flushDeferred();
     this.#recordAcks();
     const { refusal } = this;
@@ -421,4 +449,8 @@ function restartPositions(state: BrokerState, { log, logger }: StoreOptions): vo
     for (const delivery of session.queue.deliveries()) delivery.id = `old:${delivery.id}`;
   }
   for (const will of state.wills.values()) will.appliedPosition = -1;
+}
+
+function isHealth({ topic, qos, retain }: Pick<PublishRecord, 'topic' | 'qos' | 'retain'>): boolean {
+  return qos === 0 && retain && parseMeshTopic(topic)?.kind === 'health';
 }

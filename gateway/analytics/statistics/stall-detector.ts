@@ -1,6 +1,6 @@
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 
-const BEAT_MS = 250;
+const BEAT_MS = 500;
 /** A gateway that stalls for longer may lose its shards. */
 const STALL_MS = 1_000;
 /** By this time after a stall, the gateway knows who owns its shards. */

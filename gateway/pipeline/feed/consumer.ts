@@ -187,7 +187,7 @@ export class FeedConsumer {
         void this.#discover();
       }
       if (this.#isIdle && !signal.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
-      await delay(clock, Math.min(COMMIT.intervalMsMax, Math.max(COMMIT.intervalMsMin, pauseMs)), signal);
+      await delay(clock, Math.min(COMMIT.intervalMsMax, Math.max(COMMIT.intervalMsMin, pauseMs)), signal, 'coarse');
     }
   }
 

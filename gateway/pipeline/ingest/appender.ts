@@ -1,4 +1,4 @@
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { type Clock, delay, type Timer } from '../../../core/time/index.ts';
 import type { RecordRun } from '../../../core/wal/index.ts';
 import { FLAGS, type ReadingBatch } from '../../series/index.ts';
 import { type DedupIndex, type Tally, takeReading } from '../accounting/index.ts';
@@ -13,6 +13,8 @@ import {
 import { keyOf } from './classifier.ts';
 
 const RETRY_MS = 250;
+/** Health reports are appended together, since each append costs a sync in every store. A restart is recorded at once. */
+const HEALTH = { delayMs: 30_000, reportsMax: 100, uptimeSMin: 15 };
 
 /** Readings and other records to append to the buffer. The appender may keep a reference to the batch. */
 export interface Appendable {
@@ -51,6 +53,7 @@ export class Appender {
   readonly #options: AppenderOptions;
   readonly #stalled = new Map<object, unknown>();
   #takenPosition: number;
+  #health: (Appendable & { timer: Timer }) | undefined;
 
   /** `takenPosition`: how much of the buffer the dedup index covers. */
   constructor(options: AppenderOptions, takenPosition: number) {
@@ -98,8 +101,24 @@ export class Appender {
     }
   }
 
-  /** Appends a message from outside the feed, without retries. Resolves once its records are durable. */
+  /** Appends a message from outside the feed, without retries. Resolves once its records are durable, except a health report. */
   async appendOnce(taken: Appendable): Promise<void> {
+    const [report] = taken.records;
+    if (report?.type !== 'health' || report.health.uptimeS < HEALTH.uptimeSMin) return this.#appendNow(taken);
+    const { clock } = this.#options;
+    this.#health ??= { ...taken, records: [], timer: clock.setTimer(HEALTH.delayMs, () => void this.flushHealth()) };
+    if (this.#health.records.push(report) >= HEALTH.reportsMax) await this.flushHealth();
+  }
+
+  /** Appends the waiting health reports, or drops them if the buffer is full. */
+  async flushHealth(): Promise<void> {
+    const health = this.#health;
+    this.#health = undefined;
+    health?.timer.cancel();
+    if (health !== undefined) await this.#appendNow(health).catch(() => {});
+  }
+
+  async #appendNow(taken: Appendable): Promise<void> {
     for (const block of blocksOf(taken, Number.POSITIVE_INFINITY)) await this.#append(block, taken, false);
   }
 

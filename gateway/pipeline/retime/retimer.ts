@@ -207,7 +207,7 @@ export class Retimer {
     const { signal } = this.#stopped;
     let pauseMs = INTERVAL_MS;
     do {
-      await delay(clock, pauseMs, signal);
+      await delay(clock, pauseMs, signal, 'coarse');
       pauseMs = INTERVAL_MS;
       for (const held of [...provisional.eras.values()]) {
         try {
