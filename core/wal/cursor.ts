@@ -90,11 +90,11 @@ export class Cursor implements LogCursor {
     return this.#position;
   }
 
-  advance(toPosition: number): void {
+  advance(toPosition: number, saveMs = FLUSH_INTERVAL_MS): void {
     const position = Math.min(toPosition, this.#durablePosition());
     if (!(position > this.#position) || this.#isClosed) return;
     this.#position = position;
-    this.#timer ??= this.#clock.setTimer(FLUSH_INTERVAL_MS, () => {
+    this.#timer ??= this.#clock.setTimer(saveMs, () => {
       this.#timer = undefined;
       // Ignore a failed flush: it is retried at the next advance and at close, and a lagging saved position is safe.
       this.flush().catch(() => {});

@@ -94,8 +94,11 @@ export interface LogCursor {
   readonly name: string;
   /** The next position to read. */
   readonly position: number;
-  /** Only moves forward. Saved within a second and at close, so after a crash a reader may see records again but never skips any. */
-  advance(toPosition: number): void;
+  /**
+   * Only moves forward. Saved within `saveMs` (by default under a second), before a trim and at close, so after a crash a reader may
+   * see records again but never skips any.
+   */
+  advance(toPosition: number, saveMs?: number): void;
   /** Makes the current position durable. */
   flush(): Promise<void>;
 }

@@ -7,6 +7,9 @@ export interface DestinationOptions {
   onAdvanced: (node: string) => void;
 }
 
+/** The cursor is saved rarely, since the destination reports its own position after a restart. */
+const SAVE_MS = 60_000;
+
 interface Flight {
   until: number;
   bytes: number;
@@ -141,6 +144,8 @@ export class Destination {
     const lost = Math.max(0, until - this.#acked);
     this.#advance(until);
     this.next = Math.max(this.next, this.#acked);
+    // Saved at once, or a restart would count these records again.
+    if (lost > 0) this.flush().catch(() => {});
     return lost;
   }
 
@@ -151,7 +156,7 @@ export class Destination {
   #advance(until: number): void {
     if (until <= this.#acked) return;
     this.#acked = until;
-    this.#cursor.advance(until);
+    this.#cursor.advance(until, SAVE_MS);
     this.#onAdvanced(this.node);
   }
 }
