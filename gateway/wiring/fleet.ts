@@ -9,7 +9,7 @@ import {
 } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import { type Answer, answerQuery, parseQuery } from '../analytics/queries/index.ts';
-import { countLeftOver, Gatherer, Statistics } from '../analytics/statistics/index.ts';
+import { countLeftOver, Gatherer, SERIES, Statistics, TOTALS } from '../analytics/statistics/index.ts';
 import { fillFieldMetrics, fillStatisticsMetrics } from '../api/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { type GatewayConfig, otherSitesOf } from '../config.ts';
@@ -99,6 +99,7 @@ export class FleetParts implements DeviceNotes {
       stamps: cluster.stamps,
       siteLink: this.#siteLink,
       isAlone: config.members.length === 1,
+      lazyCollections: [SERIES, TOTALS],
       isLowWear: config.buffer.wear === 'low',
       otherSites: otherSitesOf(config).map((other) => other.site),
     });

@@ -25,6 +25,8 @@ export interface SharedStateOptions {
   beforeExport?: () => void;
   /** Interval between disk writes, and therefore between pushes of new writes to peers. */
   flushIntervalMs: number;
+  /** Collections that change with every reading. A peer's writes to them wait to share a later disk write. */
+  lazyCollections?: readonly string[];
   pullIntervalMs: number;
   /** Local writes are rejected if they would create more documents than this. */
   docsMax: number;

@@ -30,9 +30,11 @@ import {
 import { DocRef } from './types/index.ts';
 import { decodeVersion, encodeVersion } from './version-token.ts';
 
-const TICK_MS = 250;
+const TICK_MS = 500;
 /** The tick interval without peers, when a tick only checks for timestamps from a wrong clock. */
 const LONE_TICK_MS = 1_000;
+/** How long a peer's writes to `lazyCollections` may stay unsaved. The peer has them on disk, and resends them after a crash. */
+const LAZY_MS = 5_000;
 const DURABLE_POLL_MS = 20;
 /** Time allowed for the final flush on stop. */
 const STOP_TIMEOUT_MS = 1_000;
@@ -60,6 +62,7 @@ export class SharedState {
   #ticks: Timer | undefined;
   #peers: readonly string[] = [];
   #catchUpEndMs = Number.NEGATIVE_INFINITY;
+  #lazyUntilMs: number | undefined;
   #isStopped = false;
   #flushTimer: Timer | undefined;
 
@@ -232,6 +235,7 @@ export class SharedState {
 
   /** Resolves once the version is on disk here. Rejects with STATE_BEHIND or a disk error. */
   async durable(vector: VersionVector, timeoutMs: number): Promise<void> {
+    this.#flushSoon();
     await this.#until(() => dominates(this.#node.durable, vector), timeoutMs);
   }
 
@@ -278,26 +282,44 @@ export class SharedState {
       { collection: INTRODUCTIONS, key: replica, leaf: '=gateway' },
       { name, sinceMs: Math.round(clock.wallMs()), ...(!isAdopting && { startedEmpty: true }) },
     );
+    this.#flushSoon();
   }
 
   #restartTicks(): void {
     this.#ticks?.cancel();
-    this.#ticks = repeat(this.#options.clock, this.#hasPeers ? TICK_MS : LONE_TICK_MS, () => this.#tick());
+    const { clock, pullIntervalMs } = this.#options;
+    this.#ticks = repeat(clock, this.#hasPeers ? Math.min(TICK_MS, pullIntervalMs) : LONE_TICK_MS, () => this.#tick());
   }
 
   #tick(): void {
-    const { hlc, log } = this.#options;
+    const { clock, hlc, log } = this.#options;
     const restamped = this.isWhole ? this.state.restampAbove(hlc.believedMsMax) : 0;
     if (restamped > 0) log.warn({ restamped }, 'assigned new timestamps to writes made with a wrong clock');
     this.#step({ type: 'tick' });
-    if (!this.#hasPeers) this.#step({ type: 'flush' });
+    if (clock.monotonicMs() >= (this.#lazyUntilMs ?? Number.NEGATIVE_INFINITY)) this.#step({ type: 'flush' });
   }
 
   #step(event: SyncEvent): void {
     if (this.#isStopped) return;
-    for (const effect of this.#node.step(event, this.#options.clock.monotonicMs())) this.#do(effect);
-    if (event.type === 'flush') return;
-    if (event.type !== 'tick' || this.#hasPeers) this.#flushSoon();
+    const nowMs = this.#options.clock.monotonicMs();
+    const isLazy = this.#isLazy(event);
+    const { deferred } = this.#node.counters;
+    for (const effect of this.#node.step(event, nowMs)) this.#do(effect);
+    if (event.type === 'flush') {
+      this.#lazyUntilMs = undefined;
+      if (this.#node.counters.deferred > deferred) this.#flushSoon();
+    } else if (isLazy) this.#lazyUntilMs ??= nowMs + LAZY_MS;
+    else if (event.type !== 'tick' && event.type !== 'persisted') this.#flushSoon();
+  }
+
+  /** Whether the event needs no flush of its own. A delta does if it must be relayed to another site, or releases held ones. */
+  #isLazy(event: SyncEvent): boolean {
+    if (event.type !== 'message' || event.message.type !== 'delta') return false;
+    if (this.#peers.some(isSite) || this.#node.heldCount > 0 || !this.#node.isUpToDate) return false;
+    const { lazyCollections = [] } = this.#options;
+    return event.message.delta.entries.every(
+      (each) => lazyCollections.includes(each.collection) && each.value !== undefined,
+    );
   }
 
   /**

@@ -32,6 +32,8 @@ import {
 import type { SiteLink } from './site-link.ts';
 
 export interface FleetStateOptions {
+  /** Other collections than the devices' that change with every reading. */
+  lazyCollections?: readonly string[];
   config: StateConfig;
   /** Writes devices' latest values less often to spare flash storage, since each write costs a disk sync on every gateway. */
   isLowWear?: boolean;
@@ -154,6 +156,7 @@ export class FleetState {
         },
       },
       flushIntervalMs: config.flushIntervalMs,
+      lazyCollections: [DEVICES, ...(options.lazyCollections ?? [])],
       pullIntervalMs: config.pullIntervalMs,
       docsMax: config.docsMax,
       isAgreed: (replica) => members.some((member) => replica.startsWith(`${site}/${member}~`)),

@@ -12,6 +12,8 @@ export interface PeerState {
   isReplyDue: boolean;
   /** When we last requested missing writes from the peer. */
   askedMs: number;
+  /** When a delta from the peer was last merged. */
+  joinedMs?: number;
 }
 
 export interface Sending {

@@ -22,6 +22,9 @@ import { Stability } from './stability.ts';
  * yet, and a peer that gets neither would see effects without their cause.
  */
 
+/** In pull intervals: how long a merged delta makes a pull from its sender unnecessary, and the longest time without a pull. */
+const PULL_PAUSE = { afterDelta: 3, max: 15 };
+
 export class SyncNode {
   readonly stability = new Stability();
   readonly #counters = { deferred: 0, pruned: 0, repairs: 0 };
@@ -196,9 +199,8 @@ export class SyncNode {
     if (wantsReply && !dominates(vector, known)) peer.isReplyDue = true;
     if (!dominates(known, vector)) this.#ask(from, nowMs, effects);
     else if (wantsReply && !peer.isReplyDue) this.#sendDigest(from, false, effects);
-    // Compare hashes only when nothing is being merged or flushed, since they would reflect an intermediate state.
-    const isQuiet = this.isWhole && sameVector(known, this.durable);
-    if (isQuiet && groups !== undefined && sameVector(known, vector) && !groups.equals(state.digest.groups())) {
+    // Compare hashes only when nothing is being merged, since they would reflect an intermediate state.
+    if (this.isWhole && groups !== undefined && sameVector(known, vector) && !groups.equals(state.digest.groups())) {
       effects.push({ type: 'diverged', peer: from });
       effects.push({ type: 'send', to: from, message: this.#repair.offer('diverged') });
     }
@@ -217,6 +219,7 @@ export class SyncNode {
     }
     this.#detectLostWrites(delta.to, effects);
     this.#goOn(this.#incoming.take({ from, delta, atMs: nowMs }), effects);
+    if (dominates(this.#deps.state.vector(), delta.to)) (this.#peers.get(from) as PeerState).joinedMs = nowMs;
   }
 
   #goOn(hasMoreSteps: boolean, effects: SyncEffect[]): void {
@@ -273,7 +276,18 @@ export class SyncNode {
     if (nowMs < this.#nextPullMs) return;
     this.#nextPullMs = nowMs + pullIntervalMs * (0.5 + this.#deps.random.next() / 2);
     const names = [...this.#peers.keys()];
-    if (names.length > 0) this.#ask(names[this.#deps.random.below(names.length)] as string, nowMs, effects);
+    if (names.length === 0) return;
+    const name = names[this.#deps.random.below(names.length)] as string;
+    if (!this.#isPushing(this.#peers.get(name) as PeerState, nowMs)) this.#ask(name, nowMs, effects);
+  }
+
+  /** Whether a peer's deltas show that nothing is missing. Pulls also relay for other sites and for unreachable gateways. */
+  #isPushing({ askedMs, joinedMs = Number.NEGATIVE_INFINITY }: PeerState, nowMs: number): boolean {
+    const { pullIntervalMs } = this.#config;
+    if (!this.stability.required?.every((name) => !isSite(name) && this.#peers.has(name))) return false;
+    return (
+      nowMs - joinedMs < PULL_PAUSE.afterDelta * pullIntervalMs && nowMs - askedMs < PULL_PAUSE.max * pullIntervalMs
+    );
   }
 
   /** Requests the writes that we lack. Rate-limited, or two replicas that each lack the other's writes would trade requests forever. */
