@@ -180,14 +180,14 @@ export class Membership {
     this.#arm();
   }
 
-  /** Arms the timer for the next SWIM tick. An earlier timer is left running and rearms itself, which is cheaper than resetting it. */
+  /** Arms the timer for the next SWIM tick. An answered ping cancels its timeout, which saves a wakeup. */
   #arm(): void {
     const { clock } = this.#options;
     const dueMs = this.#swim.nextDueMs;
-    if (this.#state !== 'started' || dueMs === Number.POSITIVE_INFINITY || this.#armedForMs <= dueMs) return;
+    if (this.#state !== 'started' || dueMs === Number.POSITIVE_INFINITY || this.#armedForMs === dueMs) return;
     this.#timer?.cancel();
     this.#armedForMs = dueMs;
-    this.#timer = clock.setTimer(Math.max(1, dueMs - clock.monotonicMs()), () => {
+    this.#timer = clock.setTimer(Math.max(1, Math.ceil(dueMs - clock.monotonicMs())), () => {
       this.#armedForMs = Number.POSITIVE_INFINITY;
       if (this.#swim.nextDueMs <= clock.monotonicMs()) this.#do({ type: 'tick' });
       else this.#arm();

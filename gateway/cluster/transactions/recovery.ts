@@ -92,6 +92,9 @@ export class Recovery {
   async #records(): Promise<KeyValue[]> {
     const records: KeyValue[] = [];
     for (const prefix of SWEPT_PREFIXES) {
+      // A local read costs no round of messages, and there is usually no record.
+      const local = await this.#group().range({ prefix }, { ...this.#call(), limit: 1, consistency: 'serializable' });
+      if (local.keyValues.length === 0 && this.#seen.size === 0 && records.length === 0) continue;
       const { keyValues } = await this.#group().range({ prefix }, { ...this.#call(), limit: KEYS_PER_SWEEP_MAX });
       records.push(...keyValues);
     }

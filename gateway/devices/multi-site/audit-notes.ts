@@ -73,7 +73,8 @@ export class AuditNotes {
   async #look(): Promise<void> {
     const { group, log } = this.#options;
     try {
-      const options = { limit: NOTES_PER_LOOK, timeoutMs: APPEND_TIMEOUT_MS };
+      // A local read costs no round of messages. It may be stale, but each write compares the note.
+      const options = { limit: NOTES_PER_LOOK, timeoutMs: APPEND_TIMEOUT_MS, consistency: 'serializable' } as const;
       const { keyValues } = await group.range({ prefix: NOTES_PREFIX }, options);
       for (const found of keyValues) {
         if (this.#isStopped) return;

@@ -81,12 +81,15 @@ export class RolloutRunner {
   async #serve(fence: FencingToken, signal: AbortSignal): Promise<void> {
     const { group, clock, log, onRead, pollMs = POLL_MS } = this.#options;
     let known: Rollout[] = [];
+    let isIdle = false;
     while (!signal.aborted) {
       try {
-        known = await readRollouts(group, { signal, known });
+        // A local read costs no round of messages, and is enough to notice a new rollout.
+        known = await readRollouts(group, { signal, known, ...(isIdle && { consistency: 'serializable' }) });
         await onRead?.(known);
         const underWay = known.filter(({ progress }) => !isOver(progress));
-        if (underWay.length > 0) await claimFence(group, fence, { signal });
+        isIdle = underWay.length === 0;
+        if (!isIdle) await claimFence(group, fence, { signal });
         for (const rollout of underWay) await this.#advance(rollout, fence, signal);
       } catch (error) {
         if (!signal.aborted) log.warn({ code: codeOf(error), reason: messageOf(error) }, 'rollout blocked');

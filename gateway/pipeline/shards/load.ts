@@ -1,7 +1,9 @@
-import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import type { LoadReport } from './core/index.ts';
 
 const RESOLUTION_MS = 100;
+/** Sampling the lag wakes the process, so it pauses after a report interval with less event loop utilization than this. */
+const UTILIZATION_MIN = 0.05;
 const NS_PER_MS = 1_000_000;
 
 export interface LoadSources {
@@ -15,6 +17,7 @@ export interface LoadSources {
 export class LoadMeter {
   readonly #sources: LoadSources;
   readonly #lag = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
+  #loop = performance.eventLoopUtilization();
   #before = { messages: 0, atMs: 0 };
 
   constructor(sources: LoadSources) {
@@ -39,6 +42,9 @@ export class LoadMeter {
     const loopLagMs = Math.max(0, Math.round(this.#lag.percentile(99) / NS_PER_MS - RESOLUTION_MS));
     this.#before = now;
     this.#lag.reset();
+    if (performance.eventLoopUtilization(this.#loop).utilization < UTILIZATION_MIN) this.#lag.disable();
+    else this.#lag.enable();
+    this.#loop = performance.eventLoopUtilization();
     return { readingsPerS, bufferBytes: bufferBytes(), bufferBytesMax, loopLagMs };
   }
 }

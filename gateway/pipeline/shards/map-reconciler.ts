@@ -43,6 +43,8 @@ export class MapReconciler {
   #members: readonly string[] = [];
   #balances: Map<string, Balance> = new Map();
   #token: number | undefined;
+  /** The token last claimed. A claim is a replicated write, so it is repeated only after a conflict. */
+  #claimed: number | undefined;
   /** Aborted when the leadership ends. */
   #leading = new AbortController();
   #watching: Promise<void> = Promise.resolve();
@@ -159,7 +161,8 @@ export class MapReconciler {
   async #write(fence: FencingToken): Promise<void> {
     const { group, clock, author, log } = this.#options;
     for (;;) {
-      await claimFence(group, fence);
+      if (this.#claimed !== fence.token) await claimFence(group, fence);
+      this.#claimed = fence.token;
       const shared = await readShards(group);
       const next = this.#next(shared, fence.token);
       if (next === undefined) return;
@@ -173,7 +176,10 @@ export class MapReconciler {
           operations: [{ op: 'put', key: SHARDS_KEY, value: encodeShardMap(next) }],
         },
       );
-      if (!succeeded) continue;
+      if (!succeeded) {
+        this.#claimed = undefined;
+        continue;
+      }
       log.info(told, 'shard map updated');
       return;
     }

@@ -3,7 +3,7 @@ import { codeOf } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
-import type { LoadReport, ShardReport } from './core/index.ts';
+import { isLight, type LoadReport, type ShardReport } from './core/index.ts';
 import { reportKey } from './keys.ts';
 
 export interface ReporterOptions {
@@ -18,6 +18,8 @@ export interface ReporterOptions {
 }
 
 const LOAD_MS = 15_000;
+/** While the load stays light, only one report in this many is sent, since each is synced on every gateway. */
+const LIGHT_EVERY = 20;
 const RETRY_MS = 250;
 const PUT_TIMEOUT_MS = 2_000;
 
@@ -37,9 +39,11 @@ export class Reporter {
 
   start(): void {
     const { clock, loadMs = LOAD_MS, load } = this.#options;
+    let lightReports = 0;
     this.#timer ??= repeat(clock, loadMs, () => {
       this.#load = load();
-      this.#send();
+      lightReports = isLight(this.#load) && this.#wanted.ready.length === 0 ? lightReports + 1 : 0;
+      if (lightReports === 0 || lightReports % LIGHT_EVERY === 1) this.#send();
     });
   }
 

@@ -36,6 +36,8 @@ export interface PeerLinkOptions {
 
 /** Interval between the redials that determine why a connection was lost. */
 const REDIAL_MS = 5;
+/** The peer answers any data with a keepalive, so a connection in use is pinged only every this many ticks, for its round trip. */
+const BUSY_PING_TICKS = 10;
 
 interface Session {
   connection: Connection;
@@ -58,6 +60,7 @@ export class PeerLink {
   /** Set from losing a connection until onDown is called, while redials determine whether the peer's process is dead. */
   #verdict: { byRemote: boolean; timer: Timer } | undefined;
   #lastError: LatticeError | undefined;
+  #hasSent = false;
   #isStopped = false;
 
   constructor(options: PeerLinkOptions) {
@@ -119,6 +122,7 @@ export class PeerLink {
       return false;
     }
     counters.framesSent += 1;
+    this.#hasSent = true;
     connection.send({ kind: 'message', stampMs: hlc.now(), channel, body: bytes });
     return true;
   }
@@ -164,7 +168,12 @@ export class PeerLink {
     const ping = (): void => connection.send({ kind: 'ping', id: roundTrip.ping(clock.monotonicMs()) });
     const onSilence = (): void =>
       connection.abandon(new LatticeError('RPC_UNREACHABLE', `Heartbeat from ${peer.id} timed out.`));
-    const watch = new SilenceWatch(clock, limits, { onTick: ping, onSilence });
+    let ticks = 0;
+    const onTick = (): void => {
+      if (ticks++ % BUSY_PING_TICKS === 0 || !this.#hasSent) ping();
+      this.#hasSent = false;
+    };
+    const watch = new SilenceWatch(clock, limits, { onTick, onSilence });
     const session = { connection, streams, roundTrip, watch };
     connection.onFrame = (frame) => this.#onFrame(session, frame);
     connection.onDrain = () => streams.onDrain();

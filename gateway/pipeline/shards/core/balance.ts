@@ -48,6 +48,11 @@ function loadState(load: LoadReport, meanPerS: number): LoadState {
   return isCalm ? 'calm' : 'between';
 }
 
+/** Whether a gateway with this load is calm, whatever the load of the others. */
+export function isLight(load: LoadReport): boolean {
+  return load.readingsPerS < RATE_SHARE.least && loadState(load, 0) === 'calm';
+}
+
 /** Updates each gateway's weight factor from its load report. A gateway without a report is left unchanged. */
 export function updateBalances(
   before: ReadonlyMap<string, Balance>,
