@@ -1,4 +1,12 @@
-import { keyStateOf, type MeshKeys, mergedKeys, meshKeysOf, updateKeys } from '../core/local-mesh/index.ts';
+import { statSync } from 'node:fs';
+import {
+  keyStateOf,
+  type MeshKeys,
+  mergedKeys,
+  meshKeysOf,
+  secretsPath,
+  updateKeys,
+} from '../core/local-mesh/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import type { NodeSetup } from './plan.ts';
 import { serial } from './serial.ts';
@@ -10,6 +18,8 @@ import { serial } from './serial.ts';
 export class NodeKeys {
   readonly #setup: NodeSetup;
   readonly #inTurn = serial();
+  /** Identifies the version of secrets.json that was last read. */
+  #version: string | undefined;
 
   constructor(setup: NodeSetup) {
     this.#setup = setup;
@@ -27,11 +37,15 @@ export class NodeKeys {
   refresh(peer?: MeshKeys): Promise<void> {
     const setup = this.#setup;
     return this.#inTurn(async () => {
+      const file = statSync(secretsPath(setup.dataDir), { throwIfNoEntry: false });
+      const version = `${file?.ino} ${file?.ctimeMs}`;
+      if (peer === undefined && version === this.#version) return;
       const saved = await updateKeys(setup.dataDir, (own) =>
         peer ? mergedKeys(own, peer, systemClock.wallMs()) : own,
       );
       // Do not reload users' passwords: that would restart the node's services, and account records already update them.
       setup.secrets = { ...setup.secrets, ...meshKeysOf(saved), consoleToken: saved.consoleToken };
+      this.#version = version;
     });
   }
 }

@@ -11,6 +11,9 @@ import { type Credentials, type NodeState, ownRecord } from './folder.ts';
 import { type Sync, syncSchema } from './messages.ts';
 import { activeNodes, apiAddress, type NodeRecord, nodeName } from './roster.ts';
 
+/** The interval between exchanges with a linked node while nothing changes. */
+const QUIET_MS = 30_000;
+
 export interface PeersOptions {
   tls: Omit<Credentials, 'caKey'>;
   state: () => NodeState;
@@ -28,6 +31,8 @@ export class Peers {
   readonly #agent: Agent;
   /** Each peer's last response, by node name; undefined for an unreachable node. */
   readonly #last = new Map<string, Sync | undefined>();
+  /** The last message sent to each peer. */
+  readonly #sent = new Map<string, { text: string; atMs: number }>();
   readonly #hints = new Map<string, string>();
   #search: { address: string; mdns: MdnsDiscovery } | undefined;
 
@@ -46,8 +51,17 @@ export class Peers {
     return this.#last.get(nodeName(node));
   }
 
-  async exchange(): Promise<void> {
-    await Promise.all(this.others.map((node) => this.#exchangeWith(node)));
+  /** Skips a node for which `isSteady` holds if it has recently had the same message. That node sends its own changes. */
+  async exchange(isSteady = (_node: NodeRecord): boolean => false): Promise<void> {
+    const { others } = this;
+    if (others.length === 0) return;
+    const sending = { text: JSON.stringify(this.#options.message()), atMs: clock.monotonicMs() };
+    const due = others.filter((node) => {
+      const sent = this.statusOf(node) && this.#sent.get(nodeName(node));
+      return sent?.text !== sending.text || sending.atMs - sent.atMs >= QUIET_MS || !isSteady(node);
+    });
+    await Promise.all(due.map((node) => this.#exchangeWith(node)));
+    for (const node of due) this.#sent.set(nodeName(node), sending);
   }
 
   async updateSearch(): Promise<void> {

@@ -25,6 +25,8 @@ import { activeNodes, type NodeRecord, nodeName, partId, portsOf, raftMember, re
 export const STORE_COPIES = 3;
 /** A gateway takes over an unreachable owner's shards after this long. Longer than a normal failover by the leader. */
 const TAKEOVER_AFTER_MS = 5_000;
+/** Half the default probe rate. A failed probe and its suspicion still take 2.25 s together. */
+const PROBING = { probePeriodMs: 500, suspicionPeriods: 3.5 };
 export const LOG_LEVEL = process.env['LATTICE_LOG_LEVEL'] ?? 'warn';
 
 /** Settings that users may not override: other nodes and commands derive them from the roster, and could no longer connect. */
@@ -134,7 +136,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
           ? { advertise: own.host }
           : { members: (others.length > 0 ? others : [own]).map(raftMember) }),
       },
-      membership: { listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
+      membership: { ...PROBING, listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
       machines: Object.fromEntries(
         activeNodes(nodes).flatMap((node) =>
           runningRoles(node, setup.settings)

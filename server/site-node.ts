@@ -106,7 +106,7 @@ export class SiteNode {
     await this.apply();
     void this.#loop('exchange the roster', async () => {
       await this.#followAddress();
-      await this.#peers.exchange();
+      await this.#peers.exchange((node) => this.#isSteady(node));
       if (!this.#stopped.signal.aborted) await this.#peers.updateSearch();
     });
     void this.#loop('serve the floating address', () => this.floating.refresh());
@@ -229,6 +229,13 @@ export class SiteNode {
         holdsFloatingAddress: status?.holdsFloating,
       };
     });
+  }
+
+  /** Whether the broker link shows that a peer is online, and neither a floating address nor a store copy needs its status. */
+  #isSteady(node: NodeRecord): boolean {
+    const { nodes, floating } = this.setup.state;
+    const isLinked = this.parts.broker?.reachable().includes(partId(node, 'broker')) === true;
+    return isLinked && floating?.address === undefined && this.#peers.statusOf(node)?.runsWith === storeSetOf(nodes);
   }
 
   async #saveEndpoints(): Promise<void> {

@@ -58,7 +58,15 @@ export {
   zooKeeperPathOf,
 } from './saved-engines.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
-export { loadSecrets, type MeshSecrets, RESTORE_FOLDER, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
+export {
+  loadSecrets,
+  type MeshSecrets,
+  RESTORE_FOLDER,
+  readSecrets,
+  saveSecrets,
+  secretsPath,
+  secretsSchema,
+} from './secrets.ts';
 export {
   listenHostOf,
   loadSettings,

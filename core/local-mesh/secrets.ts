@@ -87,6 +87,6 @@ async function settled(username: string, known: MeshSecrets['reader']): Promise<
   return { ...known, passwordHash: await hashPassword(known.password), updatedMs };
 }
 
-function secretsPath(dataDir: string): string {
+export function secretsPath(dataDir: string): string {
   return join(dataDir, 'secrets.json');
 }
