@@ -182,7 +182,8 @@ export class Master {
       view.verdict === 'accepted' &&
       estimate.sampledAtMs > nowMs - (STALE_ROUNDS * roundMs) / 2 &&
       clock?.epoch === this.epoch &&
-      estimate.uncertaintyMs + Math.abs(view.behindMs ?? 0) < STABLE_SHARE * uncertaintyMsMax;
+      estimate.slots > STABLE_ROUNDS &&
+      estimate.uncertaintyMs < STABLE_SHARE * uncertaintyMsMax;
     const isUndisputed = this.#outvotedRounds === 0 && (this.isPinned || this.doubt === undefined);
     return this.#own.kind === 'relative' && isUndisputed && measured.filter(isClose).length === this.#views.size;
   }

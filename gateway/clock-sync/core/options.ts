@@ -51,8 +51,8 @@ export const REFERENCE_TRACKER = { slotMs: 16_000, slots: 24, wanderPpm: 2 };
 export const REFERENCE_STALE_MS = 300_000;
 /** While all clocks are stable, rounds are this many times further apart, with that many times fewer probes. */
 export const STABLE_BACKOFF = 4;
-/** Clocks are stable after this many consecutive rounds in which all were within STABLE_SHARE of `uncertaintyMsMax`. */
-export const STABLE_ROUNDS = 8;
+/** Clocks are stable after this many consecutive rounds in which all were measured to STABLE_SHARE of `uncertaintyMsMax`. */
+export const STABLE_ROUNDS = 4;
 export const STABLE_SHARE = 0.04;
 /** A member counts as offline after this many rounds without a measurement. */
 export const STALE_ROUNDS = 10;
