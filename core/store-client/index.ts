@@ -57,3 +57,4 @@ export {
 } from './target.ts';
 export { readTexts, TEXTS_MAX } from './texts.ts';
 export { flagDurationMs } from './victoria-duration.ts';
+export { WriteDeferral } from './write-deferral.ts';

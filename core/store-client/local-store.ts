@@ -3,8 +3,12 @@ import { LatticeError } from '../errors/index.ts';
 import { isWildcard } from '../net/index.ts';
 import { PortSocket } from './port-socket.ts';
 import type { RowWrite } from './rows.ts';
+import { WriteDeferral } from './write-deferral.ts';
 
-export type LocalRequest = { type: 'connect'; port: MessagePort } | { type: 'write'; id: number; write: RowWrite };
+export type LocalRequest =
+  | { type: 'deferral'; state: Int32Array }
+  | { type: 'connect'; port: MessagePort }
+  | { type: 'write'; id: number; write: RowWrite };
 
 /** The status and body that `POST /write` would have. */
 export interface LocalResponse {
@@ -28,6 +32,7 @@ export function localStoreAt(url: string): LocalStore | undefined {
 
 /** A store in another thread of this process. Until its port closes, clients of its URL reach it without a socket. */
 export class LocalStore {
+  readonly deferral = new WriteDeferral();
   readonly #port: MessagePort;
   readonly #writes = new Map<number, PromiseWithResolvers<LocalResponse>>();
   #nextId = 0;
@@ -42,6 +47,7 @@ export class LocalStore {
     const address = new URL(url);
     if (isWildcard(address.hostname)) address.hostname = '127.0.0.1';
     stores.set(address.host, this);
+    port.postMessage({ type: 'deferral', state: this.deferral.state } satisfies LocalRequest);
     port.on('message', (response: LocalResponse) => {
       this.#writes.get(response.id)?.resolve(response);
       this.#writes.delete(response.id);

@@ -1,5 +1,6 @@
 import type { Erasure } from '../../core/history/index.ts';
 import type { FencingToken, Point } from '../../core/protocol/index.ts';
+import type { WriteDeferral } from '../../core/store-client/index.ts';
 import type { ReadingBatch } from '../series/index.ts';
 
 /**
@@ -12,6 +13,8 @@ export interface TimeSeriesStore {
 
   /** Set only if the store acknowledges a write before it is durable. */
   readonly volatility?: Volatility;
+  /** Set only if the store asks for deferred writes before it runs a query. */
+  readonly deferral?: WriteDeferral | undefined;
 
   /**
    * Resolves once the points are stored, durably unless the store has `volatility`. The result lists permanent rejections, which

@@ -1,5 +1,6 @@
 import type { FastifyBaseLogger } from 'fastify';
 import type { Authenticator } from '../../core/auth/index.ts';
+import type { WriteDeferral } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { StoreLimits } from '../config.ts';
 import type { Engine } from '../engine/index.ts';
@@ -16,4 +17,6 @@ export interface StoreAppDeps {
   log: FastifyBaseLogger;
   /** Undefined for a standalone store. */
   shared?: SharedStore | undefined;
+  /** Set once a gateway in this process can reach the store. */
+  deferral?: WriteDeferral;
 }

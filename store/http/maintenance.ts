@@ -11,7 +11,8 @@ import { parametersOf } from './parameters.ts';
  * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
  * path on the store's machine), and GET /store/export?db=. GET /store/damage needs only query access.
  */
-export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
+export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
+  const { engine, authenticator, shared } = deps;
   const asOperator =
     (answer: (parameters: URLSearchParams, reply: FastifyReply) => Promise<unknown>) =>
     async (request: FastifyRequest, reply: FastifyReply): Promise<unknown> => {
@@ -19,6 +20,7 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
       const identity = await authenticate(authenticator, request, reply, parameters);
       if (identity === undefined) return reply;
       if (identity.role !== 'operator') return sendError(reply, 403, `"${identity.username}" is not an operator`);
+      await deps.deferral?.flush();
       return answer(parameters, reply);
     };
   app.post(

@@ -57,6 +57,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
         query,
         pause: () => turns.wait(query),
       };
+      await deps.deferral?.flush();
       await new QueryRun(deps, asked, reply).answer(statements);
       return reply;
     } catch (error) {

@@ -2,7 +2,13 @@ import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import type { Identity } from '../../core/auth/index.ts';
 import { release } from '../../core/bytes/index.ts';
-import { type LocalRequest, type LocalResponse, PortSocket, type RowWrite } from '../../core/store-client/index.ts';
+import {
+  type LocalRequest,
+  type LocalResponse,
+  PortSocket,
+  type RowWrite,
+  WriteDeferral,
+} from '../../core/store-client/index.ts';
 import type { BodyRows } from '../engine/index.ts';
 import {
   credentialsOf,
@@ -36,7 +42,9 @@ export function serveLocally(port: MessagePort, deps: StoreAppDeps, accept: (soc
   };
 
   port.on('message', async (request: LocalRequest) => {
-    if (request.type === 'connect') return accept(new PortSocket(request.port));
+    if (request.type === 'deferral') deps.deferral = new WriteDeferral(request.state);
+    if (request.type === 'connect') accept(new PortSocket(request.port));
+    if (request.type !== 'write') return;
     const { body, rows } = printer.print(request.write);
     const { status, message, code } = await store(request.write, body, rows);
     const response = { id: request.id, status, body: message === undefined ? '' : errorBody(message, code) };

@@ -14,6 +14,7 @@ import {
   rollupResponseSchema,
   type StoreConfig,
   type StoreDeps,
+  type WriteDeferral,
 } from '../../../core/store-client/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
@@ -51,6 +52,10 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     this.#config = config;
     this.#http = new HttpClient(config, deps);
     this.#clock = deps.clock;
+  }
+
+  get deferral(): WriteDeferral | undefined {
+    return 'own' in this.#own ? undefined : localStoreAt(this.#config.url)?.deferral;
   }
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {

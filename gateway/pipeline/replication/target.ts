@@ -68,6 +68,8 @@ interface Share {
 
 const NOTHING_REJECTED: ReadonlyMap<number, string> = new Map();
 
+/** A sync writes at least a page, so smaller writes share one per interval if the store's queries see them anyway. */
+const DEFERRAL = { intervalMs: 3_000, bytesMax: 8 * 1024 };
 /** Concurrent backfill writes: one is decoded while the other is sent. */
 const BACKFILL_WRITES_MAX = 2;
 /** When live writes are this many batches behind, they skip ahead and leave the backlog to the backfill loop. */
@@ -173,7 +175,9 @@ export class Target {
 
   /** Aborts the writes in flight; they are repeated at the next start. */
   async stop(): Promise<void> {
+    if (this.store.deferral !== undefined) await this.store.deferral.flush();
     this.#stopping.abort();
+    this.store.deferral?.end();
     this.#holeOpened?.();
     await this.#running;
   }
@@ -194,14 +198,16 @@ export class Target {
   }
 
   async #followLive(): Promise<void> {
-    const { buffer, clock, lingerMs, batchBytesMax } = this.#options;
+    const { buffer, clock, batchBytesMax } = this.#options;
     const { signal } = this.#stopping;
     let isMoreThere = false;
     while (!signal.aborted) {
+      this.store.deferral?.end();
+      const dueMs = this.#activeMs + DEFERRAL.intervalMs;
       await buffer.waitBeyond(this.#livePosition, signal);
       this.#activeMs = clock.monotonicMs();
       const isFilled = isMoreThere || buffer.recent.bytesFrom(this.#livePosition) >= batchBytesMax / 2;
-      if (!isFilled) await delay(clock, lingerMs, signal);
+      if (!isFilled) await this.#linger(dueMs - this.#activeMs);
       while (this.#isWindowFull) await delay(clock, FLUSH_CHECK_MS, signal);
       if (signal.aborted) return;
       const { end } = buffer;
@@ -216,6 +222,20 @@ export class Target {
       this.#eased = undefined;
       await this.#write(slice);
     }
+  }
+
+  /** Waits for more records to join a write: `lingerMs`, or up to `deferMs` while the write can be deferred. */
+  async #linger(deferMs: number): Promise<void> {
+    const { buffer, clock, lingerMs } = this.#options;
+    const { signal } = this.#stopping;
+    const isSmall = (): boolean => buffer.recent.bytesFrom(this.#livePosition) < DEFERRAL.bytesMax;
+    const deferral = deferMs > lingerMs && isSmall() ? this.store.deferral : undefined;
+    if (deferral === undefined || signal.aborted) return delay(clock, lingerMs, signal);
+    const ended = new AbortController();
+    const timer = clock.setTimer(deferMs, () => ended.abort());
+    void deferral.begin().then(() => ended.abort());
+    while (!ended.signal.aborted && isSmall()) await buffer.waitBeyond(buffer.end, ended.signal);
+    timer.cancel();
   }
 
   /**
