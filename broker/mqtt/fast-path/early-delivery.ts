@@ -1,9 +1,13 @@
+import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type Applied, deliveryIdOf, lesserQos, type Message, type Session } from '../../persistence/state/index.ts';
 import type { MessageRouter, SessionConsumer } from '../server/index.ts';
 
 /** The persistent sessions that were sent a message before its sync. The packet id is 0 for QoS 0. */
 export type EarlySends = Map<Session, { sender: SessionConsumer; packetId: number }>;
+
+/** Beyond this many messages per sync, they are sent in groups, to share socket writes. */
+const BUSY = { messages: 16, delayMs: 10 };
 
 /**
  * Delivers QoS 0 and 1 messages while they wait for a shared sync. Their records are applied as usual afterwards, so a replay of
@@ -12,18 +16,21 @@ export type EarlySends = Map<Session, { sender: SessionConsumer; packetId: numbe
 export class EarlyDelivery {
   readonly #store: BrokerStore;
   readonly #router: MessageRouter;
+  readonly #clock: Clock;
+  readonly #waiting: (() => void)[] = [];
   /** The connection that has taken all of a session's unsynced messages; undefined once one was skipped, to keep their order. */
   readonly #senders = new Map<Session, SessionConsumer | undefined>();
 
-  constructor(store: BrokerStore, router: MessageRouter) {
+  constructor(store: BrokerStore, router: MessageRouter, clock: Clock) {
+    this.#clock = clock;
     this.#store = store;
     this.#router = router;
   }
 
-  /** Sends the message once all earlier records have taken effect. Call it before the message's own record is appended. */
-  send(message: Message): EarlySends {
+  /** Sends the message once all earlier records have taken effect. `index` is its place in its batch. */
+  send(message: Message, index = 0): EarlySends {
     const sent: EarlySends = new Map();
-    this.#store.queue.after(() => {
+    this.#waiting.push(() => {
       this.#router.routeToClean(message);
       for (const { subscriber: session, qos } of this.#store.state.index.match(message.topic)) {
         const granted = session.grantedQos(message, message.topic, qos);
@@ -34,7 +41,14 @@ export class EarlyDelivery {
         if (sender !== undefined && packetId !== undefined) sent.set(session, { sender, packetId });
       }
     });
+    if (index < BUSY.messages) this.flush();
+    else if (this.#waiting.length === 1) this.#clock.setTimer(BUSY.delayMs, () => this.flush());
     return sent;
+  }
+
+  /** Call before the messages' own records are appended. */
+  flush(): void {
+    for (const send of this.#waiting.splice(0)) this.#store.queue.after(send);
   }
 
   /** Call between applying a record and routing it, so that nothing is sent twice. `early` is indexed like its messages. */

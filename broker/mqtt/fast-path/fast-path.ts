@@ -98,7 +98,7 @@ export class FastPath {
     this.observer = options.observer;
     this.clock = options.clock;
     this.#pacer = new SyncPacer(options.clock, options.delaysMs, () => this.#seal());
-    this.#early = new EarlyDelivery(options.store, options.messageRouter);
+    this.#early = new EarlyDelivery(options.store, options.messageRouter, options.clock);
     options.store.beforeAppend = () => this.#seal();
   }
 
@@ -135,7 +135,8 @@ export class FastPath {
       if (route.clean.length === 0 && !route.hasPersistent && this.#options.store.queue.isIdle) return true;
       const packet = Buffer.from(bytes.subarray(start, end));
       const content = contentOf(packet, 0, idAt - start + PACKET_ID_BYTES, packet.length, handler.receivedMs);
-      this.#batch.early[this.#batch.count - 1] = this.#early.send(messageAt(-1, 0, route.topic, content, 1));
+      const index = this.#batch.count - 1;
+      this.#batch.early[index] = this.#early.send(messageAt(-1, 0, route.topic, content, 1), index);
     } else if (!this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => this.#turnDone());
@@ -249,6 +250,7 @@ export class FastPath {
   }
 
   #seal(): void {
+    this.#early.flush();
     this.#closeBatch();
     if (this.#deferred.length > 0 || this.#pacer.isUrgent) this.#pacer.sealed();
     for (const write of this.#deferred.splice(0)) write();

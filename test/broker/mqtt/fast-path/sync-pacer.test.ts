@@ -4,6 +4,7 @@ import { type Publisher, SyncPacer } from '../../../../broker/mqtt/fast-path/syn
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
+import { Consumer } from '../../feed/consumer.ts';
 import { startBroker } from '../../support/harness.ts';
 import { MemoryLog } from '../../support/memory-log.ts';
 import { PacketClient, publishPacket } from '../../support/packet-client.ts';
@@ -67,6 +68,29 @@ describe('readings at sensor pace', () => {
   });
 });
 
+// A gateway fetches an automation's input within another 100 ms, and its command is never delayed.
+it.each([{}, { retain: true }, { qos: 0, retain: true }] as const)(
+  'with low wear, a reading %j reaches subscribers at once and the feed in 500 ms',
+  async (kind) => {
+    const clock = new VirtualClock();
+    const { port } = await startBroker(
+      { hotPath: true, wear: 'low' },
+      { clock, openJournal: async () => new MemoryLog() },
+    );
+    const [sensor, home] = [await PacketClient.open(port), await PacketClient.open(port)];
+    const gateway = await Consumer.at(port);
+    await gateway.drain();
+    await sensor.publish('sensor/status/text', 'awake');
+    await home.subscribe(topicOf(0));
+    clock.advance(400);
+    sensor.send(publishPacket(topicOf(0), 'hot', kind));
+    await home.message();
+    expect((await gateway.drain()).payloads).toEqual([]);
+    clock.advance(500);
+    expect((await gateway.drain()).payloads).toEqual(['hot']);
+  },
+);
+
 describe('a subscriber of readings that wait for a sync', () => {
   it('gets each at once, in order and once, whatever its session and QoS', async () => {
     const { clock, journal, open, first, gather } = await fleet();
@@ -129,6 +153,20 @@ describe('a subscriber of readings that wait for a sync', () => {
     await gather(first, 0);
     clock.advance(250);
     expect((await member.message()).payload).toBe('paced');
+  });
+
+  it.each([10, 0])('gets those of a busy broker in groups, after 10 ms or before a sync (%i ms)', async (waitMs) => {
+    const { clock, open, first, second, third, gather } = await fleet();
+    const home = await (await open(PERSISTENT)).subscribe(topicOf(0));
+    clock.advance(1_000);
+    await (await open()).publish(topicOf(3), 'starts an interval');
+    for (let at = 0; at < 18; at++) await gather([first, second, third][at % 3]!, 0, { payload: `${at}` });
+    for (let at = 0; at < 16; at++) expect((await home.message()).payload).toBe(`${at}`);
+    await home.expectIdle();
+    if (waitMs > 0) clock.advance(waitMs);
+    else await (await open()).publish('cmnd/lamp/POWER', 'ON');
+    expect([(await home.message()).payload, (await home.message()).payload]).toEqual(['16', '17']);
+    await home.expectIdle();
   });
 
   it('gets none ahead of an earlier message that is still syncing', async () => {
