@@ -1,3 +1,4 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { TimeSeriesStore, Volatility } from '../../outputs/index.ts';
@@ -82,8 +83,6 @@ const FLUSH_CHECK_MS = 2_000;
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** Limit on one read from the buffer's log, since decoding more at once would block the event loop for too long. */
 const DISK_READ_BYTES_MAX = 128 * 1024;
-/** At this size, the series table for disk reads is reset. */
-const DISK_DEVICES_MAX = 20_000;
 
 /**
  * Copies the buffer to one store with two loops. The live loop follows the end of the log, and skips ahead if it lags for too
@@ -347,7 +346,7 @@ export class Target {
     const records = found.filter(({ position }) => position < end);
     // No readable record means that the whole span was damaged or dropped, so skip it.
     const isAll = records.length < found.length || records.length === 0;
-    if (this.#diskTable === undefined || this.#diskTable.size > DISK_DEVICES_MAX) this.#diskTable = new SeriesTable();
+    if (this.#diskTable === undefined || this.#diskTable.size > DEVICES_MAX) this.#diskTable = new SeriesTable();
     return decodeSlice({ from, to: isAll ? end : (records.at(-1)?.position ?? 0) + 1 }, records, this.#diskTable);
   }
 

@@ -257,3 +257,16 @@ describe('a store in the same process', () => {
     expect(await waiting).toMatchObject(Array(64).fill({ reason: { code: 'STORE_UNREACHABLE' } }));
   });
 });
+
+test('a query waits for a deferred write, and a group member defers none', async () => {
+  const { url } = await started(startLocal(folder()));
+  const client = clientOf(url);
+  await write(client, [reading('d1', 1)]);
+  const deferred = client.deferral?.begin().then(async () => {
+    await write(client, [reading('d1', 2)]);
+    client.deferral?.end();
+  });
+  expect(await countOf(client)).toBe(2);
+  await deferred;
+  expect(clientOf(url, {}, 'store-1').deferral).toBeUndefined();
+});

@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
+import { WriteDeferral } from '../../../../core/store-client/index.ts';
 import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
 import { encodeRecord, encodeRecords, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
@@ -130,6 +131,38 @@ describe('a replicator with one store', () => {
     expect(copied.map(BigInt)).toEqual(seqs(1, 20));
     expect(replicator.counters.batches).toBeGreaterThan(1);
     await replicator.stop();
+  });
+
+  it('defers small writes to a local store until 3 s pass, a query arrives, they grow, or it stops', async () => {
+    const [clock, deferral] = [new VirtualClock(), new WriteDeferral()];
+    const stores = [Object.assign(new FakeStore(), { deferral })];
+    const { log, store, replicator } = setUp({ stores, parts: { clock, batchBytesMax: 1_000_000 } });
+    let last = 0;
+    const add = async (count: number): Promise<void> => {
+      const reading = {
+        site: 'home',
+        device: 'd',
+        boot: 'b',
+        tsMs: 1e12,
+        timeQuality: 'sync',
+        metrics: { t: 1 },
+      } as const;
+      const batch = batchOf(Array.from({ length: count }, () => ({ ...reading, seq: ++last })));
+      await log.appendBlock({ run: encodeRecords(batch, []), batch, from: 0, others: [] }, true, () => {});
+      await new Promise(setImmediate);
+      clock.advance(100);
+      await new Promise(setImmediate);
+    };
+    replicator.start();
+    await add(1);
+    for (const end of [() => clock.advance(3_000), () => deferral.flush(), () => add(500), () => replicator.stop()]) {
+      await add(1);
+      await add(1);
+      expect(store.written).toHaveLength(last - 2);
+      await end();
+      await eventually(() => expect(store.written).toEqual(seqs(1, last)));
+    }
+    expect(store.begun).toBe(5);
   });
 
   it('backfills at full rate while no live records arrive', async () => {
