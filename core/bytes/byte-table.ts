@@ -8,11 +8,15 @@ export interface ByteEntry<Self> {
 /** Longer chains indicate a hash-flooding attack. */
 const CHAIN_MAX = 8;
 
-/** A hash table keyed by a byte range, so a lookup neither decodes nor copies the key. Cleared when full. */
+/**
+ * A cache keyed by a byte range, so a lookup neither decodes nor copies the key. When full, it skips `max` further entries before
+ * it is cleared, so that with too many keys most lookups still hit.
+ */
 export class ByteTable<Entry extends ByteEntry<Entry>> {
   readonly #entries = new Map<number, Entry>();
   readonly #max: number;
   #size = 0;
+  #skipped = 0;
 
   constructor(max: number) {
     this.#max = max;
@@ -27,8 +31,9 @@ export class ByteTable<Entry extends ByteEntry<Entry>> {
   /** The key must be new. Returns false if its hash chain is full. */
   add(entry: Entry): boolean {
     if (this.#size >= this.#max) {
+      if (this.#skipped++ < this.#max) return true;
       this.#entries.clear();
-      this.#size = 0;
+      this.#size = this.#skipped = 0;
     }
     const hash = hashOf(entry.bytes, 0, entry.bytes.length);
     const next = this.#entries.get(hash);

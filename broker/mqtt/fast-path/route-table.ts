@@ -1,4 +1,5 @@
 import { type ByteEntry, ByteTable } from '../../../core/bytes/index.ts';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 
 /** Cached routing data for a topic. `bytes` is the topic's encoding in packets. */
@@ -18,7 +19,7 @@ export interface Route extends ByteEntry<Route> {
   announced: Route | undefined;
 }
 
-const ROUTES_MAX = 65_536;
+const ROUTES_MAX = Math.max(65_536, 2 * DEVICES_MAX);
 const NOBODY: readonly CleanReceiver[] = [];
 
 /** Caches routes by raw topic bytes, to skip decoding and validating each packet's topic. */

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 
 /** Default metrics, with their noise floors: quantities that normally change gradually. */
 const METRICS = { temperature: 0.2, humidity: 0.5, pressure: 0.5, co2: 10 };
@@ -9,6 +10,10 @@ export const anomaliesConfigSchema = z.strictObject({
     .record(z.string(), z.number().positive())
     .default(METRICS)
     .describe('Metrics to monitor, each with its noise floor in its own unit; an alert needs 12 times that.'),
-  devicesMax: z.int().min(1).default(50_000).describe('Devices monitored; more are skipped and counted.'),
+  devicesMax: z
+    .int()
+    .min(1)
+    .default(Math.max(50_000, DEVICES_MAX))
+    .describe("Devices monitored; more are skipped and counted. Default: the node's device capacity, at least 50,000."),
 });
 export type AnomaliesConfig = z.infer<typeof anomaliesConfigSchema>;

@@ -1,3 +1,4 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { Column, SeriesRow } from '../../series/index.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX, type Changes, type DeviceChange } from './changes.ts';
@@ -5,7 +6,7 @@ import { seriesKey } from './places.ts';
 
 const MINUTE_MS = 60_000;
 /** Limit on tracked device metrics; further ones are skipped and counted. */
-const FOLLOWED_MAX = 100_000;
+const FOLLOWED_MAX = 5 * DEVICES_MAX;
 /** Snapshots are kept for each of the last ten minutes, and every fifth minute of the last hour. */
 const FINE_MIN = 10;
 const COARSE_MIN = 5;

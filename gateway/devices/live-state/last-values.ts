@@ -1,3 +1,4 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { MetricValue } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { type BatteryScale, mayBeBattery, nextScale } from '../../series/index.ts';
@@ -5,7 +6,7 @@ import { CHANGE, DeviceQueue, type LiveDevice } from '../registry/index.ts';
 import { BATTERY_PREFIX, metricLeaf, RAW_PREFIX, SEEN_LEAF, TYPE_PREFIX } from './places.ts';
 
 /** All pending devices are written immediately at this count, which is above the device registry's limit. */
-const PENDING_MAX = 25_000;
+const PENDING_MAX = 1.25 * DEVICES_MAX;
 /** Without peers, changing numbers are written only this often. A longer interval would cause false `silent` alerts after a crash. */
 const ALONE_MS = 30_000;
 /** A percentage from here up cannot be taken for a voltage, so its scale is not worth a leaf. */

@@ -1,3 +1,4 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { type Decoded, meshTopic, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../../series/index.ts';
@@ -6,8 +7,6 @@ import type { DeviceEntry, LiveDevice } from './live-device.ts';
 const FLUSH_MS = 500;
 /** Limit on messages per flush. Other devices wait for the next, so a busy fleet delays live views instead of slowing ingestion. */
 const FLUSH_MAX = 200;
-/** Limit on devices waiting to be published. Further devices are skipped until their next reading. */
-const PENDING_MAX = 20_000;
 /** Limit on payload shapes per device and flush. Beyond it, the oldest shape's metrics are published with their next reading. */
 const SHAPES_MAX = 256;
 const NO_TIME = TIME_QUALITIES.indexOf('none');
@@ -67,7 +66,7 @@ export class DecodedPublisher {
 
   #pendingOf(device: LiveDevice): Pending | undefined {
     const known = this.#pending.get(device);
-    if (known !== undefined || this.#pending.size >= PENDING_MAX) return known;
+    if (known !== undefined || this.#pending.size >= DEVICES_MAX) return known;
     const pending = { readings: 0, tsMs: Number.NaN, isAdjusted: false, shapes: [] };
     this.#pending.set(device, pending);
     this.#timer.arm();

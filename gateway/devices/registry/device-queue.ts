@@ -1,9 +1,10 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { LiveDevice } from './live-device.ts';
 
 /** Each queue's bit in `LiveDevice.queues`. */
 const BITS = { announce: 1, state: 2, stale: 4, save: 8, deferred: 16 } as const;
 /** At this queue length (twice the registry's limit), devices that have left the registry are dropped from the queue. */
-const LENGTH_MAX = 40_000;
+const LENGTH_MAX = 2 * DEVICES_MAX;
 
 /** Changed devices, first in, first out, each at most once. Adding one that already waits costs a bit test. */
 export class DeviceQueue {

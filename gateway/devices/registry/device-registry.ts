@@ -1,10 +1,12 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { DeviceMeta, NormalReading } from '../../../core/protocol/index.ts';
 import { Column, DeviceRow, FLAGS, type ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
 import { CHANGE, type DeviceEntry, LiveDevice } from './live-device.ts';
 
-/** Limit on tracked devices, since clients can invent any number of names. Beyond it, the longest-silent devices are evicted. */
-const DEVICES_MAX = 20_000;
-const EVICTED_AT_ONCE = 1_000;
+/** The share of the limit that is evicted at once, so that the table is not scanned for every new device. */
+const EVICTED_SHARE = 0.05;
+/** A device counts as silent once it is this far behind the most recently seen one. */
+const SILENT_MS = 10 * 60_000;
 
 const LIVE = new Column<DeviceRow, LiveDevice>(DeviceRow);
 
@@ -24,9 +26,11 @@ export interface RegistryListener {
 export class DeviceRegistry {
   readonly #table: SeriesTable;
   readonly #listener: RegistryListener;
+  readonly #devicesMax: number;
   #size = 0;
 
-  constructor(table: SeriesTable, listener: RegistryListener = {}) {
+  constructor(table: SeriesTable, listener: RegistryListener = {}, devicesMax = DEVICES_MAX) {
+    this.#devicesMax = devicesMax;
     this.#table = table;
     this.#listener = listener;
   }
@@ -141,12 +145,18 @@ export class DeviceRegistry {
     this.#table.delete(row);
   }
 
-  /** Evicts the longest-silent devices beyond the limit, many at once so that the table is not sorted for every new device. */
+  /**
+   * Beyond the limit, evicts silent devices, and then those that were added last. Evicting the least recently seen would miss on
+   * every reading of a fleet that reports in turn.
+   */
   #limit(): void {
-    const excess = this.#table.size - DEVICES_MAX;
+    const excess = this.#table.size - this.#devicesMax;
     if (excess <= 0) return;
     const seenMs = (row: DeviceRow): number => LIVE.get(row)?.lastSeenMs ?? 0;
-    const bySilence = [...this.#table.rows()].sort((one, other) => seenMs(one) - seenMs(other));
-    for (const row of bySilence.slice(0, excess + EVICTED_AT_ONCE)) this.#delete(row);
+    const rows = [...this.#table.rows()];
+    const silentMs = rows.reduce((newestMs, row) => Math.max(newestMs, seenMs(row)), 0) - SILENT_MS;
+    const { silent = [], active = [] } = Object.groupBy(rows, (row) => (seenMs(row) < silentMs ? 'silent' : 'active'));
+    const inOrder = silent.sort((one, other) => seenMs(one) - seenMs(other)).concat(active.reverse());
+    for (const row of inOrder.slice(0, excess + EVICTED_SHARE * this.#devicesMax)) this.#delete(row);
   }
 }

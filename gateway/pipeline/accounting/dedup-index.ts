@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { deviceKey, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts';
 import { BootDedupIndex, bootFatesSchema, bootSnapshotSchema } from './boot-dedup-index.ts';
 import { addTo, type DedupTotals, lostIn, missingIn, noTotals, totalsSchema } from './totals.ts';
@@ -8,7 +9,7 @@ const BOOTS_PER_DEVICE_MAX = 16;
 /** Evicted boots are remembered by name, so that a late reading does not look like a new boot. */
 const CLOSED_BOOTS_PER_DEVICE_MAX = 64;
 /** Limit on tracked devices, since any account can invent names. Beyond it, the oldest device is evicted and only its totals remain. */
-const DEVICES_MAX = 40_000;
+const TRACKED_MAX = 2 * DEVICES_MAX;
 
 /**
  * Tracks sequence numbers by device and boot, to detect duplicates and gaps. For each shard:
@@ -235,7 +236,7 @@ export class DedupIndex {
     const device: DeviceEntry = { boots: new Map(), closed: new Set(), shard: shardOf(site, id), version: 0 };
     this.#devices.set(name, device);
     (this.#shards[device.shard] as ShardEntry).devices.set(name, device);
-    if (this.#devices.size > DEVICES_MAX) this.#foldOldestDevice();
+    if (this.#devices.size > TRACKED_MAX) this.#foldOldestDevice();
     return device;
   }
 

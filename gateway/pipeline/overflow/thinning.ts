@@ -1,7 +1,8 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { type BufferRecord, isCounted } from '../buffer/index.ts';
 
 /** Limit on tracked series. On reaching it, all per-series counters are reset, so thinning keeps one extra reading of each series. */
-const SERIES_MAX = 100_000;
+const SERIES_MAX = 5 * DEVICES_MAX;
 
 /**
  * Keeps every nth reading of each series, which is a device and a set of metrics. Counts carry over between passes, so sparse

@@ -1,4 +1,5 @@
 import { PAYLOAD_RULES } from '../../../../core/inputs/index.ts';
+import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import {
   type Basis,
   type DecodeOptions,
@@ -50,7 +51,7 @@ interface ReadTime extends Pick<NormalReading, 'tsMs' | 'issues'> {
 }
 
 export const PLAN_LIMITS = {
-  topicsMax: 40_000,
+  topicsMax: 2 * DEVICES_MAX,
   templatesMax: 1_000,
   plansPerTopicMax: 4,
   /** A plan expires after this long, so that the general decoder refreshes the device's input, label and units in the CRDT state. */
