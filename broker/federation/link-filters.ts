@@ -1,3 +1,4 @@
+import { Cache } from '../../core/collections/cache.ts';
 import { filterMatches, isStreamTopic, streamSources } from '../../core/protocol/index.ts';
 
 const CACHED_TOPICS_MAX = 10_000;
@@ -59,7 +60,7 @@ export class LinkFilters {
 
 export class TopicGate {
   readonly filters: readonly string[] | undefined;
-  readonly #known = new Map<string, boolean>();
+  readonly #known = new Cache<string, boolean>(CACHED_TOPICS_MAX);
 
   constructor(filters: readonly string[] | undefined) {
     this.filters = filters;
@@ -75,7 +76,6 @@ export class TopicGate {
     if (allowed === undefined) {
       allowed = this.filters.some((filter) => filterMatches(filter, topic));
       if (isStreamTopic(topic)) allowed ||= Object.values(streamSources(topic)).every((each) => this.allows(each));
-      if (this.#known.size >= CACHED_TOPICS_MAX) this.#known.clear();
       this.#known.set(topic, allowed);
     }
     return allowed;

@@ -1,4 +1,5 @@
-import { type ByteEntry, ByteTable, isKey } from '../../core/bytes/index.ts';
+import { type ByteEntry, ByteTable, isKey, keyOf } from '../../core/bytes/index.ts';
+import { DEVICES_MAX } from '../../core/process/index.ts';
 import { type FeedAdvance, FeedMessages } from '../../core/protocol/index.ts';
 import {
   BATCH_MESSAGES_MAX,
@@ -23,7 +24,7 @@ export interface ReadOptions {
 const SCAN_BYTES_MAX = 4 * 1_024 * 1_024;
 /** Limit on messages per batch. A gateway decodes a batch synchronously, which under `lattice serve` also blocks the broker. */
 const BATCH_MESSAGES = 4_096;
-const ACCOUNT_NAMES_MAX = 32_768;
+const ACCOUNT_NAMES_MAX = 2 * DEVICES_MAX;
 
 interface AccountName extends ByteEntry<AccountName> {
   readonly text: string;
@@ -39,8 +40,8 @@ export class AccountNames {
     if (this.#last !== undefined && isKey(this.#last.bytes, bytes, accountStart, accountEnd)) return this.#last.text;
     this.#last = this.#table.find(bytes, accountStart, accountEnd);
     if (this.#last === undefined) {
-      const key = new Uint8Array(bytes.subarray(accountStart, accountEnd));
-      this.#last = { bytes: key, next: undefined, text: cursor.account() };
+      const text = cursor.account();
+      this.#last = { bytes: keyOf(text), next: undefined, text };
       this.#table.add(this.#last);
     }
     return this.#last.text;

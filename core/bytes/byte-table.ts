@@ -1,6 +1,6 @@
 export interface ByteEntry<Self> {
-  /** The key. */
-  readonly bytes: Uint8Array;
+  /** The key, as returned by `keyOf`. */
+  readonly bytes: string;
   /** The next entry with the same hash; set by the table. */
   next: Self | undefined;
 }
@@ -22,6 +22,11 @@ export class ByteTable<Entry extends ByteEntry<Entry>> {
     this.#max = max;
   }
 
+  clear(): void {
+    this.#entries.clear();
+    this.#size = this.#skipped = 0;
+  }
+
   find(bytes: Uint8Array, start: number, end: number): Entry | undefined {
     let entry = this.#entries.get(hashOf(bytes, start, end));
     while (entry !== undefined && !isKey(entry.bytes, bytes, start, end)) entry = entry.next;
@@ -32,10 +37,9 @@ export class ByteTable<Entry extends ByteEntry<Entry>> {
   add(entry: Entry): boolean {
     if (this.#size >= this.#max) {
       if (this.#skipped++ < this.#max) return true;
-      this.#entries.clear();
-      this.#size = this.#skipped = 0;
+      this.clear();
     }
-    const hash = hashOf(entry.bytes, 0, entry.bytes.length);
+    const hash = hashOf(Buffer.from(entry.bytes, 'latin1'), 0, entry.bytes.length);
     const next = this.#entries.get(hash);
     let chained = 0;
     for (let each = next; each !== undefined; each = each.next) chained += 1;
@@ -47,10 +51,15 @@ export class ByteTable<Entry extends ByteEntry<Entry>> {
   }
 }
 
-export function isKey(key: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
+/** The UTF-8 bytes of a text as Latin-1. For ASCII that is the text itself, whereas a typed array would take 250 bytes. */
+export function keyOf(text: string): string {
+  return Buffer.byteLength(text) === text.length ? text : Buffer.from(text).toString('latin1');
+}
+
+export function isKey(key: string, bytes: Uint8Array, start: number, end: number): boolean {
   if (key.length !== end - start) return false;
   // Compare backwards, because mesh topics differ at the end.
-  for (let at = key.length - 1; at >= 0; at--) if (key[at] !== bytes[start + at]) return false;
+  for (let at = key.length - 1; at >= 0; at--) if (key.charCodeAt(at) !== bytes[start + at]) return false;
   return true;
 }
 

@@ -1,6 +1,6 @@
 export { asBuffer } from './as-buffer.ts';
 export { ByteReader } from './byte-reader.ts';
-export { type ByteEntry, ByteTable, isKey } from './byte-table.ts';
+export { type ByteEntry, ByteTable, isKey, keyOf } from './byte-table.ts';
 export { ByteWriter } from './byte-writer.ts';
 export { correctBit } from './correct-bit.ts';
 export { FrameCutter } from './frame-cutter.ts';

@@ -1,3 +1,4 @@
+import { Cache } from '../collections/cache.ts';
 import { MESH_ROOT } from '../protocol/index.ts';
 import type { InputRule, InputsConfig } from './config.ts';
 import type { Captures } from './decoder.ts';
@@ -25,7 +26,7 @@ export function createInputRouter(config: InputsConfig): InputRouter {
     .map((rule) => ({ rule, pattern: compilePattern(rule.topic) }));
   const decoders = DECODERS.filter(({ name }) => !config.disabled.includes(name));
   const aliases = Object.entries(config.aliases);
-  const cache = new Map<string, InputRoute | null>();
+  const cache = new Cache<string, InputRoute | null>(CACHED_TOPICS_MAX);
 
   function find(topic: string): InputRoute | null {
     if (topic.startsWith('$') || topic.startsWith(`${MESH_ROOT}/`)) return null;
@@ -51,7 +52,6 @@ export function createInputRouter(config: InputsConfig): InputRouter {
     let route = cache.get(topic);
     if (route === undefined) {
       route = find(topic);
-      if (cache.size >= CACHED_TOPICS_MAX) cache.clear();
       if (topic.length <= CACHED_LENGTH_MAX) cache.set(topic, route);
     }
     return route ?? undefined;

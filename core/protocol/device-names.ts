@@ -1,3 +1,4 @@
+import { Cache } from '../collections/cache.ts';
 import { fnv1a } from './fnv1a.ts';
 
 export interface DeviceName {
@@ -7,10 +8,8 @@ export interface DeviceName {
   readonly hash: number;
 }
 
-/** The cache is cleared at this size. */
-const NAMES_MAX = 65_536;
-const bySite = new Map<string, Map<string, DeviceName>>();
-let count = 0;
+/** By device. If sites share a device name, the latest is kept. */
+const names = new Cache<string, DeviceName & { site: string }>(20_000);
 let lastSite = '';
 let lastDevice = '';
 let last: DeviceName = { key: '/', hash: fnv1a('/') };
@@ -21,7 +20,8 @@ let last: DeviceName = { key: '/', hash: fnv1a('/') };
  */
 export function deviceName(site: string, device: string): DeviceName {
   if (device === lastDevice && site === lastSite) return last;
-  const name = bySite.get(site)?.get(device) ?? newName(site, device);
+  const known = names.get(device);
+  const name = known?.site === site ? known : newName(site, device);
   lastSite = site;
   lastDevice = device;
   last = name;
@@ -34,12 +34,7 @@ export function deviceKey(site: string, device: string): string {
 
 function newName(site: string, device: string): DeviceName {
   const key = `${site}/${device}`;
-  const name = { key, hash: fnv1a(key) };
-  if (count++ >= NAMES_MAX) {
-    bySite.clear();
-    count = 1;
-  }
-  const names = bySite.get(site) ?? new Map<string, DeviceName>();
-  bySite.set(site, names.set(device, name));
+  const name = { site, key, hash: fnv1a(key) };
+  names.set(device, name);
   return name;
 }

@@ -1,3 +1,4 @@
+import { Cache } from '../collections/cache.ts';
 import { deviceName } from './device-names.ts';
 import { fnv1a } from './fnv1a.ts';
 import { rendezvousOrder, type Weights } from './rendezvous.ts';
@@ -36,7 +37,7 @@ export interface ShardTopic {
 
 /** A cache of parsed topics, cleared when full. */
 const PARSED_MAX = 10_000;
-const parsed = new Map<string, Readonly<ShardTopic>>();
+const parsed = new Cache<string, Readonly<ShardTopic>>(PARSED_MAX);
 
 /** Parses `$shard/{n}/{topic}`. */
 export function parseShardTopic(text: string): Readonly<ShardTopic> | undefined {
@@ -45,7 +46,6 @@ export function parseShardTopic(text: string): Readonly<ShardTopic> | undefined 
   if (known !== undefined) return known;
   const found = parseUncached(text);
   if (found === undefined) return undefined;
-  if (parsed.size >= PARSED_MAX) parsed.clear();
   parsed.set(text, found);
   return found;
 }

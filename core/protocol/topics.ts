@@ -1,3 +1,4 @@
+import { Cache } from '../collections/cache.ts';
 import { LatticeError } from '../errors/index.ts';
 import { SHADOW_KINDS } from './shadow/topics.ts';
 
@@ -86,7 +87,7 @@ export function meshFilter(parts: { site?: string; device?: string; kind?: Topic
 
 /** A cache of parsed topics, cleared when full. */
 const PARSED_MAX = 10_000;
-const parsed = new Map<string, Readonly<MeshTopic>>();
+const parsed = new Cache<string, Readonly<MeshTopic>>(PARSED_MAX);
 
 export function parseMeshTopic(topic: string): Readonly<MeshTopic> | undefined {
   if (!topic.startsWith('mesh/v1/')) return undefined;
@@ -94,7 +95,6 @@ export function parseMeshTopic(topic: string): Readonly<MeshTopic> | undefined {
   if (known !== undefined) return known;
   const found = parseUncached(topic);
   if (found === undefined) return undefined;
-  if (parsed.size >= PARSED_MAX) parsed.clear();
   parsed.set(topic, found);
   return found;
 }

@@ -1,3 +1,4 @@
+import { interned } from '../../core/collections/cache.ts';
 import { deviceKey, isProbe, type MetricValue, shardOf } from '../../core/protocol/index.ts';
 
 /** A row of the series table. Its cells hold the pipeline stages' state, and are deleted with it. */
@@ -58,8 +59,10 @@ export class Shape implements Row {
 
   constructor(device: DeviceRow, stored: StoredFields, metricCount: number, unavailable?: readonly string[]) {
     this.device = device;
-    this.series = Object.keys(stored).map((name) => device.seriesOf(name));
-    this.kinds = Object.values(stored).map((value) => typeof value as ValueKind);
+    const series = Object.keys(stored).map((name) => device.seriesOf(name));
+    const isAll = series.length === device.series.length && series.every((row, at) => row === device.series[at]);
+    this.series = isAll ? device.series : series;
+    this.kinds = interned(Object.values(stored).map((value) => typeof value as ValueKind));
     this.metricCount = metricCount;
     this.unavailable = unavailable;
   }
@@ -107,7 +110,7 @@ export class DeviceRow implements Row {
     const known = this.series.find((row) => row.name === name);
     if (known !== undefined) return known;
     const row = new SeriesRow(this, name);
-    if (this.series.length < SERIES_MAX) this.series = this.series.concat(row);
+    if (this.series.length < SERIES_MAX) this.series = this.series.concat([row]);
     return row;
   }
 

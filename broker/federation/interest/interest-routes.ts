@@ -1,3 +1,4 @@
+import { Cache } from '../../../core/collections/cache.ts';
 import { isStreamFilter, parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 
@@ -18,7 +19,7 @@ export class InterestRoutes {
   readonly #plain = new FilterTree<Set<string>>();
   /** Shared subscriptions, keyed by the filter after `$share/{group}/`, because all groups with that filter match the same topics. */
   readonly #shared = new FilterTree<Map<string, Set<string>>>();
-  readonly #cache = new Map<string, TopicRoute>();
+  readonly #cache = new Cache<string, TopicRoute>(CACHED_TOPICS_MAX);
   #filters = 0;
   /** How many of the filters are for the readings stream. */
   streamFilters = 0;
@@ -64,7 +65,6 @@ export class InterestRoutes {
     if (known !== undefined) return known;
     const unfed = this.#find(topic, false);
     const route = isIngestedMeshTopic(topic) && unfed !== NOBODY ? { ...this.#find(topic, true), unfed } : unfed;
-    if (this.#cache.size >= CACHED_TOPICS_MAX) this.#cache.clear();
     this.#cache.set(topic, route);
     return route;
   }

@@ -201,7 +201,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     if (end - start > TOPIC_BYTES_MAX || topicNameFault(bytes, start, end, 'topic name') !== undefined)
       return undefined;
     const topic = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('utf8');
-    return this.#mayPublish(topic) ? this.#fastPath.routes.add(topic, bytes, start, end) : undefined;
+    return this.#mayPublish(topic) ? this.#fastPath.routes.add(topic) : undefined;
   }
 
   #mayPublish(topic: string): boolean {

@@ -1,4 +1,4 @@
-import { type ByteEntry, ByteTable } from '../../../core/bytes/index.ts';
+import { type ByteEntry, ByteTable, keyOf } from '../../../core/bytes/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 
@@ -27,17 +27,17 @@ export class RouteTable {
   /** Incremented when routes cached by connections become stale. */
   generation = 0;
   readonly #messageRouter: MessageRouter;
-  #routes = new ByteTable<Route>(ROUTES_MAX);
-
+  readonly #routes: ByteTable<Route>;
   readonly #shardOf: (topic: string) => number;
 
-  constructor(messageRouter: MessageRouter, shardOf: (topic: string) => number) {
+  constructor(messageRouter: MessageRouter, shardOf: (topic: string) => number, routesMax = ROUTES_MAX) {
+    this.#routes = new ByteTable(routesMax);
     this.#shardOf = shardOf;
     this.#messageRouter = messageRouter;
   }
 
   clear(): void {
-    this.#routes = new ByteTable(ROUTES_MAX);
+    this.#routes.clear();
     this.generation++;
   }
 
@@ -46,10 +46,10 @@ export class RouteTable {
   }
 
   /** The topic must be new. Undefined if the table has no room; the message then takes the slow path. */
-  add(topic: string, bytes: Uint8Array, start: number, end: number): Route | undefined {
+  add(topic: string): Route | undefined {
     const route: Route = {
       topic,
-      bytes: Uint8Array.from(bytes.subarray(start, end)),
+      bytes: keyOf(topic),
       shard: this.#shardOf(topic),
       version: -1,
       clean: NOBODY,

@@ -1,3 +1,4 @@
+import { Cache } from '../../../core/collections/cache.ts';
 import { parseShareFilter } from '../../../core/protocol/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 
@@ -70,7 +71,7 @@ export class ShareGroups<S> {
   readonly #byFilter = new Map<string, ShareGroup<S>>();
   /** The groups, keyed by the filter after `$share/{group}/`, because all groups with that filter match the same topics. */
   readonly #tree = new FilterTree<Set<ShareGroup<S>>>();
-  readonly #cache = new Map<string, readonly ShareGroup<S>[]>();
+  readonly #cache = new Cache<string, readonly ShareGroup<S>[]>(CACHED_TOPICS_MAX);
   /** Called after the members of a group have changed. */
   onChanged: (filter: string) => void = () => {};
 
@@ -114,7 +115,6 @@ export class ShareGroups<S> {
     if (known !== undefined) return known;
     const found: ShareGroup<S>[] = [];
     this.#tree.match(topic, (groups) => found.push(...groups));
-    if (this.#cache.size >= CACHED_TOPICS_MAX) this.#cache.clear();
     this.#cache.set(topic, found);
     return found;
   }

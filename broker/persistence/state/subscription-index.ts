@@ -1,3 +1,4 @@
+import { Cache } from '../../../core/collections/cache.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { parseShardTopic, parseShareFilter } from '../../../core/protocol/index.ts';
 import { isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
@@ -22,7 +23,7 @@ const CACHED_TOPICS_MAX = 10_000;
 export class SubscriptionIndex<S> {
   readonly #plain = new FilterTrie<S>();
   readonly #shards = new Map<number | '+', FilterTrie<S>>();
-  readonly #cache = new Map<string, readonly Receiver<S>[]>();
+  readonly #cache = new Cache<string, readonly Receiver<S>[]>(CACHED_TOPICS_MAX);
   readonly #filters = new Map<string, number>();
   readonly #shares: ShareGroups<S>;
   #size = 0;
@@ -94,7 +95,7 @@ export class SubscriptionIndex<S> {
     const known = this.#cache.get(topic);
     if (known !== undefined) return known;
     const found = receiversOf<S>([this.#plain], [topic]);
-    this.#remember(topic, found);
+    this.#cache.set(topic, found);
     return found;
   }
 
@@ -110,13 +111,8 @@ export class SubscriptionIndex<S> {
       [one, any].filter((trie) => trie !== undefined),
       isFed ? [topic] : [topic, UNFED],
     );
-    this.#remember(key, found);
+    this.#cache.set(key, found);
     return found;
-  }
-
-  #remember(key: string, receivers: readonly Receiver<S>[]): void {
-    if (this.#cache.size >= CACHED_TOPICS_MAX) this.#cache.clear();
-    this.#cache.set(key, receivers);
   }
 
   #place(filter: string): { trie: FilterTrie<S>; filter: string; shard?: number | '+' } {

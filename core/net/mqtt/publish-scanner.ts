@@ -1,4 +1,4 @@
-import { type ByteEntry, ByteTable } from '../../bytes/index.ts';
+import { type ByteEntry, ByteTable, keyOf } from '../../bytes/index.ts';
 
 /** The PUBLISH fixed header (MQTT 3.1.1, section 3.3). DUP is ignored. */
 const PUBLISH = 0x30;
@@ -98,7 +98,7 @@ export class PublishScanner {
 
   #newTopic(bytes: Buffer, start: number, end: number): string {
     const text = bytes.toString('utf8', start, end);
-    this.#topics.add({ text, bytes: Uint8Array.from(bytes.subarray(start, end)), next: undefined });
+    this.#topics.add({ text, bytes: keyOf(text), next: undefined });
     return text;
   }
 }

@@ -119,7 +119,7 @@ export class Detector {
     if (known !== undefined) return SERIES.set(row, known);
     const scaleMin = watched.series.length < SERIES_PER_DEVICE_MAX ? this.#noiseFloorOf(row.name) : null;
     const started = SERIES.set(row, scaleMin === null ? null : startSeries(row.name, value, scaleMin));
-    if (started !== null) watched.series = watched.series.concat(started);
+    if (started !== null) watched.series = watched.series.concat([started]);
     return undefined;
   }
 

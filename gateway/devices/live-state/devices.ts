@@ -41,19 +41,12 @@ import {
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
-/** A larger fleet is listed without saving its pending values first, which would stall the gateway. */
-const REFRESHED_MAX = 1_000;
-
 export class SharedDevices {
   readonly #state: SharedState['state'];
-  readonly #own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>;
+  readonly #own: Pick<LastValues, 'refresh' | 'unsaved'>;
   readonly #settings: MetricSettings;
 
-  constructor(
-    state: SharedState['state'],
-    own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>,
-    settings: MetricSettings,
-  ) {
+  constructor(state: SharedState['state'], own: Pick<LastValues, 'refresh' | 'unsaved'>, settings: MetricSettings) {
     this.#settings = settings;
     this.#state = state;
     this.#own = own;
@@ -64,14 +57,15 @@ export class SharedDevices {
     this.#own.refresh();
     const docs = [...this.#state.docs(DEVICES)].sort((one, other) => (one.key < other.key ? -1 : 1));
     for (const doc of docs) {
-      const entry = entryOf(doc, this.#settings);
+      const own = this.#own.unsaved(doc.key);
+      const entry = own === undefined ? entryOf(doc, this.#settings) : this.complete(own.entry());
       if (entry !== undefined && !isProbe(entry.device)) yield entry;
     }
   }
 
   /** The devices of `entries` with their saved last-seen times, in no particular order. */
   *known(): Generator<Pick<DeviceEntry, 'site' | 'device' | 'lastSeenMs'>> {
-    if ([...this.#state.docs(DEVICES)].length <= REFRESHED_MAX) this.#own.refresh();
+    this.#own.refresh();
     for (const doc of this.#state.docs(DEVICES)) {
       const [{ site, device }, lastSeenMs] = [nameOf(doc), seenMsOf(doc)];
       if (!isProbe(device) && (lastSeenMs ?? entryOf(doc, this.#settings)) !== undefined)
@@ -89,9 +83,11 @@ export class SharedDevices {
   *newest(metric: string): Generator<{ site: string; device: string; value: MetricValue; seenMs: number | undefined }> {
     this.#own.refresh();
     for (const doc of this.#state.docs(DEVICES)) {
-      const value = doc.leaf(metricLeaf(metric))?.value;
+      const own = this.#own.unsaved(doc.key);
+      const value = own?.get(metric) === undefined ? doc.leaf(metricLeaf(metric))?.value : own.get(metric);
       const { site, device } = nameOf(doc);
-      if (isMetricValue(value) && !isProbe(device)) yield { site, device, value, seenMs: seenMsOf(doc) };
+      if (isMetricValue(value) && !isProbe(device))
+        yield { site, device, value, seenMs: own?.lastSeenMs ?? seenMsOf(doc) };
     }
   }
 
@@ -114,9 +110,8 @@ export class SharedDevices {
 
   /** When each device of a site last sent a reading. */
   *lastSeen(site: string): Generator<[device: string, seenMs: number]> {
-    const unsaved = this.#own.unsavedSeenMs();
     for (const doc of this.#state.docs(DEVICES)) {
-      const [name, seenMs] = [nameOf(doc), unsaved.get(doc.key) ?? seenMsOf(doc)];
+      const [name, seenMs] = [nameOf(doc), this.#own.unsaved(doc.key)?.lastSeenMs ?? seenMsOf(doc)];
       if (name.site === site && seenMs !== undefined && !isProbe(name.device)) yield [name.device, seenMs];
     }
   }

@@ -1,3 +1,4 @@
+import { interned } from '../../../core/collections/cache.ts';
 import { staleAfterMs } from '../../series/index.ts';
 import type { LiveDevice } from '../registry/index.ts';
 
@@ -47,7 +48,8 @@ export function freshnessOf(device: Arrivals, saved: SavedDevice): Freshness {
     ages.set(metric, isLate(lastSeenMs - seenMs, intervalMs) ? [limitMs, Math.round(seenMs)] : [limitMs]);
   });
   const [[usualMs] = [staleAfterMs(0)]] = ages.values();
-  return [usualMs, Object.fromEntries([...ages].filter(([, age]) => age.length > 1 || age[0] !== usualMs))];
+  const exceptions = [...ages].filter(([, age]) => age.length > 1 || age[0] !== usualMs);
+  return exceptions.length === 0 ? interned<Freshness>([usualMs, {}]) : [usualMs, Object.fromEntries(exceptions)];
 }
 
 /** A cheap test for the usual case, in which `freshnessOf` would return its previous result. */

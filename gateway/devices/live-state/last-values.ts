@@ -2,11 +2,15 @@ import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { MetricValue } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { type BatteryScale, mayBeBattery, nextScale } from '../../series/index.ts';
-import { CHANGE, DeviceQueue, type LiveDevice } from '../registry/index.ts';
+import { CHANGE, type LiveDevice } from '../registry/index.ts';
 import { BATTERY_PREFIX, metricLeaf, RAW_PREFIX, SEEN_LEAF, TYPE_PREFIX } from './places.ts';
 
-/** All pending devices are written immediately at this count, which is above the device registry's limit. */
+/** At this count, which is above the device registry's limit, further devices are written immediately. */
 const PENDING_MAX = 1.25 * DEVICES_MAX;
+/** A large fleet is written in slices of at least this many devices, spread over the interval, so that no PUBACK waits for it. */
+const SLICES = { devicesMin: 250, perInterval: 25 };
+/** The most devices that are written for a reader. */
+const REFRESHED_MAX = 1_000;
 /** Without peers, changing numbers are written only this often. A longer interval would cause false `silent` alerts after a crash. */
 const ALONE_MS = 30_000;
 /** A percentage from here up cannot be taken for a voltage, so its scale is not worth a leaf. */
@@ -33,17 +37,24 @@ export interface LastValuesOptions {
  */
 export class LastValues {
   readonly #options: LastValuesOptions;
-  readonly #pending = new DeviceQueue('save');
+  readonly #pending = new Map<string, LiveDevice>();
+  /** The slices that remain of the current flush. */
+  readonly #slices: LiveDevice[][] = [];
+  readonly #sliceTimer: OnDemandTimer;
   readonly #timer: OnDemandTimer;
   #completeMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LastValuesOptions) {
     this.#options = options;
     this.#timer = new OnDemandTimer(options.clock, options.intervalMs, () => this.#flushDue());
+    this.#sliceTimer = new OnDemandTimer(options.clock, options.intervalMs / SLICES.perInterval, () =>
+      this.#writeSlice(),
+    );
   }
 
   stop(): void {
     this.#timer.cancel();
+    this.#sliceTimer.cancel();
     this.flush();
   }
 
@@ -52,9 +63,13 @@ export class LastValues {
     // Writes a changed boolean, string or availability at the next flush, since a switch or a mode may not be reported again for
     // days.
     if (change & CHANGE.state) device.savedMs = Number.NEGATIVE_INFINITY;
-    this.#pending.add(device);
     this.#timer.arm();
-    if (this.#pending.size >= PENDING_MAX) this.flush();
+    if (device.isUnsaved) return;
+    const { key } = device.row;
+    // The registry may have evicted the device and added it again.
+    if (this.#pending.has(key)) this.flush(key);
+    device.isUnsaved = true;
+    if (this.#pending.set(key, device).size >= PENDING_MAX) this.flush(key);
   }
 
   /** Schedules a flush even if no value has changed, so that `onFlushed` runs. */
@@ -62,35 +77,49 @@ export class LastValues {
     this.#timer.arm();
   }
 
-  /** On a gateway without peers, writes the pending values, so that the CRDT state lags by at most one interval. */
+  /** On a gateway without peers, writes a small fleet's pending values, so that the CRDT state lags by at most one interval. */
   refresh(): void {
     const { clock, intervalMs, isAlone } = this.#options;
+    if (this.#pending.size > REFRESHED_MAX) return;
     if (isAlone() && clock.monotonicMs() - this.#completeMs >= intervalMs) this.flush();
   }
 
-  /** The last-seen times that may not have been written to the CRDT state yet, by `site/device`. */
-  unsavedSeenMs(): Map<string, number | undefined> {
-    const devices = this.#options.isAlone() ? this.#pending.waiting : [];
-    return new Map(devices.map(({ row, lastSeenMs }) => [row.key, lastSeenMs]));
+  /** On a gateway without peers, the device `site/device` if it is newer than its copy in the CRDT state. */
+  unsaved(key: string): LiveDevice | undefined {
+    return this.#options.isAlone() ? this.#pending.get(key) : undefined;
   }
 
-  flush(): void {
-    this.#completeMs = this.#options.clock.monotonicMs();
-    this.#write(this.#pending.take());
+  /** Writes the device `site/device`, or all. */
+  flush(key?: string): void {
+    if (key === undefined) this.#completeMs = this.#options.clock.monotonicMs();
+    this.#write(key === undefined ? this.#pending.values() : [this.#pending.get(key)]);
   }
 
   #flushDue(): void {
     const { clock, isAlone } = this.#options;
     const dueMs = isAlone() ? clock.monotonicMs() - ALONE_MS : Number.POSITIVE_INFINITY;
-    this.#write(this.#pending.takeIf(({ savedMs }) => savedMs <= dueMs));
+    const due: LiveDevice[] = [];
+    if (this.#slices.length === 0)
+      for (const device of this.#pending.values()) if (device.savedMs <= dueMs) due.push(device);
+    const size = Math.max(SLICES.devicesMin, Math.ceil(due.length / SLICES.perInterval));
+    for (let at = 0; at < due.length; at += size) this.#slices.push(due.slice(at, at + size));
+    this.#writeSlice();
+  }
+
+  #writeSlice(): void {
+    this.#write(this.#slices.shift() ?? []);
+    if (this.#slices.length > 0) this.#sliceTimer.arm();
     if (this.#pending.size > 0) this.#timer.arm();
   }
 
-  #write(devices: readonly LiveDevice[]): void {
+  #write(devices: Iterable<LiveDevice | undefined>): void {
     const { clock, write, beforeWrite, onWritten, onRefused, onFlushed } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const device of devices) {
+      if (!device?.isUnsaved) continue;
       const { key } = device.row;
+      this.#pending.delete(key);
+      device.isUnsaved = false;
       device.savedMs = nowMs;
       try {
         beforeWrite?.(device);

@@ -2,7 +2,7 @@ import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { LiveDevice } from './live-device.ts';
 
 /** Each queue's bit in `LiveDevice.queues`. */
-const BITS = { announce: 1, state: 2, stale: 4, save: 8, deferred: 16 } as const;
+const BITS = { announce: 1, state: 2, stale: 4, deferred: 8 } as const;
 /** At this queue length (twice the registry's limit), devices that have left the registry are dropped from the queue. */
 const LENGTH_MAX = 2 * DEVICES_MAX;
 
@@ -19,32 +19,19 @@ export class DeviceQueue {
     return this.#devices.length;
   }
 
-  get waiting(): readonly LiveDevice[] {
-    return this.#devices;
-  }
-
   has(device: LiveDevice): boolean {
     return (device.queues & this.#bit) !== 0;
   }
 
   add(device: LiveDevice): void {
     if (this.has(device)) return;
-    if (this.#devices.length >= LENGTH_MAX) this.takeIf(({ row }) => row.isDeleted);
+    if (this.#devices.length >= LENGTH_MAX) this.#devices = this.#devices.filter(({ row }) => !row.isDeleted);
     device.queues |= this.#bit;
     this.#devices.push(device);
   }
 
   take(countMax = this.size): LiveDevice[] {
-    return this.#release(this.#devices.splice(0, countMax));
-  }
-
-  takeIf(isDue: (device: LiveDevice) => boolean): LiveDevice[] {
-    const due = this.#release(this.#devices.filter(isDue));
-    if (due.length > 0) this.#devices = this.#devices.filter((device) => this.has(device));
-    return due;
-  }
-
-  #release(devices: LiveDevice[]): LiveDevice[] {
+    const devices = this.#devices.splice(0, countMax);
     for (const device of devices) device.queues &= ~this.#bit;
     return devices;
   }

@@ -20,6 +20,7 @@ const PER_ROUND_MAX = 200;
  * messages.
  */
 const UNASKED_DEVICES_MAX = 1_000;
+const FLOOD_DEVICES = 10_000;
 
 export interface DiscoveryOptions extends EntityStatesOptions {
   registry: DeviceRegistry;
@@ -65,8 +66,14 @@ export class Discovery {
 
   noteDescribed(device: LiveDevice): void {
     if (!isAnnounced(device) || this.#deferred.has(device)) return;
-    (this.#isWanted(device) ? this.#pending : this.#deferred).add(device);
+    // Looking for subscribers is costly, so a flood of new devices is left to the rounds.
+    if (this.#deferred.size >= FLOOD_DEVICES) this.#deferred.add(device);
+    else this.#enqueue(device);
     this.#timer.arm();
+  }
+
+  #enqueue(device: LiveDevice): void {
+    if (isAnnounced(device)) (this.#isWanted(device) ? this.#pending : this.#deferred).add(device);
   }
 
   /** Removes a numeric metric and its sensor. */
@@ -107,7 +114,7 @@ export class Discovery {
   /** Publishes one batch of discovery messages. Concurrent changes and failed publishes are left for the next round. */
   async #round(): Promise<void> {
     const removed = this.#removed.splice(0, PER_ROUND_MAX);
-    for (const device of this.#deferred.take(PER_ROUND_MAX)) if (!device.row.isDeleted) this.noteDescribed(device);
+    for (const device of this.#deferred.take(PER_ROUND_MAX)) if (!device.row.isDeleted) this.#enqueue(device);
     const changed = this.#pending.take(PER_ROUND_MAX - removed.length);
     if (this.#removed.length + this.#pending.size + this.#deferred.size > 0) this.#timer.arm();
     await Promise.all([

@@ -1,6 +1,5 @@
 export { liveValue } from '../../series/index.ts';
 export { DecodedPublisher } from './decoded-publisher.ts';
-export { DeviceQueue } from './device-queue.ts';
 export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
 export { Discovery, type DiscoveryOptions } from './discovery.ts';
 export { inputProblems } from './input-problems.ts';

@@ -1,3 +1,4 @@
+import { interned } from '../../../core/collections/cache.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
@@ -47,6 +48,8 @@ export class LiveDevice {
   queues = 0;
   /** When its values were last written to the CRDT state, by the monotonic clock. */
   savedMs = Number.NEGATIVE_INFINITY;
+  /** Whether it has values that wait to be written to the CRDT state. */
+  isUnsaved = false;
   /** Whether this process has written when its numbers go stale. */
   hasSavedFreshness = false;
   tsMs = Number.NaN;
@@ -275,7 +278,7 @@ export class LiveDevice {
     }
     this.#add(added);
     const slots = names.map((name) => this.#names.indexOf(name));
-    return SLOTS.set(shape, slots);
+    return SLOTS.set(shape, interned(slots));
   }
 
   #slotOf(name: string): number {
@@ -284,9 +287,9 @@ export class LiveDevice {
   }
 
   #add(names: readonly string[]): void {
-    this.#names = this.#names.concat(names);
+    this.#names = interned(this.#names.concat(names));
     this.#bits = this.#bits.concat(names.map(() => 0));
     this.#numbers = this.#numbers.concat(names.map(() => Number.NaN));
-    this.#arrivals = this.#arrivals.concat(names.flatMap(() => [Number.NaN, 0]));
+    this.#arrivals = this.#arrivals.concat(names.concat(names).map((_, at) => (at % 2 === 0 ? Number.NaN : 0)));
   }
 }

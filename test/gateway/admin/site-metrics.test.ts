@@ -15,7 +15,7 @@ async function site() {
   for (const [leaf, value] of Object.entries(LEAVES))
     shared.write({ collection: 'device', key: 'home/cellar', leaf: `=${leaf}` }, value);
   const settings = settingsOf(shared);
-  const devices = new SharedDevices(shared.state, { refresh: () => {}, unsavedSeenMs: () => new Map() }, settings);
+  const devices = new SharedDevices(shared.state, { refresh: () => {}, unsaved: () => undefined }, settings);
   const metrics = new SiteMetrics({
     site: 'home',
     settings,

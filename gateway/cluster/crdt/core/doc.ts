@@ -49,8 +49,9 @@ export class Doc {
     } else if (at >= 0) {
       list[at] = first;
     } else {
-      list.push(first);
-      if (list.length > LIST_MAX) this.#grow(list);
+      // `push` would reserve 16 more elements in each document.
+      this.#list = list.concat([first]);
+      if (list.length >= LIST_MAX) this.#grow(this.#list);
     }
   }
 

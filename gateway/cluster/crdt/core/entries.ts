@@ -55,7 +55,10 @@ export class Entries {
     const doc = this.documents.getOrAdd(collection, key);
     const beside = replaced === undefined ? doc.leaf(incoming.leaf) : undefined;
     const leaf = beside?.leaf ?? replaced?.leaf ?? this.documents.name(incoming.leaf);
-    const entry = new Entry(doc, leaf, { history: this.history(incoming.replica), counter }, incoming, value);
+    const entry = reuse(
+      replaced,
+      new Entry(doc, leaf, { history: this.history(incoming.replica), counter }, incoming, value),
+    );
     entry.sibling = beside;
     doc.setLeaf(leaf, entry);
     this.#note(entry);
@@ -63,10 +66,12 @@ export class Entries {
   }
 
   /** Makes the entry the only value of its field, replacing all concurrent ones. */
-  overwrite(entry: Entry): void {
-    const { doc, leaf } = entry;
-    for (let at = doc.leaf(leaf); at !== undefined; at = at.sibling) this.#forget(at);
-    doc.setLeaf(leaf, entry);
+  overwrite(written: Entry): void {
+    const { doc, leaf } = written;
+    const first = doc.leaf(leaf);
+    for (let at = first; at !== undefined; at = at.sibling) this.#forget(at);
+    const entry = reuse(first, written);
+    if (entry !== first) doc.setLeaf(leaf, entry);
     this.#note(entry);
     this.#notify({ collection: doc.collection, key: doc.key, leaf });
   }
@@ -118,4 +123,16 @@ export class Entries {
   #notify(place: Place): void {
     for (const listener of this.listeners) listener(place);
   }
+}
+
+/** Copies a register's new entry into the one that it replaces, which only a full garbage collection would free. */
+function reuse(replaced: Entry | undefined, entry: Entry): Entry {
+  if (replaced === undefined || keepsSiblings(entry.leaf)) return entry;
+  replaced.history = entry.history;
+  replaced.counter = entry.counter;
+  replaced.stampMs = entry.stampMs;
+  replaced.epoch = entry.epoch;
+  replaced.value = entry.value;
+  replaced.sibling = undefined;
+  return replaced;
 }

@@ -6,18 +6,19 @@ import type { ReplicaId } from './version-vector.ts';
 /**
  * A value with the id of its write (replica and counter). An undefined value is a tombstone, kept until every replica has seen
  * it. Entries are linked by field and, in write order, by replica. The links are intrusive, since there may be a million entries.
+ * A later write to the field may reuse the object, so do not keep one.
  */
 export class Entry {
   readonly doc: Doc;
   /** The field's name within the document. Its first character gives the CRDT type (see path.ts). */
   readonly leaf: string;
-  readonly history: History;
-  readonly counter: number;
+  history: History;
+  counter: number;
   /** The time of the write, from the hybrid logical clock. */
-  readonly stampMs: number;
+  stampMs: number;
   /** Takes precedence over stampMs when ordering writes. 0, unless the write replaced a timestamp too far in the future. */
-  readonly epoch: number;
-  readonly value: StateValue | undefined;
+  epoch: number;
+  value: StateValue | undefined;
   /** The next concurrent value of the same field. */
   sibling: Entry | undefined;
   /** Links in the writing replica's list of current entries. */

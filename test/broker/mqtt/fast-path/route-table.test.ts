@@ -12,7 +12,7 @@ function fakeMessageRouter() {
       return { clean: [] as CleanReceiver[], hasPersistent: true };
     },
   };
-  return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter, () => 0) };
+  return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter, () => 0, 65_536) };
 }
 
 const bytesOf = (text: string): Uint8Array => Buffer.from(`..${text}..`);
@@ -24,7 +24,7 @@ describe('the routes', () => {
     for (const topic of topics) {
       const bytes = bytesOf(topic);
       expect(routes.find(bytes, 2, bytes.length - 2)).toBeUndefined();
-      routes.add(topic, bytes, 2, bytes.length - 2);
+      routes.add(topic);
     }
     for (const topic of topics) {
       const bytes = bytesOf(topic);
@@ -36,14 +36,14 @@ describe('the routes', () => {
   it('copy their topic bytes', () => {
     const { routes } = fakeMessageRouter();
     const bytes = bytesOf('a/b');
-    routes.add('a/b', bytes, 2, 5);
+    routes.add('a/b');
     bytes.fill(0);
     expect(routes.find(bytesOf('a/b'), 2, 5)?.topic).toBe('a/b');
   });
 
   it('are refreshed only after a subscription changes', () => {
     const { routes, messageRouter, asked } = fakeMessageRouter();
-    const route = routes.add('a/b', bytesOf('a/b'), 2, 5);
+    const route = routes.add('a/b');
     if (route === undefined) throw new Error('no route');
     routes.refresh(route);
     routes.refresh(route);
@@ -58,8 +58,7 @@ describe('the routes', () => {
     const { routes } = fakeMessageRouter();
     let present = 0;
     for (let index = 0; index < 70_000; index++) {
-      const bytes = bytesOf(`t/${index}`);
-      routes.add(`t/${index}`, bytes, 2, bytes.length - 2);
+      routes.add(`t/${index}`);
     }
     for (let index = 0; index < 70_000; index++) {
       const bytes = bytesOf(`t/${index}`);
@@ -67,8 +66,9 @@ describe('the routes', () => {
     }
     expect(present).toBeGreaterThan(0);
     expect(present).toBeLessThanOrEqual(65_536);
+    routes.clear();
     // Adding one topic repeatedly simulates hash collisions.
-    const added = Array.from({ length: 10 }, () => routes.add('same', bytesOf('same'), 2, 6));
+    const added = Array.from({ length: 10 }, () => routes.add('same'));
     expect(added.filter((route) => route !== undefined).length).toBe(8);
   });
 });

@@ -78,7 +78,7 @@ it('writes deferred values for a reader, for a new peer, and when it stops', () 
   note({ n: 1 });
   writtenAfter(1);
   note({ n: 2 }, { atMs: 2 });
-  expect(values.unsavedSeenMs()).toEqual(new Map([['home/d1', 2]]));
+  expect(values.unsaved('home/d1')?.lastSeenMs).toBe(2);
   values.refresh();
   expect(writtenAfter(0)).toMatchObject({ 'home/d1 =m.n': 2 });
   note({ n: 3 }, { atMs: 3 });
@@ -87,4 +87,15 @@ it('writes deferred values for a reader, for a new peer, and when it stops', () 
   note({ n: 4 }, { atMs: 4 });
   values.stop();
   expect(writtenAfter(0)).toMatchObject({ 'home/d1 =m.n': 4 });
+});
+
+it('writes a large fleet in slices, and none of it for a reader', () => {
+  const { values, note, writtenAfter } = setUp(true);
+  for (let nth = 0; nth < 2_000; nth++) note({ n: nth }, { device: `d${nth}` });
+  values.refresh();
+  values.flush('home/d7');
+  expect(writtenAfter(0)).toEqual({ 'home/d7 =m.n': 7, 'home/d7 =seen': 1 });
+  expect(Object.keys(writtenAfter(1))).toHaveLength(2 * 250);
+  expect(values.unsaved('home/d1999')?.get('n')).toBe(1_999);
+  expect(Object.keys(writtenAfter(1))).toHaveLength(2 * 1_749);
 });

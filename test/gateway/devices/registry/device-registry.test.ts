@@ -5,16 +5,24 @@ import { FLAGS } from '../../../../gateway/series/index.ts';
 import { liveRegistry } from './live-registry.ts';
 
 it('limits the series table, and evicts the devices that were silent for longest', () => {
-  const { table, registry, note } = liveRegistry();
+  const { table, registry, note } = liveRegistry({}, 2_000);
   const unused = table.rowOf('home', 'without-live-state');
-  for (let nth = 0; nth < 45_000; nth++) note({ temperature: nth }, { device: `d${nth}`, atMs: nth + 1 });
+  for (let nth = 0; nth < 4_500; nth++) note({ temperature: nth }, { device: `d${nth}`, atMs: (nth + 1) * 1_000 });
   expect(registry.size).toBe(table.size);
-  expect(registry.size).toBeLessThanOrEqual(20_000);
-  expect(registry.size).toBeGreaterThan(18_000);
-  expect(registry.get('home', 'd44999')).toBeDefined();
-  expect(registry.get('home', 'd27000')).toBeDefined();
-  expect(registry.get('home', 'd20000')).toBeUndefined();
+  expect(registry.size).toBeLessThanOrEqual(2_000);
+  expect(registry.size).toBeGreaterThan(1_800);
+  expect(registry.get('home', 'd4499')).toBeDefined();
+  expect(registry.get('home', 'd2700')).toBeDefined();
+  expect(registry.get('home', 'd2000')).toBeUndefined();
   expect(unused.isDeleted).toBe(true);
+});
+
+it('keeps most of a fleet that exceeds the limit and reports in turn', () => {
+  let added = 0;
+  const { table, note } = liveRegistry({ onDescribed: () => void added++ }, 1_000);
+  for (let nth = 0; nth < 5 * 1_100; nth++) note({ n: nth }, { device: `d${nth % 1_100}`, atMs: nth + 1 });
+  expect(table.size).toBeLessThanOrEqual(1_000);
+  expect(added).toBeLessThanOrEqual(1_100 + 4 * 150);
 });
 
 it('reports each new metric name, also one that every object has', () => {

@@ -11,9 +11,9 @@ export interface NoteOptions {
 }
 
 /** A registry, and a function that feeds it one reading as the decoder does. */
-export function liveRegistry(listener?: RegistryListener) {
+export function liveRegistry(listener?: RegistryListener, devicesMax?: number) {
   const table = new SeriesTable();
-  const registry = new DeviceRegistry(table, listener);
+  const registry = new DeviceRegistry(table, listener, devicesMax);
   const note = (values: Record<string, MetricValue>, options: NoteOptions = {}): void => {
     const { device = 'd1', atMs = 1, flags = 0, unavailable, texts } = options;
     const metrics = storedMetrics({ metrics: values, unavailable, texts });

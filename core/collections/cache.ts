@@ -1,0 +1,33 @@
+/** A full cache is cleared once it has skipped this many times its limit. */
+const SKIPPED_FACTOR = 8;
+
+/**
+ * A map of limited size, for results that can be computed again. Clearing it as soon as it is full would make every lookup miss
+ * when too many keys come in turn, so it first skips new keys for a while.
+ */
+export class Cache<K, V> extends Map<K, V> {
+  readonly #sizeMax: number;
+  #skipped = 0;
+
+  constructor(sizeMax: number) {
+    super();
+    this.#sizeMax = sizeMax;
+  }
+
+  override set(key: K, value: V): this {
+    if (this.size < this.#sizeMax || this.has(key)) return super.set(key, value);
+    if (++this.#skipped % (SKIPPED_FACTOR * this.#sizeMax) === 0) this.clear();
+    return this;
+  }
+}
+
+const INTERNED_CHARS_MAX = 2_048;
+const values = new Cache<string, unknown>(1_000);
+
+/** Returns an equal, earlier value if there is one, so that similar devices share it. For JSON values that are never changed. */
+export function interned<T extends object>(value: T): T {
+  const key = JSON.stringify(value);
+  const known = values.get(key) as T | undefined;
+  if (known === undefined && key.length <= INTERNED_CHARS_MAX) values.set(key, value);
+  return known ?? value;
+}
