@@ -110,10 +110,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
       const journals = delivery.journals.all.filter(({ state }) => state !== 'lost');
       const read = journals.filter(({ state }) => state === 'up');
       const isCurrent = read.length > 0 && read.every((journal) => isCaughtUp(journal, clock.wallMs()));
-      const gaps = delivery
-        .status(owns)
-        .gaps.sort((a, b) => b.toMs - a.toMs)
-        .slice(0, LOSSES_MAX);
+      const gaps = delivery.gaps.sort((a, b) => b.toMs - a.toMs).slice(0, LOSSES_MAX);
       percent = await diskPercent(config.dataDir);
       return {
         currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],

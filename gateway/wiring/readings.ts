@@ -30,6 +30,8 @@ import { createRetimer } from './retiming.ts';
 import { Unstored } from './unstored.ts';
 
 const SHARED_SYNC_MS = 50;
+/** With several nodes, each gateway's batch costs a sync in every node's store, so they fetch less often. */
+const NODES_FETCH_MS = 1_000;
 
 export interface ReadingsOptions {
   config: GatewayConfig;
@@ -212,7 +214,7 @@ export class Readings {
       owns: options.owns,
       beforeCommit: options.beforeCommit,
       intake: this.intake,
-      intervalMs: PACES[config.buffer.wear].fetchMs,
+      intervalMs: Math.max(PACES[config.buffer.wear].fetchMs, config.machines && asked > 1 ? NODES_FETCH_MS : 0),
       urgentShards: () => features?.with('urgentShards').flatMap((each) => each.urgentShards()),
       removed: config.broker.removed,
       isOnlyGateway: config.members.length === 1,

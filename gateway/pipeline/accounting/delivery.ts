@@ -104,7 +104,7 @@ export class Delivery {
     });
     this.version++;
     if (this.#gaps.size <= GAPS_MAX) return;
-    const gaps = [...this.#gaps.values()];
+    const { gaps } = this;
     this.#gaps.delete(((gaps.find(({ acknowledged }) => acknowledged) ?? gaps[0]) as DeliveryGap).id);
   }
 
@@ -160,7 +160,7 @@ export class Delivery {
 
   /** Marks gaps as acknowledged by an operator. Returns the ids of those that were unacknowledged. */
   acknowledge(ids: readonly string[] | 'all'): string[] {
-    const open = [...this.#gaps.values()].filter((gap) => !gap.acknowledged && (ids === 'all' || ids.includes(gap.id)));
+    const open = this.gaps.filter((gap) => !gap.acknowledged && (ids === 'all' || ids.includes(gap.id)));
     for (const gap of open) gap.acknowledged = true;
     this.version++;
     return open.map(({ id }) => id);
@@ -179,6 +179,10 @@ export class Delivery {
     return account;
   }
 
+  get gaps(): DeliveryGap[] {
+    return [...this.#gaps.values()];
+  }
+
   status(owns: (shard: number) => boolean): DeliveryStatus {
     return { ...this.#lists(), origins: this.journals.all.map((journal) => originOf(journal, owns)) };
   }
@@ -188,7 +192,7 @@ export class Delivery {
   }
 
   #lists(): Omit<DeliveryStatus, 'origins'> {
-    return { devices: [...this.#devices.values()], gaps: [...this.#gaps.values()], replayed: this.#replayed };
+    return { devices: [...this.#devices.values()], gaps: this.gaps, replayed: this.#replayed };
   }
 }
 

@@ -95,7 +95,8 @@ export class Journals {
   }
 
   partitions(shard?: number): Partition[] {
-    return this.all.flatMap(({ partitions }) => (shard === undefined ? partitions : (partitions[shard] as Partition)));
+    if (shard !== undefined) return this.all.map(({ partitions }) => partitions[shard] as Partition);
+    return ([] as Partition[]).concat(...this.all.map(({ partitions }) => partitions));
   }
 
   /** For each live journal, the offset below which the dedup index may already have the shard's readings. */

@@ -186,7 +186,7 @@ export class Partition {
   } {
     const { cursor, pending } = this.#best();
     const waiting = sum(...pending.map(({ counts }) => counts));
-    const all = sum(cursor.counts, waiting);
+    const all = pending.length === 0 ? cursor.counts : sum(cursor.counts, waiting);
     const { offset } = pending.at(-1) ?? cursor;
     const skipped = isOwner ? Math.max(0, this.#oldest - offset) : 0;
     const unread = Math.max(0, this.received - offset - skipped);

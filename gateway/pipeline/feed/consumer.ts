@@ -76,13 +76,17 @@ export class FeedConsumer {
   }
 
   /** Refreshes the delivery counts from the brokers, waiting at most REFRESH_WAIT_MS for their responses. */
-  async refresh(): Promise<void> {
+  async refresh({ syncs = true } = {}): Promise<void> {
     const { signal } = this.#stopped;
     this.#readCopies();
     const refreshed = this.#discover().then(() =>
       Promise.all([...this.#readers.values()].map((each) => each.refresh(signal))),
     );
-    await waitAtMost(this.#options.clock, REFRESH_WAIT_MS, Promise.all([refreshed, this.#options.buffer.sync()]));
+    await waitAtMost(
+      this.#options.clock,
+      REFRESH_WAIT_MS,
+      Promise.all([refreshed, syncs && this.#options.buffer.sync()]),
+    );
     this.settle();
     this.#wake();
   }
@@ -99,7 +103,7 @@ export class FeedConsumer {
     const rewound = new Set<number>();
     const position = settledPosition();
     for (const partition of delivery.journals.partitions()) {
-      if (partition.rewind(isDamaged)) rewound.add(partition.shard);
+      if (gaps.length > 0 && partition.rewind(isDamaged)) rewound.add(partition.shard);
       partition.settle(position);
     }
     if (rewound.size === 0) return;
@@ -181,7 +185,7 @@ export class FeedConsumer {
       const discoveryMs = startMs - firstMs < DISCOVERY.eagerMs ? DISCOVERY.eagerIntervalMs : DISCOVERY.intervalMs;
       if (startMs - refreshedMs >= REFRESH_INTERVAL_MS) {
         refreshedMs = startMs;
-        void this.refresh();
+        void this.refresh({ syncs: false });
       } else if (client.localOrigin === undefined && startMs - discoveredMs >= discoveryMs) {
         discoveredMs = startMs;
         void this.#discover();
@@ -204,7 +208,7 @@ export class FeedConsumer {
     this.settle();
     beforeCommit();
     for (const { broker, epoch, state, partitions } of delivery.journals.all) {
-      const cursors = state === 'up' ? partitions.flatMap((partition) => partition.takeCommit() ?? []) : [];
+      const cursors = state === 'up' ? partitions.map((each) => each.takeCommit()).filter((each) => !!each) : [];
       if (cursors.length > 0) client.send({ type: 'commit', origin: broker, epoch, cursors, mayDefer: true });
     }
   }
