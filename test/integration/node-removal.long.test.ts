@@ -133,6 +133,8 @@ describe('a removed node', () => {
       log: pino({ level: 'silent' }),
     });
     await peers.exchange();
+    // A steady peer does not get the same message again.
+    await peers.exchange(() => true);
     await peers.stop();
     expect(received).toHaveLength(rosters);
   });

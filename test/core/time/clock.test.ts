@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { delay, repeat, VirtualClock } from '../../../core/time/index.ts';
+import { delay, repeat, repeatAligned, VirtualClock } from '../../../core/time/index.ts';
 
 describe('VirtualClock', () => {
   it('fires timers in order of due time, then of setting, and none that was cancelled', () => {
@@ -49,4 +49,14 @@ describe('delay and repeat', () => {
     clock.advance(100);
     expect(calls).toBe(3);
   });
+});
+
+it('repeatAligned fires at multiples of its interval, whenever it starts', () => {
+  const clock = new VirtualClock(1_234);
+  const times: number[] = [];
+  const timer = repeatAligned(clock, 5_000, () => times.push(clock.wallMs()));
+  clock.advance(10_000);
+  timer.cancel();
+  clock.advance(10_000);
+  expect(times).toEqual([5_000, 10_000]);
 });

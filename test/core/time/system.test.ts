@@ -85,6 +85,19 @@ describe('coarse timers', () => {
     ]);
   });
 
+  it('share a timeout, and are cancelled one by one', async () => {
+    const timeouts = (): number => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
+    const before = timeouts();
+    let calls = 0;
+    const count = (): number => calls++;
+    const timers = Array.from({ length: 20 }, () => systemClock.setTimer(500, count, 'coarse'));
+    // A grid point may pass while they are set.
+    expect(timeouts() - before).toBeLessThan(5);
+    timers[0]?.cancel();
+    await new Promise<void>((resolve) => systemClock.setTimer(500, resolve, 'coarse'));
+    expect(calls).toBe(19);
+  });
+
   it('keep a delay that the grid would distort', () => {
     expect([0, 100, 750].map((delayMs) => onGridMs(delayMs, 10_020))).toEqual([0, 100, 750]);
   });

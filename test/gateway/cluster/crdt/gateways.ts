@@ -20,7 +20,7 @@ export const open = new Map<string, SharedState>();
 export async function gateway(
   name: string,
   directory: string,
-  { isAgreed = () => true }: Partial<Pick<SharedStateOptions, 'isAgreed'>> = {},
+  options: Partial<SharedStateOptions> = {},
 ): Promise<SharedState> {
   const shared = await SharedState.open({
     site: 'north',
@@ -34,7 +34,8 @@ export async function gateway(
     flushIntervalMs: 5,
     pullIntervalMs: 100,
     docsMax: 5_000,
-    isAgreed,
+    isAgreed: () => true,
+    ...options,
   });
   open.set(name, shared);
   onTestFinished(async () => {

@@ -6,6 +6,7 @@ import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index
 import { decodeRecord, type Readable, RecordBuffer, recordPoint } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable } from '../../../../gateway/series/index.ts';
+import { brokerHealth } from '../../../dashboards/support/mesh.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
 
 const NOW_MS = 1_800_000_000_000;
@@ -297,4 +298,17 @@ describe('a probe', () => {
     expect(registry.size).toBe(0);
     expect(registry.get('home', 'lattice-doctor-broker-1-1')?.metrics).toEqual({ probe: 7 });
   });
+});
+
+it('appends health reports together, except those of a process that has just started', async () => {
+  const clock = new VirtualClock(NOW_MS);
+  const { log, take, intake } = setUp({ clock });
+  const report = (uptimeS: number) => take(brokerHealth('b1', [], { uptimeS }), 'mesh/v1/home/b1/health');
+  for (const uptimeS of [5, 100, 105]) await report(uptimeS);
+  expect(log.durablePosition).toBe(1);
+  clock.advance(30_000);
+  await expect.poll(() => log.durablePosition).toBe(3);
+  await report(110);
+  await intake.flushHealth();
+  expect(log.durablePosition).toBe(4);
 });

@@ -1,5 +1,5 @@
 import { pino } from 'pino';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { ShardMap } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
@@ -118,6 +118,16 @@ describe('the shard map reconciler', () => {
     });
     suspicions.suspect();
     await mapThat((map) => expect(map.shards.some(({ next }) => next === 'g2')).toBe(true));
+  });
+
+  it('writes nothing while the map is current', async () => {
+    const { reconciler, lead } = openReconciler('a');
+    reconciler.setMembers(['g1']);
+    lead(1);
+    await mapThat((map) => expect(map.epoch).toBe(1));
+    const [writes, reads] = [vi.spyOn(group, 'transaction'), vi.spyOn(group, 'range')];
+    await eventually(() => expect(reads.mock.calls.length).toBeGreaterThan(5));
+    expect(writes).not.toHaveBeenCalled();
   });
 
   it('uses the configured weights and the reported load', async () => {
