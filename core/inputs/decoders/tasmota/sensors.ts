@@ -96,7 +96,7 @@ export function sensorFields(json: JsonObject): Field[] {
 
 function serialOf(readings: unknown): string | undefined {
   const serial = isObject(readings) ? (readings['Id'] ?? readings['Address']) : undefined;
-  return typeof serial === 'string' ? asText(serial) : undefined;
+  return typeof serial === 'string' && serial !== '' ? fieldName(`Id-${serial}`) : undefined;
 }
 
 /**
@@ -106,7 +106,7 @@ function serialOf(readings: unknown): string | undefined {
 function probeOf(serial: string, source: string, name: string, isOnly: boolean): Pick<Field, 'id' | 'replaces'> {
   const replaces = (id: string): boolean =>
     id === source || (isOnly && id.startsWith('Id-') && id.endsWith(`.${name}`));
-  return { id: `${fieldName(`Id-${serial}`)}.${name}`, replaces };
+  return { id: `${serial}.${name}`, replaces };
 }
 
 /** Flattens the fields that are not in the quantity tables; they keep their source names. */
