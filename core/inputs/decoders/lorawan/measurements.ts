@@ -155,7 +155,7 @@ export class Measurements {
 
 /** Adds a normalized value. If a codec's field duplicates it, that field is renamed or given the normalized value instead. */
 function merge(fields: Field[], normalized: Field, path: string): void {
-  for (const { source, value } of fields) spend(4 + (source.length + String(value).length) / 8, 'normalized values');
+  for (const { source, value } of fields) spend(12 + (source.length + String(value).length) / 8, 'normalized values');
   const key = path.slice(path.lastIndexOf('.') + 1);
   const stems = STEMS.get(key) ?? [key.slice(0, 3).toLowerCase()];
   const decoded = fields.filter(({ source }) => !source.startsWith('normalized.'));
