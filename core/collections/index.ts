@@ -1,3 +1,4 @@
 export { BucketSums } from './bucket-sums.ts';
 export { getOrCreate } from './get-or-create.ts';
-export { inSlices } from './slices.ts';
+export { Quota, Quotas, withReserve } from './quota.ts';
+export { inSlices, nextTurn } from './slices.ts';

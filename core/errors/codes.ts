@@ -243,6 +243,14 @@ export const ERROR_CODES = {
     what: "The broker's disk cannot keep up; publishers are under backpressure.",
     remedy: 'Use a faster disk, or lower the message rate.',
   },
+  QUOTA_EXCEEDED: {
+    what: 'An account has used up its share of a limit.',
+    remedy: '`lattice status` names the limit and the account. Fix that client, or remove devices that it invented.',
+  },
+  FIELDS_DROPPED: {
+    what: 'Fields of a reading were not stored, because its device or the site has too many metric names.',
+    remedy: '`lattice device show` lists them. Remove devices that invent names, or raise `state.metricNamesMax`.',
+  },
   UPLOAD_THROTTLED: {
     what: "A device's HTTP requests exceed its share of the gateways' capacity.",
     remedy: 'Retry in a few seconds. If this recurs, send less, or check the gateways with `lattice status`.',

@@ -7,6 +7,7 @@ export function gapText({ node, cause, count, devices }: DeliveryGap): string {
   const amount = count === null ? 'an unknown number of' : count.toLocaleString('en');
   const among = devices.length === 0 ? '' : `; devices include ${devices.slice(0, DEVICES_SHOWN).join(', ')}`;
   const readings = `${amount} ${count === 1 ? 'reading' : 'readings'}`;
-  const what = cause === 'READINGS_MISTIMED' ? `has ${readings} at a wrong time` : `lost ${readings}`;
+  const part = cause === 'FIELDS_DROPPED' ? 'fields of ' : '';
+  const what = cause === 'READINGS_MISTIMED' ? `has ${readings} at a wrong time` : `lost ${part}${readings}`;
   return `${node} ${what} (${cause})${among}`;
 }

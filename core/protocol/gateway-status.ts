@@ -3,6 +3,7 @@ import { alertsStatusSchema } from './alert-rules.ts';
 import { clockStatusSchema } from './clock-status.ts';
 import { consensusStatusSchema } from './consensus-status.ts';
 import { deliveryStatusSchema } from './delivery.ts';
+import { refusalsSchema } from './health.ts';
 import { membershipStatusSchema } from './membership-status.ts';
 import { SHARD_COUNT } from './shards.ts';
 import { stateStatusSchema } from './state-status.ts';
@@ -84,6 +85,7 @@ export const gatewayStatusSchema = z.object({
   delivery: deliveryStatusSchema.optional(),
   /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`, and the faults of its devices; see `isDeviceProblem`. */
   problems: z.array(z.object({ code: z.string(), reason: z.string(), automation: z.string().optional() })).optional(),
+  refusals: refusalsSchema,
   /** This gateway's own store writes, regardless of which gateway owns the devices now. */
   written: z.object({ stored: count, rejected: count }).optional(),
   /** Absent when shards are static, as without a cluster. */

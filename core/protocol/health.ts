@@ -10,6 +10,9 @@ import { isMeshName } from './topics.ts';
  * `link_backlog` and so on.
  */
 const count = z.number().min(0);
+
+/** How often each account was refused at a shared limit since startup. */
+export const refusalsSchema = z.array(z.object({ limit: z.string(), account: z.string(), count })).optional();
 const meshName = z.string().refine(isMeshName, 'not a valid mesh name');
 
 /** How far another broker lags behind this one. Older brokers report only the first field. */
@@ -116,6 +119,7 @@ export const brokerHealthSchema = z.object({
   retainedBytes: count.optional(),
   retainedBytesMax: count.optional(),
   retainedRefusedTotal: count.optional(),
+  refusals: refusalsSchema,
   /** The four totals count messages since startup. */
   publishedTotal: count,
   deliveredTotal: count,

@@ -35,6 +35,7 @@ import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines
 import { intakeLines } from '../../views/intake-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
 import { pollCountLines } from '../../views/polling.ts';
+import { refusalLines } from '../../views/refusal-lines.ts';
 import { copyFindings, replicationLines } from '../../views/replication-lines.ts';
 import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
@@ -309,6 +310,7 @@ export function statusText(mesh: MeshStatus): string {
     ...replicationLines(mesh.ack, mesh.brokers),
     ...retainedLines(mesh.brokers),
     ...intakeLines(mesh.brokers),
+    ...refusalLines([...mesh.brokers, ...mesh.gateways]),
     '',
     ...(links === undefined ? [] : [links, '']),
     table(['GATEWAY', 'STATE', 'DEVICES', 'SHARDS', 'STORED', 'BUFFERED', 'P50/P99 MS'], gateways),

@@ -83,6 +83,7 @@ function brokerPoint(site: string, health: BrokerHealth): Point {
     ...fields,
     journalFault: undefined,
     problems: undefined,
+    refusals: undefined,
     intake: undefined,
     replication: undefined,
     linksUp: links.filter((link) => link.state === 'up').length,

@@ -1,0 +1,99 @@
+/*
+ * A limit that accounts share. Any account may fill it, since a whole fleet may use one login. Beyond it lies a reserve, from which an
+ * account may take only while it holds at most a multiple of what is left: the dynamic threshold of Choudhury and Hahne (1998).
+ * So an account with half of the limit gets none of the reserve, and no account can use it up.
+ */
+import { getOrCreate } from './get-or-create.ts';
+
+const RESERVE_PART = 1 / 8;
+const HELD_PER_LEFT = 4;
+/** Refusals are counted for this many accounts; the least recently refused is forgotten. */
+const REFUSED_ACCOUNTS_MAX = 10;
+
+export interface QuotaRefusals {
+  limit: string;
+  account: string;
+  count: number;
+}
+
+/** The most that all accounts together can hold of a limit. */
+export const withReserve = (max: number): number => Math.floor(max * (1 + RESERVE_PART));
+
+export class Quota {
+  max: number;
+  readonly #name: string;
+  readonly #held = new Map<string, number>();
+  readonly #refused = new Map<string, number>();
+  #used = 0;
+
+  /** `name` is a plural, which `status` prints. */
+  constructor(name: string, max: number) {
+    this.#name = name;
+    this.max = max;
+  }
+
+  get used(): number {
+    return this.#used;
+  }
+
+  allows(account: string, amount = 1): boolean {
+    const [used, held] = [this.#used + amount, (this.#held.get(account) ?? 0) + amount];
+    return amount <= 0 || used <= this.max || held <= HELD_PER_LEFT * (withReserve(this.max) - used);
+  }
+
+  /** Adds to an account's use if the limit allows it, or else counts a refusal. */
+  take(account: string, amount = 1): boolean {
+    const isAllowed = this.allows(account, amount);
+    if (isAllowed) this.add(account, amount);
+    else this.noteRefusal(account);
+    return isAllowed;
+  }
+
+  /** Like `take`, and releases the amount when a socket or response closes. */
+  takeUntilClosed(holder: NodeJS.EventEmitter & { destroyed: boolean }, account: string, amount = 1): boolean {
+    // A holder that closed during the login emits no further `close`.
+    if (holder.destroyed) return true;
+    if (!this.take(account, amount)) return false;
+    holder.once('close', () => this.add(account, -amount));
+    return true;
+  }
+
+  /** Ignores the limit. A negative amount releases. */
+  add(account: string, amount: number): void {
+    const held = (this.#held.get(account) ?? 0) + amount;
+    if (held === 0) this.#held.delete(account);
+    else this.#held.set(account, held);
+    this.#used += amount;
+  }
+
+  /** Forgets all use, before a recount. */
+  clear(): void {
+    this.#held.clear();
+    this.#used = 0;
+  }
+
+  noteRefusal(account: string): void {
+    const count = (this.#refused.get(account) ?? 0) + 1;
+    this.#refused.delete(account);
+    this.#refused.set(account, count);
+    if (this.#refused.size > REFUSED_ACCOUNTS_MAX) this.#refused.delete(this.#refused.keys().next().value as string);
+  }
+
+  refusals(): QuotaRefusals[] {
+    return [...this.#refused].map(([account, count]) => ({ limit: this.#name, account, count }));
+  }
+}
+
+/** The quotas of one part of a node, which it reports together. */
+export class Quotas {
+  readonly #all = new Map<string, Quota>();
+
+  /** Creates the quota on first use. */
+  of(name: string, max: number): Quota {
+    return getOrCreate(this.#all, name, () => new Quota(name, max));
+  }
+
+  refusals(): QuotaRefusals[] {
+    return [...this.#all.values()].flatMap((quota) => quota.refusals());
+  }
+}
