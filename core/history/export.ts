@@ -1,3 +1,4 @@
+import { nextTurn } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { counterKindOf, deviceId, guessedKindOf, isRawField, metricOf, type NumberKind } from '../protocol/index.ts';
 import { type Calibration, consumptionOf } from './consumption/index.ts';
@@ -48,6 +49,7 @@ export interface Column {
 /** Fields about the reading itself, which are exported only by name. */
 const BOOKKEEPING = new Set(['seq', 'boot', 'tq']);
 const AGGREGATES_PER_EVENT = 500;
+const PATTERN_CHARS_PER_TURN = 100_000;
 /** At most this many metrics get a warning about their kind; the rows of all have a note. */
 const WARNINGS_MAX = 20;
 const EXPIRED =
@@ -60,11 +62,9 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
   const stored = (await source.devices()).sort();
   // A device may be named as in its topic, such as `Cold room`.
-  const wanted = request.device?.map((name) =>
-    !stored.includes(name) && stored.includes(deviceId(name)) ? deviceId(name) : name,
-  );
-  const devices = stored.filter((device) => isSelected(wanted, device));
-  const warnings = unmatched('device', wanted, devices, stored);
+  const names = new Set(stored);
+  const wanted = request.device?.map((name) => (!names.has(name) && names.has(deviceId(name)) ? deviceId(name) : name));
+  const { selected: devices, warnings } = await select('device', wanted, stored, stored);
   yield { type: 'start', timeZone, everyMs: periods?.widthMs, devices: devices.length };
   const [found, known] = [new Set<string>(), new Set<string>()];
   for (const [done, device] of devices.entries()) {
@@ -79,7 +79,10 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
         const rows: ExportRow[] = [];
         const series = { ...column, ...range, device, approximate: request.approximate };
         for await (const row of aggregated(site, series, periods, warnings)) {
-          if (rows.push(row) >= AGGREGATES_PER_EVENT) yield { type: 'rows', done, rows: rows.splice(0) };
+          if (rows.push(row) < AGGREGATES_PER_EVENT) continue;
+          yield { type: 'rows', done, rows: rows.splice(0) };
+          // Neither the periods between two readings nor a fast client wait for I/O.
+          await nextTurn();
         }
         yield { type: 'rows', done, rows };
       }
@@ -101,7 +104,8 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const kind =
     request.onlyCounters && !request.counter && !request.kind ? 'counter' : periods ? 'numeric metric' : 'metric';
   const patterns = request.metric ?? (kind === 'counter' ? ['*'] : []);
-  yield { type: 'end', warnings: [...warnings, ...unmatched(kind, patterns, [...found], [...known].sort())] };
+  const metrics = await select(kind, patterns, [...found], [...known].sort());
+  yield { type: 'end', warnings: [...warnings, ...metrics.warnings] };
 }
 
 /** Widens a range to whole periods. */
@@ -116,9 +120,20 @@ function isSelected(patterns: readonly string[] | undefined, name: string): bool
   return !patterns?.length || patterns.some((pattern) => matchesPattern(pattern, name));
 }
 
-/** A warning if some patterns match nothing. Throws USAGE if all do. */
-function unmatched(kind: string, patterns: readonly string[] = [], found: string[], known: string[]): string[] {
-  const missing = patterns.filter((pattern) => !found.some((name) => matchesPattern(pattern, name)));
+/** The candidates that match, and a warning if some patterns match nothing. Throws USAGE if all do. */
+async function select(kind: string, patterns: readonly string[] = [], candidates: string[], known: string[]) {
+  const [selected, unused] = [[] as string[], new Set(patterns)];
+  const namesPerTurn = Math.ceil(PATTERN_CHARS_PER_TURN / patterns.join().length);
+  for (const [at, name] of candidates.entries()) {
+    const matching = patterns.filter((pattern) => matchesPattern(pattern, name));
+    for (const pattern of matching) unused.delete(pattern);
+    if (matching.length > 0 || patterns.length === 0) selected.push(name);
+    if ((at + 1) % namesPerTurn === 0) await nextTurn();
+  }
+  return { selected, warnings: unmatched(kind, [...unused], selected, known) };
+}
+
+function unmatched(kind: string, missing: string[], found: string[], known: string[]): string[] {
   if (missing.length === 0) return [];
   const names = `${known.slice(0, 20).join(', ') || 'none'}${known.length > 20 ? ', …' : ''}`;
   const advice = kind === 'counter' ? ' To treat a metric as a counter, name it and add --counter, or --kind.' : '';

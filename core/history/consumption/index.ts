@@ -1,5 +1,5 @@
 /* Reads what a metric's consumption depends on from a store. The other files of this folder do no I/O. */
-import { setImmediate as pause } from 'node:timers/promises';
+import { nextTurn as pause } from '../../collections/index.ts';
 import { isRescaled, type NumberKind, ROLLUP_LEVELS, rawFieldOf, rollupField } from '../../protocol/index.ts';
 import { type Periods, periodsOf } from '../periods.ts';
 import { ALL_TIME } from '../selection.ts';

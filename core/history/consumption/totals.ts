@@ -1,3 +1,4 @@
+import { LatticeError } from '../../errors/index.ts';
 import type { MetricSetting } from '../../protocol/index.ts';
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
@@ -8,6 +9,8 @@ import type { Sample } from './window.ts';
 const DAY_MS = 86_400_000;
 /** `onShare` gets each period's part of a longer step at one instant, so that two readings years apart do not become millions of points. */
 const SPREAD_MS_MAX = 100 * DAY_MS;
+/** Limits the periods between two readings, which cost work without any data. */
+const STEP_PERIODS_MAX = 1_000_000;
 
 export interface Consumption extends TimeRange {
   /** Null if the readings contradict the guessed kind. For a net meter, import minus export. */
@@ -56,6 +59,8 @@ export async function* countTotals(
       [untilMs, spacingMs] = [toMs, toMs - fromMs];
       if (toMs < range.fromMs || (toMs === fromMs && amount === 0 && note === undefined)) continue;
       const endMs = Math.min(Math.max(toMs, fromMs + 1), range.toMs);
+      if (endMs - Math.max(fromMs, range.fromMs) > STEP_PERIODS_MAX * periods.widthMs)
+        throw new LatticeError('QUERY_LIMIT', 'Over a million periods lie between two readings; use a longer --every.');
       for (let atMs = Math.max(fromMs, range.fromMs); atMs < endMs; atMs = open.toMs) {
         if (open === undefined || atMs >= open.toMs) {
           if (open !== undefined) yield finished(open);
