@@ -11,6 +11,7 @@ import {
   metricsQlSource,
   type Source,
 } from '../../core/history/index.ts';
+import { quotasOf } from '../../core/net/http/index.ts';
 import { EXPORT } from '../../core/operations/export.ts';
 import { bulkWork } from '../../core/process/index.ts';
 import { type MetricSetting, statedKindOf } from '../../core/protocol/index.ts';
@@ -42,12 +43,11 @@ export interface ExportApi {
 }
 
 export function exportRoutes(app: FastifyInstance, api: ExportApi): void {
-  let running = 0;
-  router(app)(EXPORT.readings, ({ body }, _request, reply) => {
+  const running = quotasOf(app).of('exports', EXPORTS_MAX);
+  router(app)(EXPORT.readings, ({ body, user }, _request, reply) => {
     if (reply.raw.destroyed) return undefined;
-    if (running >= EXPORTS_MAX) throw new LatticeError('UNREACHABLE', `${EXPORTS_MAX} exports are running already.`);
-    running++;
-    reply.raw.once('close', () => running--);
+    if (!running.takeUntilClosed(reply.raw, user))
+      throw new LatticeError('UNREACHABLE', `${EXPORTS_MAX} exports are running already.`);
     return Readable.from(linesOf(body, api), { objectMode: false });
   });
 }

@@ -4,7 +4,7 @@ import type { Registry } from 'prom-client';
 import type { Authenticator, Identity, SiteKeyRing } from '../../core/auth/index.ts';
 import { inSlices } from '../../core/collections/index.ts';
 import type { Output } from '../../core/gateway-client/index.ts';
-import { letReadersIn, limitBodyNesting, metricsPage } from '../../core/net/http/index.ts';
+import { letReadersIn, limitBodies, limitBodyNesting, metricsPage, quotasOf } from '../../core/net/http/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
@@ -58,6 +58,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
 
   letReadersIn(app, options.authenticator, GATEWAY.health.path);
   if (keys !== undefined) acceptDelegation(app, keys, options);
+  limitBodies(app, ({ identity }) => identity?.username);
   limitBodyNesting(app);
   if (options.shared !== undefined) keepSessions(app, options.shared);
   route(GATEWAY.health, (_input, _request, reply) => {
@@ -66,7 +67,11 @@ export function createApi(options: ApiOptions): FastifyInstance {
     reply.code(problems?.length ? 503 : 200);
     return { id, ok: brokerUp && storeUp && !problems?.length, brokerUp, storeUp, problems };
   });
-  route(GATEWAY.status, () => options.status());
+  route(GATEWAY.status, async () => {
+    const status = await options.status();
+    const refusals = [...(status.refusals ?? []), ...quotasOf(app).refusals()];
+    return { ...status, refusals: refusals.length > 0 ? refusals : undefined };
+  });
   route(GATEWAY.metrics, async (_input, _request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
   function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>): Generator<DeviceEntry & { tsMs?: unknown }> {
     const [site = '', device] = only?.split('/') ?? [];

@@ -1,4 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { Quota } from '../../core/collections/index.ts';
 import { sendError } from './errors.ts';
 import type { WriteAnswer } from './write.ts';
 
@@ -9,29 +10,27 @@ export const BUSY = {
 } as const satisfies WriteAnswer;
 
 export class BodyBudget {
-  readonly #bytesMax: number;
-  #bytes = 0;
+  readonly #quota: Quota;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.#quota = new Quota('request bodies', bytesMax);
   }
 
   /** Reserves memory for a body. Returns a release function to call once, or undefined if over budget; a lone body always fits. */
-  reserve(bytes: number): (() => void) | undefined {
-    if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) return undefined;
-    this.#bytes += bytes;
-    return () => {
-      this.#bytes -= bytes;
-    };
+  reserve(account: string, bytes: number): (() => void) | undefined {
+    if (this.#quota.used > 0 && !this.#quota.allows(account, bytes)) return undefined;
+    this.#quota.add(account, bytes);
+    return () => this.#quota.add(account, -bytes);
   }
 
   /** A Fastify hook that reserves memory for the body until the request ends, or responds 503. */
-  hook(bodyBytesMax: number) {
-    return async ({ headers }: FastifyRequest, reply: FastifyReply): Promise<FastifyReply | undefined> => {
+  hook(bodyBytesMax: number, accountOf = (request: FastifyRequest): string => request.ip) {
+    return async (request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply | undefined> => {
+      const { headers } = request;
       const bytes = headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : bodyBytesMax;
-      // Reserves nothing for an oversized body, which Fastify rejects without reading it.
-      if (bytes > bodyBytesMax) return undefined;
-      const release = this.reserve(bytes);
+      // Reserves nothing for an oversized body, which Fastify rejects without reading it, or for a client that has left.
+      if (bytes > bodyBytesMax || reply.raw.destroyed) return undefined;
+      const release = this.reserve(accountOf(request), bytes);
       if (release === undefined) return sendError(reply, BUSY.status, BUSY.message, BUSY.code);
       reply.raw.once('close', release);
       return undefined;

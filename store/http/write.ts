@@ -38,7 +38,7 @@ export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: Body
         if (identity === undefined) return reply;
         writers.set(request, identity);
       },
-      room.hook(limits.bodyBytesMax),
+      room.hook(limits.bodyBytesMax, (request) => (writers.get(request) as Identity).username),
     ],
     async handler(request, reply) {
       const parameters = toV1(parametersOf(request));

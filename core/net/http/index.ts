@@ -1,3 +1,4 @@
 export { limitBodyNesting } from './body-nesting.ts';
 export { addCounter, addGauge, fillHlcMetrics, type MetricsPage, metricsNamed, metricsPage } from './metrics-page.ts';
+export { limitBodies, quotasOf } from './quotas.ts';
 export { letReadersIn } from './readers.ts';

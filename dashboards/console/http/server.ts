@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { z } from 'zod';
 import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { limitBodies, quotasOf } from '../../../core/net/http/index.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
@@ -23,7 +24,7 @@ import { type Login, LoginThrottled, type User } from './login.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
 import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
 import type { Sessions } from './sessions.ts';
-import { StreamHub } from './stream.ts';
+import { STREAMS_MAX, StreamHub } from './stream.ts';
 
 const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
@@ -54,6 +55,7 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   CONNECTIONS_EXHAUSTED: 503,
   USAGE: 400,
   UNREACHABLE: 404,
+  QUOTA_EXCEEDED: 429,
   STORE_UNREACHABLE: 502,
   STORE_AUTH: 502,
   QUERY_SYNTAX: 502,
@@ -123,6 +125,9 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     return undefined;
   });
 
+  limitBodies(app, ({ user }) => user?.username);
+  const pages = quotasOf(app).of('event streams', STREAMS_MAX);
+
   app.setErrorHandler((error, request, reply) => {
     const fault = faultOf(error);
     if (fault.status >= 500)
@@ -183,7 +188,8 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.get('/api/stream', async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);
     await Promise.all([listDevices(view), options.poller.refresh()]);
-    if (streams.isFull) throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many pages are open.');
+    if (!pages.takeUntilClosed(reply.raw, request.user?.username ?? request.ip))
+      throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many pages are open.');
     reply.hijack();
     streams.open(reply.raw, { ...view, device }, headers);
   });

@@ -55,10 +55,6 @@ export class StreamHub {
     this.#streams.clear();
   }
 
-  get isFull(): boolean {
-    return this.#streams.size >= STREAMS_MAX;
-  }
-
   /** Streams until the client disconnects. The headers must not have been sent. */
   open(response: ServerResponse, view: StreamView, headers: Record<string, string>): void {
     // Skips a client that disconnected during the password check: it emits no further `close`, and would leak its stream slot.

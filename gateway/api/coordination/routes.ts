@@ -1,5 +1,6 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { type Act, auditedTransaction, auditLogLines, checkedAppend, entryAt } from '../../cluster/audit-log/index.ts';
@@ -26,7 +27,7 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
   return async (scope) => {
     const route = router(scope);
     const closing = new AbortController();
-    let watches = 0;
+    const watches = quotasOf(scope).of('KV watches', WATCHES_MAX);
 
     scope.addHook('preClose', async () => closing.abort());
     // Every method but GET needs the operator role. As a hook, this also covers HEAD and the catch-all route below.
@@ -69,20 +70,16 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     route(COORDINATION.compact, async ({ body }, request) =>
       coordinator.compact(body.revision, await optionsOf(request)),
     );
-    route(COORDINATION.watch, ({ query }, _request, reply) => {
+    route(COORDINATION.watch, ({ query, user }, _request, reply) => {
       const wanted = { ...query, range: rangeOf(query) };
-      if (watches >= WATCHES_MAX) {
+      if (!watches.takeUntilClosed(reply.raw, user)) {
         const what = `This gateway has reached its limit of ${WATCHES_MAX} watches.`;
         throw new LatticeError('COORDINATION_UNAVAILABLE', what);
       }
-      // Returns early if the client left during authentication: no 'close' event would follow to free its watch slot.
+      // Returns early if the client left during authentication: no 'close' event would follow to end its watch.
       if (reply.raw.destroyed) return reply.hijack();
-      watches++;
       const gone = new AbortController();
-      reply.raw.once('close', () => {
-        watches--;
-        gone.abort();
-      });
+      reply.raw.once('close', () => gone.abort());
       return ndjson(watchLines(coordinator, wanted, clock, AbortSignal.any([gone.signal, closing.signal])));
     });
     route(SITE.auditLog, () => ndjson(auditLogLines(coordinator)));

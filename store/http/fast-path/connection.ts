@@ -8,6 +8,7 @@ import { type PlainHead, plainHead } from './head.ts';
 import { responseTo } from './response.ts';
 
 export interface Destination {
+  account: string;
   target: WriteTarget;
   store: Pick<Engine, 'write'>;
 }
@@ -17,7 +18,7 @@ export interface FastPathServices {
   /** Resolves with the write's destination, or with undefined to hand the request over to the HTTP server. */
   authorize(head: PlainHead): Promise<Destination | undefined>;
   /** Reserves memory for an incoming body. Returns a release function, or undefined if over budget. */
-  reserve(bytes: number): (() => void) | undefined;
+  reserve(account: string, bytes: number): (() => void) | undefined;
   write(destination: Destination, body: Buffer): Promise<WriteAnswer>;
   /** Called when the connection closes or is handed to the HTTP server. */
   left(): void;
@@ -146,7 +147,7 @@ export class FastPathConnection {
       this.#write(destination, body);
       return;
     }
-    const unreserve = this.#services.reserve(contentLength);
+    const unreserve = this.#services.reserve(destination.account, contentLength);
     if (unreserve === undefined) {
       this.#socket.end(responseTo(BUSY, this.#services.clock.wallMs()), 'latin1');
       return;

@@ -44,7 +44,7 @@ export class WriteFastPath {
     const connection = new FastPathConnection(socket, {
       clock: this.#deps.clock,
       authorize: (head) => this.#authorize(head, socket),
-      reserve: (bytes) => this.#room.reserve(bytes),
+      reserve: (account, bytes) => this.#room.reserve(account, bytes),
       write: ({ target, store }, body) => writeTo(store, { ...target, body }, this.#deps),
       left: () => this.#connections.delete(connection),
       serve,
@@ -65,6 +65,7 @@ export class WriteFastPath {
     }
     const parameters = new URLSearchParams(query);
     const target = targetOf(parameters, result.identity);
-    return 'status' in target ? undefined : { target, store: storeFor(parameters, this.#deps) };
+    const account = result.identity.username;
+    return 'status' in target ? undefined : { account, target, store: storeFor(parameters, this.#deps) };
   }
 }

@@ -1,6 +1,7 @@
 import { type ClientRequest, request } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { BodyBudget } from '../../../store/http/body-budget.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ask, PASSWORD, sendLines, startEmbedded, type TestServer, USERNAME } from '../servers.ts';
 
@@ -50,4 +51,13 @@ test('unauthenticated clients cannot fill the memory with queries', async () => 
   expect((await ask(server.url, { q: 'SHOW DATABASES' }, 'GET')).status).toBe(200);
   for (const one of begun.splice(0)) one.destroy();
   await eventually(async () => expect(await post()).toBe(200));
+});
+
+test("has room for a gateway's write beside another account's stalled bodies", () => {
+  const budget = new BodyBudget(1_000);
+  const release = budget.reserve('reader', 1_000);
+  expect(budget.reserve('reader', 50)).toBeUndefined();
+  expect(budget.reserve('gateway', 50)).toBeDefined();
+  release?.();
+  expect(budget.reserve('reader', 50)).toBeDefined();
 });
