@@ -1,4 +1,5 @@
 import * as hdr from 'hdr-histogram-js';
+import { Quotas } from '../core/collections/index.ts';
 
 const US_PER_MS = 1_000;
 const COMMIT_US_MAX = 60_000_000;
@@ -9,6 +10,7 @@ export class Counters {
   delivered = 0;
   refused = 0;
   dropped = 0;
+  readonly quotas = new Quotas();
   readonly #windows: hdr.Histogram[];
 
   /** `windows`: the number of commit latency histograms; rotate() clears the oldest. */

@@ -1,5 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Duplex } from 'node:stream';
+import { type Duplex, finished } from 'node:stream';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import { type ErrorCode, errnoOf, LatticeError } from '../../core/errors/index.ts';
@@ -14,11 +14,15 @@ import { Uploads, type UploadsOptions } from './uploads.ts';
 const STATUS: Partial<Record<ErrorCode, number>> = {
   READING_NOT_JSON: 400, READING_SCHEMA: 400, READING_STAMP_FUTURE: 400, READING_STAMP_PAST: 400, READING_NOT_FINITE: 400,
   AUTH_REQUIRED: 401, AUTH_FAILED: 401, TOPIC_FORBIDDEN: 403, PROTOCOL_UNSUPPORTED: 405, READING_TOO_LARGE: 413,
-  TLS_REQUIRED: 426, AUTH_THROTTLED: 429, UPLOAD_THROTTLED: 429,
+  TLS_REQUIRED: 426, AUTH_THROTTLED: 429, UPLOAD_THROTTLED: 429, QUOTA_EXCEEDED: 429,
 };
 const METHODS = ['GET', 'POST', 'PUT'];
 /** How long a client has to read the response and close. */
 const LINGER_MS = 1_000;
+/** Each chunk of a body is charged at least this much, for its own buffer. */
+const CHUNK_BYTES_MIN = 256;
+/** Bodies are inflated one at a time, since their size is known only afterwards. */
+let inflating: Promise<unknown> = Promise.resolve();
 
 interface Exchange {
   client: HttpClient;
@@ -70,6 +74,7 @@ export class HttpInput {
     const { client, stream, closeIn } = exchange;
     const { config, observer, counters } = this.#options;
     const { address } = client;
+    const { socket } = client.read;
     const { token, query } = parseTarget(stream.target);
     const send = (status: number, type: string, body = ''): void => {
       const retry = status === 429 || status === 503 ? { 'Retry-After': 5 } : {};
@@ -78,14 +83,24 @@ export class HttpInput {
       closeIn(LINGER_MS);
     };
     let account: string | undefined;
+    let reservedBytes = 0;
+    const reserve = (bytes: number): void => {
+      if (!client.unfinished.take(account as string, bytes))
+        throw new LatticeError('QUOTA_EXCEEDED', 'The device has too many unfinished uploads.');
+      reservedBytes += bytes;
+    };
     try {
       if (client.lacksTls) throw new LatticeError('TLS_REQUIRED', 'This port requires TLS; use https://.');
       const identity = await this.#logins.login(token, address);
       account = identity.username;
+      if (!counters.quotas.of('connections', config.limits.connectionsMax).takeUntilClosed(socket, account))
+        throw new LatticeError('CONNECTIONS_EXHAUSTED', 'The device has too many connections.');
       client.onAccepted();
       closeIn(config.limits.drainTimeoutMs);
       if (!METHODS.includes(request.method ?? '')) throw new LatticeError('PROTOCOL_UNSUPPORTED', 'Use POST or GET.');
-      const body = await readBody(request, config.limits.packetBytesMax);
+      // A client that left within its body must not hold its share until the timeout.
+      finished(socket, { writable: false }, () => setImmediate(() => request.complete || socket.destroySoon()));
+      const body = await readBody(request, config.limits.packetBytesMax, reserve);
       // Some senders repeat their URL in a field.
       const masked = (text: string): string => text.replaceAll(token as string, '(token)');
       const clean = body.includes(token as string) ? Buffer.from(masked(body.toString('latin1')), 'latin1') : body;
@@ -100,6 +115,8 @@ export class HttpInput {
       if (account === undefined) observer.loginRefused({ address, username }, error);
       else observer.publishRefused({ address, account }, error);
       send(STATUS[code] ?? 503, 'application/json', `${JSON.stringify({ code, error: message })}\n`);
+    } finally {
+      client.unfinished.add(account ?? '', -reservedBytes);
     }
   }
 }
@@ -110,21 +127,28 @@ function unexpected(request: IncomingMessage, cause: unknown): LatticeError {
   return new LatticeError('INTERNAL', `The request failed with ${errnoOf(cause) ?? (cause as Error).name}.`);
 }
 
-async function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer> {
+async function readBody(request: IncomingMessage, bytesMax: number, reserve: (bytes: number) => void): Promise<Buffer> {
   const tooLarge = (): LatticeError => new LatticeError('READING_TOO_LARGE', `The body exceeds ${bytesMax} bytes.`);
-  if (Number(request.headers['content-length']) > bytesMax) throw tooLarge();
+  const declaredBytes = Number(request.headers['content-length']) || 0;
+  if (declaredBytes > bytesMax) throw tooLarge();
+  reserve(declaredBytes);
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length;
     if (bytes > bytesMax) throw tooLarge();
+    reserve(Math.max(chunk.length, CHUNK_BYTES_MIN) - (bytes <= declaredBytes ? chunk.length : 0));
     chunks.push(chunk);
   }
   const body = Buffer.concat(chunks);
   if (request.headers['content-encoding'] !== 'gzip') return body;
-  return promisify(gunzip)(body, { maxOutputLength: bytesMax }).catch((error: unknown) => {
+  const turn = inflating.then(() => promisify(gunzip)(body, { maxOutputLength: bytesMax }));
+  inflating = Promise.allSettled([turn]).then(() => {});
+  const inflated = await turn.catch((error: unknown) => {
     throw errnoOf(error) === 'ERR_BUFFER_TOO_LARGE'
       ? tooLarge()
       : new LatticeError('READING_SCHEMA', 'The body is not valid gzip.');
   });
+  reserve(inflated.length);
+  return inflated;
 }

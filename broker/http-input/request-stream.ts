@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import { nextTurn } from '../../core/collections/index.ts';
 import type { SharedRead } from '../mqtt/server/index.ts';
 
 export const HEAD_BYTES_MAX = 16 * 1_024;
@@ -28,7 +29,11 @@ export class RequestStream extends Duplex {
 
   #take(chunk: Buffer): void {
     // After the response, discard the rest of the request: closing with unread bytes would reset the connection and lose it.
-    if (this.writableEnded || this.destroyed) return;
+    if (this.writableEnded || this.destroyed) {
+      this.#socket.pause();
+      void nextTurn().then(() => this.#socket.resume());
+      return;
+    }
     let bytes = Buffer.concat(this.#line === undefined ? [chunk] : [this.#line, chunk]);
     if (this.#line !== undefined) {
       const end = bytes.indexOf(NEWLINE);

@@ -29,6 +29,7 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
     const parts = reports();
     const reported: BrokerHealth = Object.assign({}, ...parts);
     const problems = parts.flatMap((part) => part.problems ?? []);
+    const refusals = [...counters.quotas.refusals(), ...store.state.retained.quotas.refusals()];
     let queued = 0;
     for (const { queue } of store.state.sessions.values()) queued += queue.size;
     const commitP99Ms = counters.commitP99Ms();
@@ -52,6 +53,7 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
       retainedBytes: store.state.retained.bytes,
       retainedBytesMax: limits.retainedBytesMax,
       retainedRefusedTotal: store.state.retained.refused,
+      refusals: refusals.length > 0 ? refusals : undefined,
       publishedTotal: counters.published,
       deliveredTotal: counters.delivered,
       refusedTotal: counters.refused,

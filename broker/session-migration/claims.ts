@@ -1,10 +1,10 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock, HlcClock, Timer } from '../../core/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
+import { clientIdOf } from '../persistence/state/index.ts';
 import { decodeAnswers, decodeClaims, encodeLists } from './claim.ts';
 import type { ClaimEffect, ClaimEvent } from './claim-events.ts';
 import { ClaimMachine } from './claim-machine.ts';
-import { clientIdOf } from './session-key.ts';
 
 export interface ClaimsOptions {
   cluster: Cluster;

@@ -1,5 +1,5 @@
+export { accountOf, clientIdOf, sessionKey } from '../persistence/state/index.ts';
 export { type ClaimRequest, Claims } from './claims.ts';
 export { PAGE_BYTES } from './move-protocol.ts';
 export { Mover, type MoveStore } from './mover.ts';
 export type { ExportedSession } from './session-exporter.ts';
-export { accountOf, clientIdOf, sessionKey } from './session-key.ts';

@@ -1,9 +1,14 @@
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { type Clock, delay, type Timer } from '../../core/time/index.ts';
-import { type MovedDelivery, MovedReader, type SessionImage, sessionImageSchema } from '../persistence/state/index.ts';
+import {
+  clientIdOf,
+  type MovedDelivery,
+  MovedReader,
+  type SessionImage,
+  sessionImageSchema,
+} from '../persistence/state/index.ts';
 import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
-import { clientIdOf } from './session-key.ts';
 
 export interface SessionImporterOptions {
   clientId: string;

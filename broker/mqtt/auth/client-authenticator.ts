@@ -7,6 +7,7 @@ import { type ClientCertificate, certificateIdentity } from './client-certificat
 /** CONNACK return codes of MQTT 3.1.1, table 3.1. */
 const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   CLIENT_ID_TAKEN: 2,
+  CONNECTIONS_EXHAUSTED: 3,
   SESSIONS_EXHAUSTED: 3,
   BROKER_CUT_OFF: 3,
   BROKER_DRAINING: 3,

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type net from 'node:net';
+import { withReserve } from '../../../core/collections/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
@@ -43,7 +44,7 @@ export class Admission {
     const { connectionsMax, strangersMax } = limits;
     const openFilesMax = this.#openFilesMax;
     const lacksFiles = this.#open.size >= openFilesMax - Math.min(RESERVED_FILES, openFilesMax / 4);
-    if (lacksFiles || this.#open.size >= connectionsMax || this.#preAuth.size >= strangersMax) {
+    if (lacksFiles || this.#open.size >= withReserve(connectionsMax) || this.#preAuth.size >= strangersMax) {
       onRefused();
       const address = socket.remoteAddress ?? 'unknown';
       const fields = { code: 'CONNECTIONS_EXHAUSTED', address, open: this.#open.size, preAuth: this.#preAuth.size };

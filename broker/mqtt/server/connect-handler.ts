@@ -50,7 +50,7 @@ export class ConnectHandler {
 
   /** Throws the reason for a refusal. On success, a requested persistent session exists and is durable. */
   async admit(connection: Connection, credentials: Credentials): Promise<void> {
-    const { store, config, claim } = this.#options;
+    const { store, config, claim, counters } = this.#options;
     const { client, address, certificate } = connection;
     const clientId = client.id;
     // Until login succeeds, use a session key without an account, so that closing this connection cannot affect a real session.
@@ -60,6 +60,9 @@ export class ConnectHandler {
     const { directory } = this.#options.authenticator;
     const permissions = new Permissions({ site: config.site, acl: config.acl, directory }, identity, clientId);
     connection.permissions = permissions;
+    const connections = counters.quotas.of('connections', config.limits.connectionsMax);
+    if (connection.socket !== undefined && !connections.takeUntilClosed(connection.stream, identity.username))
+      throw new LatticeError('CONNECTIONS_EXHAUSTED', `"${identity.username}" has used up limits.connectionsMax.`);
     const isExempt = this.#options.switches.admits(connection);
     if (this.#options.isDraining() && !isExempt && !staysWhileDraining(identity.role)) {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);

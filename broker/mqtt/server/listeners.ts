@@ -4,11 +4,13 @@ import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Logger } from 'pino';
 import { createWebSocketStream, WebSocketServer } from 'ws';
+import type { Quota } from '../../../core/collections/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { acceptTls, isTlsHello, TlsAcceptor, tcpSocketOf } from '../../../core/tls/index.ts';
 import type { BrokerConfig, BrokerLimits } from '../../config/config.ts';
+import type { Counters } from '../../counters.ts';
 import { type ClientCertificate, clientCertificateReader } from '../auth/index.ts';
 import {
   FlushScheduler,
@@ -23,12 +25,16 @@ import type { DeviceObserver } from './device-observer.ts';
 import { type SharedRead, sharedReader } from './shared-read.ts';
 import { ThrottledLog } from './throttled-log.ts';
 
+/** The memory for packets and uploads that are being received holds this many of the largest size. */
+const UNFINISHED = { packets: 32, bytesMin: 64 * 1_024 * 1_024 };
+
 export interface ListenersOptions {
   config: BrokerConfig;
   clock: Clock;
   log: Logger;
   serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => Connection;
   observer: DeviceObserver;
+  counters: Counters;
   onSocket?: (socket: net.Socket) => void;
   /** Called for each connection closed before it reaches Aedes. */
   onRefused: () => void;
@@ -44,6 +50,8 @@ export interface HttpClient {
   address: string;
   /** Whether the port requires TLS, and the client did not use it. */
   lacksTls: boolean;
+  /** The bytes of bodies and MQTT packets that are being received. */
+  unfinished: Quota;
   /** Call once the client has authenticated. */
   onAccepted(): void;
 }
@@ -69,6 +77,8 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   const certificateOf = clientCertificateReader(config.tls);
   const flusher = new FlushScheduler();
   const admission = new Admission({ limits, log: throttled, onRefused: options.onRefused });
+  const unfinishedBytesMax = Math.max(UNFINISHED.bytesMin, UNFINISHED.packets * limits.packetBytesMax);
+  const unfinished = options.counters.quotas.of('unfinished packets and uploads', unfinishedBytesMax);
 
   const serve = (
     stream: Duplex,
@@ -89,9 +99,10 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
       if (socket !== undefined) admission.accept(tcpSocketOf(socket));
       onClient();
     };
+    const reserve = (bytes: number): boolean => !socket || unfinished.take(connection.identity?.username ?? '', bytes);
     const bounds = { packetBytesMax, connectPacketBytesMax, connectTimeoutMs, clock, onAccepted, flusher, onChunk };
     const connection = options.serve(
-      strictDuplex(stream, bounds, onViolation),
+      strictDuplex(stream, { ...bounds, reserve }, onViolation),
       address,
       socket && certificateOf(socket),
     );
@@ -151,7 +162,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
       if (serveHttp) {
         options.onSocket?.(socket);
         const [read, onAccepted] = [{ socket: socket.pause(), onChunk }, () => admission.accept(tcpSocketOf(socket))];
-        return serveHttp({ read, first: Buffer.from(first), address, lacksTls: isTlsOnly, onAccepted });
+        return serveHttp({ read, first: Buffer.from(first), address, lacksTls: isTlsOnly, unfinished, onAccepted });
       }
       if (isTlsOnly) {
         const client = { address, ...loginNamesIn(first) };

@@ -113,6 +113,10 @@ export class MessageRouter {
     return this.#senders.get(session);
   }
 
+  connectedSessions(): Iterable<Session> {
+    return this.#senders.keys();
+  }
+
   isConnected(session: Session): boolean {
     return this.#senders.has(session);
   }

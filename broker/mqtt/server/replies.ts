@@ -11,6 +11,7 @@ const REASON_OF_ERROR: Partial<Record<ErrorCode, number>> = {
   BROKER_DRAINING: REASON.useAnotherServer,
   DISK_FULL: REASON.quotaExceeded,
   LOG_FULL: REASON.quotaExceeded,
+  CONNECTIONS_EXHAUSTED: REASON.quotaExceeded,
   SESSIONS_EXHAUSTED: REASON.quotaExceeded,
   TOPIC_FORBIDDEN: REASON.notAuthorized,
   TOPIC_INVALID: REASON.topicNameInvalid,

@@ -1,11 +1,12 @@
 import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
 import { KEY_OFFER_TOPIC, parseShareFilter } from '../../../core/protocol/index.ts';
 import { SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type StoredSubscription, volatileMessage, wantsRetained } from '../../persistence/state/index.ts';
-import { clientIdOf } from '../../session-migration/index.ts';
+import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
@@ -21,6 +22,7 @@ export interface SubscriptionsOptions {
   store: BrokerStore;
   messageRouter: MessageRouter;
   counters: Counters;
+  clock: Clock;
   log: ThrottledLog;
   keyRotation: KeyRotation;
   switches: SwitchConnections;
@@ -48,6 +50,9 @@ interface Pending {
   last: Promise<void> | undefined;
 }
 
+/** A broker holds this many filters for each of `limits.connectionsMax`, and at least as many as two full clients have. */
+const FILTERS_PER_CONNECTION = 50;
+const RECOUNT_MS = 1_000;
 const REFUSED_FILTERS_LOGGED_MAX = 10;
 const FILTER_CHARS_LOGGED_MAX = 256;
 
@@ -55,6 +60,7 @@ const FILTER_CHARS_LOGGED_MAX = 256;
 export class Subscriptions {
   readonly #options: SubscriptionsOptions;
   readonly #pending = new WeakMap<SessionSender, Pending>();
+  #countedMs: number | undefined;
 
   constructor(options: SubscriptionsOptions) {
     this.#options = options;
@@ -213,12 +219,27 @@ export class Subscriptions {
     if (!permissions?.maySubscribe(filter))
       return { filter, code: 'TOPIC_FORBIDDEN', reason: `The account may not subscribe to "${filter}".` };
     const max = this.#options.config.limits.subscriptionsPerClientMax;
-    if (this.#pendingOf(sender).count < max || this.#willHave(sender, filter)) return undefined;
-    return {
-      filter,
-      code: 'SUBSCRIPTIONS_EXHAUSTED',
-      reason: `The limit is ${max} filters (limits.subscriptionsPerClientMax).`,
-    };
+    if (this.#willHave(sender, filter)) return undefined;
+    const code = 'SUBSCRIPTIONS_EXHAUSTED';
+    if (this.#pendingOf(sender).count >= max)
+      return { filter, code, reason: `The limit is ${max} filters (limits.subscriptionsPerClientMax).` };
+    if (this.#takeShare(accountOf(sender.session.clientId))) return undefined;
+    return { filter, code, reason: "The account has used up its share of the broker's filters." };
+  }
+
+  /** Filters end in many ways, so they are recounted at the limit instead of being released one by one. */
+  #takeShare(account: string): boolean {
+    const { config, counters, store, messageRouter, clock } = this.#options;
+    const { connectionsMax, subscriptionsPerClientMax } = config.limits;
+    const max = Math.max(FILTERS_PER_CONNECTION * connectionsMax, 2 * subscriptionsPerClientMax);
+    const quota = counters.quotas.of('subscriptions', max);
+    if (this.#countedMs === undefined || (quota.used >= max && clock.monotonicMs() - this.#countedMs >= RECOUNT_MS)) {
+      this.#countedMs = clock.monotonicMs();
+      quota.clear();
+      for (const session of new Set([...store.state.sessions.values(), ...messageRouter.connectedSessions()]))
+        quota.add(accountOf(session.clientId), session.subscriptions.size);
+    }
+    return quota.take(account);
   }
 
   /** Logs refused filters, one line per error code, since a SUBSCRIBE may hold tens of thousands of them. */

@@ -15,6 +15,8 @@ export interface StrictOptions extends PacketLimits {
   clock: Clock;
   /** Called once, when the CONNECT is accepted. */
   onAccepted?: () => void;
+  /** Charges the memory of a partial packet, or releases it if negative. False ends the connection. */
+  reserve?: (bytes: number) => boolean;
   /** Shared by connections that flush together. Default: a private one. */
   flusher?: FlushScheduler;
   /** A source of chunks that are valid only during the callback. Default: the socket's `data` events. */
@@ -54,6 +56,8 @@ const DISCONNECT_LINGER_MS = 30_000;
 const PACKETS_PER_TURN = 1_000;
 /** After a TCP read shorter than this, there is no need to yield to the event loop: Node moves on to the next socket anyway. */
 const SHORT_READ_BYTES = 32 * 1_024;
+/** A partial packet up to this size counts as part of its connection, so that an ordinary reading is never refused. */
+const UNCHARGED_BYTES = 4 * 1_024;
 
 /**
  * Wraps a client's socket so that the broker reads only whole, valid MQTT packets. Writes pass through unchanged.
@@ -81,6 +85,8 @@ class StrictDuplex extends Duplex implements StrictStream {
   readonly #clock: Clock;
   readonly #scanner: PacketScanner;
   readonly #onViolation: (violation: LatticeError, context: ViolationContext) => void;
+  readonly #reserve: StrictOptions['reserve'];
+  #reservedBytes = 0;
   #onAccepted: (() => void) | undefined;
   #connectTimer: Timer | undefined;
   #connectSeen = false;
@@ -115,6 +121,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     this.#clock = options.clock;
     this.#scanner = new PacketScanner(options);
     this.#onViolation = onViolation;
+    this.#reserve = options.reserve;
     this.#onAccepted = options.onAccepted;
     if (options.connectTimeoutMs !== undefined) {
       const timeoutMs = options.connectTimeoutMs;
@@ -163,12 +170,22 @@ class StrictDuplex extends Duplex implements StrictStream {
       at += this.#scan(at === 0 && allowed >= chunk.length ? chunk : chunk.subarray(at, at + allowed));
     }
     if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
+    if (this.isAccepted && !this.destroyed) this.#chargePartial();
     if (this.destroyed) return;
     if (at < chunk.length) this.#held = this.#isBorrowed ? Buffer.from(chunk.subarray(at)) : chunk.subarray(at);
     const isDrained = this.#isBorrowed && chunk.length < SHORT_READ_BYTES;
     if (!isDrained && this.#scanner.packets >= this.#yieldAtPackets) this.#yield();
     if (!this.#wantsMore) this.#socket.pause();
   };
+
+  #chargePartial(): void {
+    const growth = Math.max(0, this.#scanner.bufferedBytes - UNCHARGED_BYTES) - this.#reservedBytes;
+    if (growth === 0 || this.#reserve?.(growth) !== false) this.#reservedBytes += growth;
+    else {
+      const error = new LatticeError('QUOTA_EXCEEDED', 'The account has too many unfinished packets.');
+      this.violate({ error, reasonCode: REASON.quotaExceeded });
+    }
+  }
 
   /** Returns the number of bytes consumed. */
   #scan(chunk: Buffer): number {
@@ -241,6 +258,8 @@ class StrictDuplex extends Duplex implements StrictStream {
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.#connectTimer?.cancel();
     this.#held = undefined;
+    this.#scanner.close();
+    this.#chargePartial();
     this.outbox.close();
     if (!this.#refused) this.#socket.destroy();
     done(error);

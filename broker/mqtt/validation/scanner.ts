@@ -233,11 +233,16 @@ export class PacketScanner {
     return this.#phase;
   }
 
-  #violate(violation: Violation): 'violated' {
+  /** Frees the partial packet. feed() consumes nothing more. */
+  close(): void {
     this.#phase = 'violated';
-    this.#violation = violation;
     this.#partial = undefined;
     this.#partialBytes = 0;
+  }
+
+  #violate(violation: Violation): 'violated' {
+    this.#violation = violation;
+    this.close();
     return 'violated';
   }
 }

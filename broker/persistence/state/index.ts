@@ -59,6 +59,7 @@ export {
 } from './records.ts';
 export { type Retained, RetainedStore, retainedMessage } from './retained-store.ts';
 export { BRIDGE_SESSION_PREFIX, Session } from './session.ts';
+export { accountOf, clientIdOf, sessionKey } from './session-key.ts';
 export { wantsRetained } from './session-subscriptions.ts';
 export { ShareGroup, ShareGroups, type ShareMember } from './share-groups.ts';
 export { type SnapshotFrame, SnapshotLoader, snapshotFrames } from './snapshot.ts';

@@ -1,8 +1,10 @@
+import { Quotas, withReserve } from '../../../core/collections/index.ts';
 import { parseMeshTopic, SHARD_COUNT, shardOfTopic } from '../../../core/protocol/index.ts';
 import { isExpired, type MessageProperties } from '../../properties/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 import { Deque } from './deque.ts';
 import type { Message, Qos } from './message.ts';
+import { accountOf } from './session-key.ts';
 
 /** Last writer wins, by stampMs and then stampBroker. An empty payload is a tombstone. */
 export interface Retained {
@@ -44,7 +46,7 @@ export interface RetainedLimits {
   tombstonesMax: number;
 }
 
-type Content = Pick<Retained, 'topic' | 'properties'> & { payload: Uint8Array };
+type Content = Pick<Retained, 'topic' | 'properties' | 'publisher'> & { payload: Uint8Array };
 
 /** The minimum size counted per message. It covers the bookkeeping, and lets `offline` replace `online` in a full store. */
 const MESSAGE_BYTES_MIN = 1_024;
@@ -56,6 +58,9 @@ const LEVEL_BYTES = 256;
 const LEVELS_FREE = 8;
 /** Bytes allowed beyond the limit for health reports and device lock-outs, which an operator needs most when the store is full. */
 const RESERVE_BYTES = 4 * 1_024 * 1_024;
+
+/** Messages from links and from the broker itself count as one account. */
+const ownerOf = ({ publisher }: Content): string => (publisher === undefined ? '$brokers' : accountOf(publisher));
 
 /** A message's cost against the byte limit; 0 for a tombstone. */
 function chargedBytes({ topic, payload, properties }: Content): number {
@@ -76,10 +81,9 @@ export class RetainedStore {
   /** One tree per shard, because gateways query by shard, and a last one for all other topics. */
   readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new FilterTree<Retained>());
   readonly #tombstones = new Deque<Retained>();
-  /** The byte limit. Recovery sets it to the one under which the journal was written, so that a replay makes the same decisions. */
-  bytesMax: number;
-  #bytes = 0;
-  #liveCount = 0;
+  readonly quotas = new Quotas();
+  readonly #bytes = this.quotas.of('retained bytes', 0);
+  readonly #messages = this.quotas.of('retained messages', 0);
   #refused = 0;
   #latestStampMs = 0;
   /** Tombstones older than this have been purged. */
@@ -89,19 +93,29 @@ export class RetainedStore {
   constructor(bounds: RetainedLimits) {
     this.#bounds = bounds;
     this.bytesMax = bounds.bytesMax ?? Number.POSITIVE_INFINITY;
+    this.#messages.max = bounds.messagesMax;
+  }
+
+  get bytesMax(): number {
+    return this.#bytes.max;
+  }
+
+  /** Recovery sets the limit under which the journal was written, so that a replay makes the same decisions. */
+  set bytesMax(max: number) {
+    this.#bytes.max = max;
   }
 
   /** Excludes tombstones. */
   get size(): number {
-    return this.#liveCount;
+    return this.#messages.used;
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#bytes.used;
   }
 
   get tombstones(): number {
-    return this.#entries.size - this.#liveCount;
+    return this.#entries.size - this.size;
   }
 
   /** Messages not retained because of a limit. */
@@ -140,9 +154,9 @@ export class RetainedStore {
     const presentBytes = this.#bytesAt(topic);
     const growth = chargedBytes(entry) - presentBytes;
     if (growth <= 0) return true;
-    if (presentBytes === 0 && this.#liveCount >= this.#bounds.messagesMax) return false;
-    const excess = this.#bytes + growth - this.bytesMax;
-    if (excess <= 0) return true;
+    if (presentBytes === 0 && !this.#messages.allows(ownerOf(entry))) return false;
+    if (this.#bytes.allows(ownerOf(entry), growth)) return true;
+    const excess = this.bytes + growth - withReserve(this.bytesMax);
     const kind = parseMeshTopic(topic)?.kind;
     return excess <= RESERVE_BYTES && (kind === 'health' || kind === 'access');
   }
@@ -152,12 +166,9 @@ export class RetainedStore {
     return present === undefined ? 0 : chargedBytes(present);
   }
 
-  /** Merges a checkpoint entry. It was accepted before, so the byte limit does not apply. */
+  /** Merges a checkpoint entry. It was accepted before, so the limits do not apply. */
   restore(entry: Retained): void {
-    const { bytesMax } = this;
-    this.bytesMax = Number.POSITIVE_INFINITY;
-    this.merge(entry);
-    this.bytesMax = bytesMax;
+    this.merge(entry, true);
   }
 
   /**
@@ -171,9 +182,9 @@ export class RetainedStore {
     return isFull && stampMs <= (this.#tombstones.peek()?.stampMs ?? Number.POSITIVE_INFINITY);
   }
 
-  merge(entry: Retained): boolean {
+  merge(entry: Retained, isAccepted = false): boolean {
     this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
-    return this.wins(entry) && this.#put(entry);
+    return this.wins(entry) && this.#put(entry, isAccepted);
   }
 
   /** Replaces expired messages by tombstones with the same timestamp, so that the digests of brokers stay equal. */
@@ -183,15 +194,17 @@ export class RetainedStore {
     }
   }
 
-  #put(entry: Retained): boolean {
+  #put(entry: Retained, isAccepted = false): boolean {
     const before = this.#entries.get(entry.topic);
     const wasLive = before !== undefined && before.payload.length > 0;
     const isLive = entry.payload.length > 0;
-    if (!this.hasRoomFor(entry)) {
+    if (!isAccepted && !this.hasRoomFor(entry)) {
+      (wasLive || this.#messages.allows(ownerOf(entry)) ? this.#bytes : this.#messages).noteRefusal(ownerOf(entry));
       this.#refused += 1;
       return false;
     }
-    this.#bytes += chargedBytes(entry) - this.#bytesAt(entry.topic);
+    if (wasLive) this.#charge(before, -1);
+    if (isLive) this.#charge(entry, 1);
     // Copy a payload that is a view of a larger buffer, which would keep its whole record, or Node's 8 KiB pool, in memory.
     if (entry.payload.buffer.byteLength > 2 * entry.payload.length)
       entry.payload = Buffer.from(new Uint8Array(entry.payload).buffer);
@@ -201,7 +214,6 @@ export class RetainedStore {
     this.#notify(before, entry);
     if (isLive) this.#treeOf(entry.topic).set(entry.topic, entry);
     else if (wasLive) this.#treeOf(entry.topic).delete(entry.topic);
-    this.#liveCount += (isLive ? 1 : 0) - (wasLive ? 1 : 0);
     if (!isLive) this.#addTombstone(entry);
     return true;
   }
@@ -244,6 +256,11 @@ export class RetainedStore {
   /** Includes tombstones. */
   entries(): IterableIterator<Retained> {
     return this.#entries.values();
+  }
+
+  #charge(entry: Retained, sign: 1 | -1): void {
+    this.#messages.add(ownerOf(entry), sign);
+    this.#bytes.add(ownerOf(entry), sign * chargedBytes(entry));
   }
 
   #notify(removed: Retained | undefined, added: Retained | undefined): void {

@@ -17,7 +17,7 @@ export interface SessionMove {
 
 /** A client's state: persistent with clean=0, otherwise for one connection. */
 export class Session {
-  /** The client id scoped to its account (session-migration/session-key.ts). */
+  /** The client id scoped to its account (session-key.ts). */
   clientId: string;
   readonly queue: OutboundQueue;
   readonly subscriptions = new SessionSubscriptions();

@@ -65,3 +65,16 @@ it.each([
     expect([retained.bytes, retained.bytesMax]).toEqual([2_000 * topics.length, after]);
   }
 });
+
+it.each([
+  ['retained messages', { messagesMax: 32 }],
+  ['retained bytes', { messagesMax: 100, bytesMax: 32 * 1_024 }],
+])('keeps a reserve of %s from the account that filled it, also after a restart', (limit, bounds) => {
+  const open = () => new RetainedStore({ ...bounds, tombstonesMax: 10 });
+  const [store, restarted] = [open(), open()];
+  for (let nth = 0; nth < 40; nth++) store.merge({ ...entry(`hub/${nth}`, 100), publisher: `hub/${nth}` });
+  expect(store.merge({ ...entry('door', 100), publisher: 'door' })).toBe(true);
+  expect(store.quotas.refusals()).toEqual([{ limit, account: 'hub', count: 8 }]);
+  for (const each of [...store.entries()].reverse()) restarted.restore(each);
+  expect([restarted.size, restarted.merge({ ...entry('more', 100), publisher: 'hub' })]).toEqual([33, false]);
+});

@@ -1,4 +1,4 @@
-import { isMeshName } from '../../core/protocol/index.ts';
+import { isMeshName } from '../../../core/protocol/index.ts';
 
 /** MQTT forbids U+0000 in usernames and client ids [MQTT-1.5.3-2], so no client can forge another account's key. */
 const SEPARATOR = '\0';
