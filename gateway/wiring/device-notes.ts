@@ -28,6 +28,7 @@ export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'note
     | Pick<
         FleetState,
         | 'admit'
+        | 'budget'
         | 'noteValues'
         | 'noteFields'
         | 'noteInput'
@@ -47,6 +48,10 @@ interface Parts {
   decoded: DecodedPublisher;
   devices: DeviceNotes;
   onRemoved?: (site: string, device: string) => void;
+  /** Whether an account's new devices are limited. */
+  isHub?: (account: string) => boolean;
+  /** Called for each reading that loses fields to a limit on names. */
+  onFieldsDropped?: (key: string) => void;
 }
 
 export function decodeOptionsOf({
@@ -81,8 +86,10 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
     },
     noteUpdate: (
       { site, device, ownName, input, address, label, meta, availability, reading },
-      { shard, receivedMs },
+      { shard, receivedMs, account = '' },
     ) => {
+      if ((input ?? reading) && account !== device && parts.isHub?.(account) && !registry.find(site, device))
+        devices.state?.budget.admitDevice(deviceKey(site, device), account);
       if (input ?? ownName) registry.noteInput(site, device, input, shard);
       // A device that shares the name of a renamed one must not get its commands.
       if (input !== undefined && (ownName || !devices.names?.isBorrowed(device)))
@@ -102,7 +109,9 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       if (reading.timing !== undefined) registry.find(site, device)?.resume(devices.state?.devices.get(site, device));
       if (!registry.knowsNames(site, device, reading)) {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
-        dropFields(reading, devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs));
+        const refused = devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs, account);
+        if (refused?.size) parts.onFieldsDropped?.(deviceKey(site, device));
+        dropFields(reading, refused);
       }
       const all = issuesWithRanges(reading);
       const settings = all && devices.state?.settings.at(deviceKey(site, device), receivedMs)?.settings;

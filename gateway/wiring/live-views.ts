@@ -5,7 +5,7 @@ import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';
 import { ReadingStream } from '../pipeline/stream.ts';
 import type { SeriesTable } from '../series/index.ts';
-import { liveStateSink } from './device-notes.ts';
+import { decodeOptionsOf, liveStateSink } from './device-notes.ts';
 import { PACES } from './paces.ts';
 import type { ReadingsOptions } from './readings.ts';
 
@@ -72,12 +72,17 @@ export class LiveViews {
         .catch((error: unknown) =>
           log.warn({ device, reason: messageOf(error) }, 'failed to clean up after a removed device'),
         );
+    const trusted = new Set(decodeOptionsOf(config).trustedAccounts);
+    const loss = { id: `${config.id}/fields`, node: config.id, cause: 'FIELDS_DROPPED', count: 1 };
     this.sink = liveStateSink({
       registry: this.registry,
       discovery: this.discovery,
       decoded: this.#decoded,
       devices,
       onRemoved,
+      isHub: (account) => account !== '' && !trusted.has(account),
+      onFieldsDropped: (key) =>
+        options.recovered.delivery.addLoss({ ...loss, devices: [key] }, Math.round(options.meshClock.wallMs())),
     });
   }
 

@@ -19,6 +19,7 @@ export async function wholeStatus(site: Site): Promise<GatewayStatus> {
   const status: GatewayStatus = {
     ...localStatus(site),
     delivery: readings.delivery.status(),
+    refusals: site.state.budget.quotas.refusals(),
     problems: [
       ...faultsOf(site),
       ...(site.shards?.settings.problems() ?? []),

@@ -63,6 +63,7 @@ export class FleetState {
   readonly shared: SharedState;
   readonly devices: SharedDevices;
   readonly settings: MetricSettings;
+  readonly budget: MetricBudget;
   readonly formulas: FormulaBook;
   readonly samples = new Samples({
     get: (key, leaf) => this.#get(key, leaf),
@@ -70,7 +71,6 @@ export class FleetState {
   });
   readonly #options: FleetStateOptions;
   readonly #lastValues: LastValues;
-  readonly #budget: MetricBudget;
   readonly #fieldNotes = new FieldNotes({
     get: (key, leaf) => this.#get(key, leaf),
     set: (key, leaf, value) => this.#set(key, leaf, value),
@@ -86,7 +86,12 @@ export class FleetState {
     this.#options = options;
     this.shared = shared;
     this.#link = link;
-    this.#budget = new MetricBudget(shared.state, options.clock, options.config.metricNamesMax);
+    this.budget = new MetricBudget({
+      state: shared.state,
+      clock: options.clock,
+      namesMax: options.config.metricNamesMax,
+      set: (key, leaf, value) => this.#set(key, leaf, value),
+    });
     this.#lastValues = new LastValues({
       clock: options.clock,
       intervalMs: options.config.lastValueIntervalMs * (options.isLowWear ? LOW_WEAR_FACTOR : 1),
@@ -211,11 +216,17 @@ export class FleetState {
   }
 
   /** Records the first value of each new metric, which reserves its name. Returns the reasons for refused names. */
-  admit(site: string, device: string, values: Values, seenMs: number): Map<string, string> | undefined {
+  admit(
+    site: string,
+    device: string,
+    values: Values,
+    seenMs: number,
+    account: string,
+  ): Map<string, string> | undefined {
     const key = deviceKey(site, device);
     const names = Object.keys(values).filter((name) => this.#get(key, metricLeaf(name)) === undefined);
     if (names.length === 0 || isProbe(device)) return undefined;
-    const refused = this.#budget.admit(key, names);
+    const refused = this.budget.admit(key, names, account);
     for (const name of names) if (!refused.has(name)) this.#set(key, metricLeaf(name), values[name]);
     if (this.#get(key, SEEN_LEAF) === undefined) this.#set(key, SEEN_LEAF, Math.round(seenMs));
     return refused;

@@ -12,6 +12,8 @@ export const FRESHNESS_LEAF = '=fresh';
 export const INPUT_LEAF = '=input';
 /** Where the device takes switch commands. */
 export const ADDRESS_LEAF = '=address';
+/** The account that the device and its metric names are charged to, if it is not the device's own. */
+export const ACCOUNT_LEAF = '=account';
 export const ISSUES_LEAF = '=issues';
 /** Maps each of the device's sensors to its assigned field name; see core/inputs/names.ts. */
 export const NAMES_LEAF = '=names';
