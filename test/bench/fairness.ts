@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connectAsync, type MqttClient } from 'mqtt';
@@ -6,16 +7,18 @@ import { delay, systemClock } from '../../core/time/index.ts';
 import { lattice } from '../support/mesh.ts';
 import { mosquittoSide } from './broker/mosquitto.ts';
 import { ACCOUNT } from './broker/side.ts';
+import { addAccount, COSTLY } from './fairness/costly.ts';
 import { type FloodSpec, startFlood } from './fairness/flood.ts';
 import { median } from './figures.ts';
 import { startLattice } from './ingest/lattice.ts';
 import { settledCount } from './ingest/trial.ts';
-import { FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';
+import { checkCases, FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 
 const PUBACK_GOAL_MS = 500;
 const ALERT_GOAL_MS = 3_000;
 const PROBE_INTERVAL_MS = 250;
+const COSTLY_PROBE_INTERVAL_MS = 50;
 /** Fewer than ten, because ten alerts of one rule would be grouped into a single notification. */
 const ALERTS = 9;
 const ALERT_WAIT_MS = 40_000;
@@ -23,17 +26,27 @@ const STORE_QUIET_MS = 10_000;
 
 const HELP = `npm run bench:fairness [-- OPTIONS]
 
-One device publishes to \`lattice serve\` in a loop, from its own process and without waiting for PUBACKs. Meanwhile another client
+flood: One device publishes to \`lattice serve\` in a loop, from its own process and without waiting for PUBACKs. Meanwhile another client
 of the same account publishes a QoS 1 reading every ${PROBE_INTERVAL_MS} ms, and ${ALERTS} of them breach an alert rule. Measures the
 time to each PUBACK and to each alert on MQTT, and counts the flooder's readings in the store. Mosquitto, without persistence, gets
-the same flood. Exit code 1 when a goal is missed, 2 when it cannot run.
+the same flood.
 
-  --quick       only the QoS 1 flood, not also the one at QoS 0
+${Object.keys(COSTLY).join(', ')}: One account sends a costly input to a new node. Meanwhile a device with its own account
+publishes every ${COSTLY_PROBE_INTERVAL_MS} ms, and ends with a new metric name. Measures its slowest PUBACK, its readings in the store,
+and the node's peak memory (on Linux).
+
+Exit code 1 when a goal is missed, 2 when it cannot run.
+
+  --case NAME   only this case; may be repeated
+  --quick       no flood at QoS 0, and 2 s instead of 5 s after a costly input
   --seconds N   length of a flood (default: 12)
   --json        ends in one line of figures
   --help        this text`;
 
-const options = readOptions(HELP, { quick: FLAG, seconds: TEXT });
+const options = readOptions(HELP, { quick: FLAG, seconds: TEXT, case: { ...TEXT, multiple: true } });
+const CASES = ['flood', ...Object.keys(COSTLY)];
+checkCases(options.case, CASES);
+const cases = options.case ?? CASES;
 const floodMs = 1_000 * wholeNumber('seconds', options.seconds, 12);
 
 type Target = Pick<FloodSpec, 'port' | 'username' | 'password'>;
@@ -48,9 +61,11 @@ interface Probed {
 await runIn(tmpdir(), 'bench-fairness', async (folder) => {
   const figures: OwnFigure[] = [];
   for (const qos of options.quick ? ([1] as const) : ([1, 0] as const)) {
+    if (!cases.includes('flood')) break;
     const own = [...(await measureLattice(folder, qos)), ...(await measureMosquitto(folder, qos))];
     figures.push(...own.map((figure) => ({ ...figure, name: `QoS ${qos} flood: ${figure.name}` })));
   }
+  for (const name of cases) if (name !== 'flood') figures.push(...(await measureCostly(folder, name)));
   tellFigures('fairness', figures, options.json);
 });
 
@@ -84,6 +99,41 @@ async function measureLattice(folder: string, qos: 0 | 1): Promise<OwnFigure[]> 
       `all ${flooded.toLocaleString('en')}`,
       stored === flooded,
     ),
+  ];
+}
+
+async function measureCostly(folder: string, name: string): Promise<OwnFigure[]> {
+  const side = await startLattice('serve', { folder });
+  const node = { ...side, port: side.ports[0] as number };
+  const victim = await connectTo({ port: node.port, ...(await addAccount(node, 'device', 'freezer')) });
+  const send = await COSTLY[name]!(node);
+  const memoryMb = (key: string): number =>
+    Math.round(Number.parseInt(readFileSync(`/proc/${side.pids[0]}/status`, 'utf8').split(`${key}:`)[1]!, 10) / 1_024);
+  const beforeMb = memoryMb('VmRSS');
+  const pubacks: Promise<number>[] = [];
+  const publish = (reading: object): void => {
+    const [atMs, topic] = [performance.now(), meshTopic(side.endpoints.site, 'freezer', 'state')];
+    pubacks.push(victim.publishAsync(topic, JSON.stringify(reading), { qos: 1 }).then(() => performance.now() - atMs));
+  };
+  const probing = setInterval(() => publish({ humidity: 40 }), COSTLY_PROBE_INTERVAL_MS);
+  const ended = new AbortController();
+  await send(ended.signal);
+  await delay(systemClock, options.quick ? 2_000 : 5_000);
+  clearInterval(probing);
+  publish({ humidity: 40, frost_depth: 1 });
+  const worstMs = Math.round(Math.max(...(await Promise.all(pubacks))));
+  const stored = await settledCount(side, 'humidity', 0, pubacks.length, STORE_QUIET_MS);
+  const named = await settledCount(side, 'frost_depth', 0, 1, STORE_QUIET_MS);
+  const peakMb = memoryMb('VmHWM');
+  ended.abort();
+  await victim.endAsync();
+  await side.stop();
+  return [
+    figureOf(`${name}: PUBACK, worst`, worstMs, 'ms', `under ${PUBACK_GOAL_MS}`, worstMs < PUBACK_GOAL_MS),
+    figureOf(`${name}: readings stored`, stored, 'readings', `all ${pubacks.length}`, stored === pubacks.length),
+    figureOf(`${name}: new metric stored`, named, 'values', '1', named === 1),
+    figureOf(`${name}: memory before`, beforeMb, 'MB'),
+    figureOf(`${name}: memory, peak`, peakMb, 'MB'),
   ];
 }
 
