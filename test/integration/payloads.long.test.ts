@@ -131,10 +131,12 @@ it('limits devices with ever-new names across a restart, at no cost to other dev
   await mesh.up(...LAYOUT);
   await publish(flood(1));
   expected.add({ stored: 9 });
-  await expected.expectStatus(mesh);
+  await expected.expectStatus(mesh, 1);
   await publish([[state('modest'), { rainfall: 3.75 }]]);
   await settled(async () => expect(await cli('query', 'max(rainfall)')).toContain('3.75'));
   expected.add({ stored: 1 });
+  expect(await cli('status')).toMatch(/limit of metric names.*FIELDS_DROPPED/s);
+  await cli('gap', 'ack', '--all');
   await expected.expectStatus(mesh);
   const [fields] = await queryStore(mesh.endpoints, 'SHOW FIELD KEYS FROM "reading"');
   expect(fields?.values.filter(([name]) => `${name}`.startsWith('m0_')).length).toBeLessThan(PAYLOAD_LIMITS.fieldsMax);
