@@ -33,6 +33,8 @@ const COMPACT_INTERVAL_MS = 60_000;
 const SET_BACK_MS = 3_600_000;
 /** An idle gateway still flushes this often, so that the saved buffer position of its statistics does not expire. */
 const IDLE_FLUSH_MS = 3_600_000;
+/** With readings, such a gateway skips every other flush, since each syncs several logs. */
+const LONE_FLUSH_MS = 1.5 * FLUSH_INTERVAL_MS;
 const LATE_MS = 60_000;
 /** Limit on metrics across all sites. It exceeds the default `state.metricNamesMax`, so no device can crowd out another's. */
 const SERIES_MAX = 5_000;
@@ -208,13 +210,14 @@ export class Gatherer {
 
   /** Flushes if the last flush is old. Call it before a query, which would otherwise report an idle gateway as offline. */
   refresh(): void {
-    if (this.#options.clock.monotonicMs() - this.#flushedMs > 2 * FLUSH_INTERVAL_MS) this.flush();
+    const { clock, isUnobserved } = this.#options;
+    if (clock.monotonicMs() - this.#flushedMs >= (isUnobserved ? 1 : 2) * FLUSH_INTERVAL_MS) this.flush();
   }
 
   #maySkipFlush(): boolean {
     const { clock, isUnobserved = false } = this.#options;
     const isIdle = this.#totals.size === 0 && this.#doubtful.size === 0 && !this.#hasSkipped;
-    return isUnobserved && isIdle && clock.monotonicMs() - this.#flushedMs < IDLE_FLUSH_MS;
+    return isUnobserved && clock.monotonicMs() - this.#flushedMs < (isIdle ? IDLE_FLUSH_MS : LONE_FLUSH_MS);
   }
 
   /** Publishes the change rankings and merges aged windows into coarser ones. Call it once a minute. */

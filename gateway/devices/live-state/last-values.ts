@@ -13,6 +13,8 @@ const SLICES = { devicesMin: 250, perInterval: 25 };
 const REFRESHED_MAX = 1_000;
 /** Without peers, changing numbers are written only this often. A longer interval would cause false `silent` alerts after a crash. */
 const ALONE_MS = 30_000;
+/** Devices become due together, up to this much early, so that they share a sync. */
+const GRID_MS = 10_000;
 /** A percentage from here up cannot be taken for a voltage, so its scale is not worth a leaf. */
 const PLAIN_PERCENT = 10;
 
@@ -97,7 +99,7 @@ export class LastValues {
 
   #flushDue(): void {
     const { clock, isAlone } = this.#options;
-    const dueMs = isAlone() ? clock.monotonicMs() - ALONE_MS : Number.POSITIVE_INFINITY;
+    const dueMs = isAlone() ? Math.ceil(clock.monotonicMs() / GRID_MS) * GRID_MS - ALONE_MS : Number.POSITIVE_INFINITY;
     const due: LiveDevice[] = [];
     if (this.#slices.length === 0)
       for (const device of this.#pending.values()) if (device.savedMs <= dueMs) due.push(device);

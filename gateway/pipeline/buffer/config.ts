@@ -63,7 +63,7 @@ export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'
 
 /** When to sync the buffer. One sync writes at most a quarter of a segment, so that size limits are checked between syncs. */
 export const syncOptionsOf = (config: BufferConfig): { syncMs: number; groupBytesMax: number } => ({
-  syncMs: config.wear === 'low' ? 10_000 : 5_000,
+  syncMs: 10_000,
   groupBytesMax: segmentBytesOf(config) / 4,
 });
 

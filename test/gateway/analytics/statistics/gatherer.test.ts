@@ -193,6 +193,8 @@ describe('a gateway gathering statistics', () => {
       expect(ask(a, 'count(readings) last 1h').sources).toMatchObject([{ isAway: false }]);
       await a.take(nextReading());
       await runFor(5_000);
+      expect(countAt(a)).toBe(isUnobserved ? 0 : 1);
+      a.gatherer.refresh();
       expect(countAt(a)).toBe(1);
       a.gatherer.stop();
     },
