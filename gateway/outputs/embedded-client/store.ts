@@ -40,6 +40,8 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   readonly database: string;
   readonly #config: StoreConfig;
   readonly #http: HttpClient;
+  /** Writes have their own connections, since any other request takes a connection off the store's fast path. */
+  readonly #writes: HttpClient;
   readonly #clock: Clock;
   /** Query parameters that restrict a group member to its own data. */
   readonly #own: Record<string, string>;
@@ -51,6 +53,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     this.database = config.database;
     this.#config = config;
     this.#http = new HttpClient(config, deps);
+    this.#writes = new HttpClient(config, deps);
     this.#clock = deps.clock;
   }
 
@@ -154,6 +157,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   async close(): Promise<void> {
     this.#http.close();
+    this.#writes.close();
   }
 
   #send(
@@ -169,7 +173,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
       headers: fence === undefined ? {} : { [FENCE_HEADER]: formatFence(fence) },
       body: lines.bytes,
     } as const;
-    return this.#judge<never>(() => this.#http.send(request, signal), lines.count);
+    return this.#judge<never>(() => (fence ? this.#http : this.#writes).send(request, signal), lines.count);
   }
 
   /** Writes readings as binary rows. Returns NOT_SENT if the store is in another process, or the readings need line protocol. */
