@@ -10,7 +10,8 @@ const BUSY_SHARE_MIN = 0.3;
 const BUSY_CHECKS_MIN = 5;
 /** How far the old generation may grow between two full collections. V8's flag takes it as a percentage of the heap. */
 const GROWTH_BYTES = { quiet: 12 * 1024 * 1024, busy: 48 * 1024 * 1024 };
-const PERCENT_MIN = 8;
+/** A full collection's cost grows with the heap, so a large heap gets room in proportion. */
+const PERCENT_MIN = { quiet: 15, busy: 30 };
 
 export interface HeapGrowthPorts {
   clock: Clock;
@@ -40,7 +41,8 @@ export function growHeapWhenBusy({
     if (now.activeMs - last.activeMs < BUSY_SHARE_MIN * (now.atMs - last.atMs)) busyChecks = 0;
     else if (!isBulkWorkRunning()) busyChecks++;
     const isBusy = busyChecks >= BUSY_CHECKS_MIN;
-    const percent = Math.max(PERCENT_MIN, Math.round((100 * GROWTH_BYTES[isBusy ? 'busy' : 'quiet']) / heapBytes()));
+    const load = isBusy ? 'busy' : 'quiet';
+    const percent = Math.max(PERCENT_MIN[load], Math.round((100 * GROWTH_BYTES[load]) / heapBytes()));
     const flags = `--semi-space-growth-factor=${isBusy ? 2 : 1} --heap-growing-percent=${percent}`;
     if (flags !== last.flags) setFlags(flags);
     last = { ...now, flags };
