@@ -14,11 +14,14 @@ it('brings a release to 200 devices in waves, although the leader is lost, and h
   await site.stop(await site.leader());
   const done = await site.ended(id);
   expect(done).toMatchObject({ phase: 'done', failures: [] });
-  expect(done.waves.map(({ devices, updated }) => [devices, updated])).toEqual([
-    [2, 2],
-    [48, 48],
-    [150, 150],
-  ]);
+  // The counts come from this gateway's replica of the shared state, which can trail the leader's.
+  await eventually(async () =>
+    expect((await site.rollout(id)).waves.map(({ devices, updated }) => [devices, updated])).toEqual([
+      [2, 2],
+      [48, 48],
+      [150, 150],
+    ]),
+  );
 
   await site.put(2);
   const next = await site.begin({ waves: [{ count: 2 }] });
