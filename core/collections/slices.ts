@@ -7,12 +7,16 @@ export async function nextTurn(): Promise<void> {
   await lastTurn;
 }
 
-/** Reads a lazy iterable in slices, and lets the event loop run between them, so that a large fleet does not delay a PUBACK. */
-export async function* inSlices<T>(items: Iterable<T>): AsyncGenerator<T[]> {
-  let slice: T[] = [];
+/**
+ * Reads a lazy iterable in slices, and lets the event loop run between them, so that a large fleet does not delay a PUBACK.
+ * An undefined item stands for work without a result, and is dropped.
+ */
+export async function* inSlices<T>(items: Iterable<T | undefined>): AsyncGenerator<T[]> {
+  let [slice, count]: [T[], number] = [[], 0];
   for (const item of items) {
-    if (slice.push(item) < SLICE_ITEMS) continue;
-    yield slice;
+    if (item !== undefined) slice.push(item);
+    if (++count % SLICE_ITEMS !== 0) continue;
+    if (slice.length > 0) yield slice;
     slice = [];
     await nextTurn();
   }

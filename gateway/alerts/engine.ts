@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
+import { inSlices } from '../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { type AlertsStatus, type GatewayStatus, shardOf } from '../../core/protocol/index.ts';
 import { type Random, randomDigits } from '../../core/random/index.ts';
@@ -10,7 +11,7 @@ import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
-import { STEP_SPREAD_MS } from '../devices/registry/index.ts';
+import { type DeviceEntry, STEP_SPREAD_MS } from '../devices/registry/index.ts';
 import type { DeviceNames } from '../edits/index.ts';
 import { BrokerOutage } from './broker-outage.ts';
 import { Committer } from './committer.ts';
@@ -48,7 +49,7 @@ const MERGE_WAIT_MS = 8_000;
 /** Nodes that are found down within this time of losing the KV store count as down since that loss. */
 const BACKDATE_MS = 20_000;
 /** A full round reads every last-seen time, so a large fleet has fewer of them. */
-const ROUND_MS_PER_DEVICE = 0.05;
+const ROUND_MS_PER_DEVICE = 0.1;
 const ANNOUNCED = { max: 1_000, perCommit: 50 };
 const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 
@@ -64,7 +65,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   agreement: Pick<Consensus, 'coordinator' | 'onLeadership' | 'onMembers'> & {
     transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
   };
-  devices: Pick<FleetState['devices'], 'entries' | 'lastSeen'>;
+  devices: Pick<FleetState['devices'], 'lastSeen'> & { entries(): Iterable<DeviceEntry | undefined> };
   entryOf: Directory['entryOf'];
   labels: LabelMirror;
   names: DeviceNames;
@@ -442,7 +443,8 @@ export class Engine {
       clock.monotonicMs() - this.#fullRoundMs >=
       Math.max(INTERVAL_MS.fullRound, this.#seenMs.size * ROUND_MS_PER_DEVICE);
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
-    await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal).catch((error: unknown) => {
+    const view = isFull ? await this.#siteView() : undefined;
+    await this.#evaluator.round(view, isSettled && this.reports.isSettled(), signal).catch((error: unknown) => {
       // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.
       if (codeOf(error) === 'COORDINATION_REJECTED') this.#dispatcher.poll(signal);
       throw error;
@@ -468,23 +470,29 @@ export class Engine {
     this.#seenMs.clear();
   }
 
-  #siteView(): SiteView {
+  async #siteView(): Promise<SiteView> {
     const { site, devices, seenLagMs, clock, machines } = this.#options;
     const { rules, states } = this.mirror;
     const isNeeded = [...rules.values()].some(
       ({ name, condition }) => condition.kind === 'silent' || (isAboutDevices(condition) && states.has(name)),
     );
-    const isWarm = clock.monotonicMs() >= this.#warmMs;
-    const nowMs = clock.wallMs();
-    const seenMs = new Map<string, number>();
+    const startMs = clock.monotonicMs();
+    const names: string[] = [];
     // Keeps each last-seen time from moving back, as a backfill would make it, unless mesh time itself was set back.
-    for (const [device, atMs] of isNeeded && isWarm ? devices.lastSeen(site) : []) {
-      const knownMs = this.#seenMs.get(device);
-      // A time in the future is from a wrong clock: the device counts as seen when that is first noticed.
-      if (atMs > nowMs + CLOCK_STEP_MS) seenMs.set(device, Math.min(knownMs ?? nowMs, nowMs));
-      else seenMs.set(device, knownMs === undefined || knownMs > nowMs ? atMs : Math.max(atMs, knownMs));
+    for await (const slice of inSlices(isNeeded && startMs >= this.#warmMs ? devices.lastSeen(site) : [])) {
+      const [seenMs, nowMs] = [this.#seenMs, clock.wallMs()];
+      for (const [device, atMs] of slice) {
+        names.push(device);
+        const knownMs = this.#seenMs.get(device);
+        // A time in the future is from a wrong clock: the device counts as seen when that is first noticed.
+        if (atMs > nowMs + CLOCK_STEP_MS) seenMs.set(device, Math.min(knownMs ?? nowMs, nowMs));
+        else seenMs.set(device, knownMs === undefined || knownMs > nowMs ? atMs : Math.max(atMs, knownMs));
+      }
     }
-    this.#seenMs = seenMs;
+    const [isWarm, nowMs] = [startMs >= this.#warmMs, clock.wallMs()];
+    if (!isWarm) this.#seenMs.clear();
+    else if (names.length !== this.#seenMs.size)
+      this.#seenMs = new Map(names.map((name) => [name, this.#seenMs.get(name) ?? nowMs]));
     const reports = this.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
     const isCovered = (rule: Rule): boolean =>
@@ -498,8 +506,9 @@ export class Engine {
       gateways: this.gateways,
       machines,
       reports,
-      seenMs,
-      seenLagMs,
+      seenMs: this.#seenMs,
+      seenLagMs: seenLagMs + Math.floor(clock.monotonicMs() - startMs),
+      isUntracked: (rule, device) => this.#overflow.has(rule, device) && this.mirror.isFull(rule),
       isWarm,
       isCovered,
       alone,

@@ -25,6 +25,10 @@ export class Overflow {
     this.count++;
   }
 
+  has({ name }: Rule, device: string): boolean {
+    return this.#rules.get(name)?.known.has(device) === true;
+  }
+
   /** Takes the notifications that are due. */
   *take(site: string, mirror: Mirror, atMs: number): Generator<NewEvent> {
     for (const [name, { fresh, firstMs, freshMs }] of this.#rules) {

@@ -14,21 +14,21 @@ import {
 import { randomDigits } from '../../core/random/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import { clarifiedWhen, type Rule, type RuleRecord, ruleOf, writtenWhen } from './core/index.ts';
+import { clarifiedWhen, type Rule, type RuleRecord, ruleOf, selects, writtenWhen } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
 import { HEARTBEAT_KEY, put, targetsOf } from './records.ts';
 import { RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
-import { type WarningSources, warningsOf } from './warnings.ts';
+import { ALIKE_MAX, type WarningSources, warningsOf } from './warnings.ts';
 
 /** Warnings read every device, and an open console polls them, so those of a large fleet are cached. */
-const CACHED = { devicesMin: 1_000, msPerDevice: 1 };
+const CACHED_MS_PER_DEVICE = 3;
 const ALONE = 'This gateway notifies on its own, and shows only the alerts that it knows.';
 const UNCONFIRMED = ' The rule is unconfirmed: it may have been changed or removed on another node.';
 
-type Sources = WarningSources & { devices: Map<string, DeviceEntry> };
+type Sources = WarningSources & { count: number };
 
 export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
@@ -178,7 +178,11 @@ export class AlertService {
   }
 
   #clarified(when: string): string {
-    return clarifiedWhen(when, (metric) => [...this.#entries()].some(({ metrics }) => Object.hasOwn(metrics, metric)));
+    return clarifiedWhen(when, (metric) =>
+      [...this.#options.devices.entries()].some(
+        (entry) => this.#hasReported(entry) && Object.hasOwn(entry.metrics, metric),
+      ),
+    );
   }
 
   async #loaded(): Promise<void> {
@@ -192,14 +196,9 @@ export class AlertService {
     const [{ clock }, version] = [this.#options, this.engine.mirror.rulesVersion];
     if (this.#checked?.version === version && clock.monotonicMs() < this.#checked.untilMs)
       return this.#checked.warnings;
-    const check = async ({ devices, ...rest }: Sources): Promise<Map<string, string[]>> => {
-      const [found, isLarge] = [new Map<string, string[]>(), devices.size > CACHED.devicesMin];
-      checked.untilMs = clock.monotonicMs() + (isLarge ? devices.size * CACHED.msPerDevice : 0);
-      for (const rule of rules) {
-        found.set(rule.name, warningsOf(rule, { devices, ...rest }));
-        if (isLarge) await new Promise(setImmediate);
-      }
-      return found;
+    const check = (sources: Sources): Map<string, string[]> => {
+      checked.untilMs = clock.monotonicMs() + Math.max(0, sources.count - ALIKE_MAX) * CACHED_MS_PER_DEVICE;
+      return new Map(rules.map((rule) => [rule.name, warningsOf(rule, sources)]));
     };
     const checked = { version, untilMs: Number.POSITIVE_INFINITY, warnings: this.#sources().then(check) };
     this.#checked = checked;
@@ -220,22 +219,43 @@ export class AlertService {
     return { ...ruleView(rule, warnings, this.#options.clock.wallMs()), ...(isUnconfirmed && { isUnconfirmed }) };
   }
 
-  *#entries(): Generator<DeviceEntry> {
-    for (const entry of this.#options.devices.entries())
-      if (entry.site === this.#options.site && entry.lastSeenMs !== undefined && !isProbe(entry.device)) yield entry;
+  #hasReported(entry: DeviceEntry | undefined): entry is DeviceEntry {
+    return entry?.site === this.#options.site && entry.lastSeenMs !== undefined && !isProbe(entry.device);
   }
 
   /** Also checks the rule `started` against each device's latest values. */
   async #sources(started?: Rule): Promise<Sources> {
-    const { detector } = this.#options;
-    const devices = new Map<string, DeviceEntry>();
-    for await (const slice of inSlices(this.#entries())) {
-      for (const entry of slice) devices.set(entry.device, entry);
-      if (started !== undefined) for (const entry of slice) this.engine.watcher.seed(started, entry);
+    const { detector, devices, entryOf } = this.#options;
+    const {
+      directory: { locationOf },
+      mirror,
+      watcher,
+    } = this.engine;
+    const patterns = [...mirror.rules.values()].filter(({ device }) => device !== '*' && device.includes('*'));
+    const [kept, alike] = [new Map<string, DeviceEntry>(), new Map<string, number>()];
+    let count = 0;
+    for await (const slice of inSlices(devices.entries())) {
+      for (const entry of slice.filter((each) => this.#hasReported(each))) {
+        const { device, metrics, units, batteries } = entry;
+        const covered = patterns.map(({ selector }) => selects(selector, device, locationOf(device)));
+        const kind = JSON.stringify([
+          covered,
+          Object.keys(metrics).map((name) => name + typeof metrics[name]),
+          units,
+          batteries,
+        ]);
+        const before = alike.get(kind) ?? 0;
+        alike.set(kind, before + 1);
+        if (before < ALIKE_MAX) kept.set(device, entry);
+        if (started !== undefined) watcher.seed(started, entry);
+        count++;
+      }
     }
-    const locationOf = (device: string): string | undefined => this.engine.directory.locationOf(device);
+    const get = (device: string): DeviceEntry | undefined =>
+      kept.get(device) ?? [entryOf(device)].find((each) => this.#hasReported(each));
     return {
-      devices,
+      count,
+      devices: { keys: () => [...kept.keys()].sort(), get },
       locationOf,
       detector: detector(),
       gateways: this.engine.gateways,

@@ -26,6 +26,8 @@ import {
 } from './core/index.ts';
 
 const NAMED_MAX = { names: 8, missed: 50 };
+/** The warnings need to see only this many devices that have the same fields and rules. */
+export const ALIKE_MAX = 1_000;
 
 export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports'> {
   devices: { keys(): Iterable<string>; get(device: string): DeviceEntry | undefined };
@@ -173,7 +175,10 @@ function missedFields(
       return fields.length === 0 ? [] : `${entry.device} (${listed(fields)})`;
     });
     if (missed.length === 0) return [];
-    const more = missed.length > NAMED_MAX.missed ? ` and ${missed.length - NAMED_MAX.missed} more devices` : '';
+    const more =
+      missed.length > NAMED_MAX.missed
+        ? ` and ${missed.length < ALIKE_MAX ? '' : 'at least '}${missed.length - NAMED_MAX.missed} more devices`
+        : '';
     const fix = isSimple
       ? `run: lattice alert edit ${name} --when 'any ${quantity} ${/[<>=!][^<>]*$/.exec(when.replaceAll("'", '"'))?.[0]}'`
       : `write \`any ${quantity}\` for ${input?.metric}.`;

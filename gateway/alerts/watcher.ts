@@ -171,7 +171,7 @@ export class Watcher {
       // A device that moves back has an alert that ended after its last reading.
       if (known !== undefined && !(isMoved && known.phase === 'over')) return;
       const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
-      this.#check(rule, this.#watched(device), key, latest, { atMs });
+      this.#check(rule, device, key, latest, { atMs });
     };
     const stored: Latest = (input) =>
       samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
@@ -362,7 +362,7 @@ export class Watcher {
         else ofDevice.add(rule);
       }
     }
-    for (const rule of ofDevice) this.#check(rule, watched, device, (input) => this.#latest(watched, input), moment);
+    for (const rule of ofDevice) this.#check(rule, device, device, (input) => this.#latest(watched, input), moment);
   }
 
   #isAwaited(device: string, { name, value, stored, isUnavailable }: Field): boolean {
@@ -379,7 +379,7 @@ export class Watcher {
 
   #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
     const [input] = (rule.condition as Threshold).inputs as [Input];
-    if (field.isReadBy(input)) this.#check(rule, watched, field.key, () => field.samples(input), moment);
+    if (field.isReadBy(input)) this.#check(rule, watched.device, field.key, () => field.samples(input), moment);
     else if (watched.rules.thresholds.some(({ rules }) => rules.includes(rule)))
       this.#report(rule, watched, { device: field.key, level: 'gone', detail: 'is no longer watched', ...moment });
   }
@@ -394,7 +394,7 @@ export class Watcher {
       const { device, shard } = watched;
       if (shard < 0 || isProbe(device) || this.#held.has(device)) continue;
       if (selects(rule.selector, device, this.#options.directory.locationOf(device)))
-        this.#check(rule, watched, device, (input) => this.#latest(watched, input), { atMs: this.#nowMs });
+        this.#check(rule, device, device, (input) => this.#latest(watched, input), { atMs: this.#nowMs });
     }
   }
 
@@ -419,7 +419,7 @@ export class Watcher {
     return getOrCreate(this.#entries, device, () => this.#options.directory.entryOf(device));
   }
 
-  #check(rule: Rule, watched: Watched, key: string, latest: Latest, moment: Moment): void {
+  #check(rule: Rule, subject: string, key: string, latest: Latest, moment: Moment): void {
     const condition = rule.condition as Threshold;
     // A metric that the device lacks must not keep `a or b` from recovering.
     const { level, causes } = alertVerdictOf(
@@ -432,11 +432,11 @@ export class Watcher {
     // The cause of a recovery may be another metric, which `until` reads.
     const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
     const value = sample?.reported ?? sample?.value;
-    const entryOf = (device = watched.device): DeviceEntry | undefined => this.#entryOf(device);
+    const entryOf = (device = subject): DeviceEntry | undefined => this.#entryOf(device);
     // The leader can word one comparison from its value, which keeps the replicated state small.
     const isPlain =
       condition.isSimple ||
-      (key !== watched.device &&
+      (key !== subject &&
         sample?.reported === undefined &&
         condition.checks.length === 1 &&
         causes[0]?.check.limit !== undefined);
@@ -446,7 +446,7 @@ export class Watcher {
       ? oneLine(String(value), DETAIL_LENGTH_MAX.value)
       : oneLine([...new Set(texts)].join('; '), DETAIL_LENGTH_MAX.causes);
     const seen = typeof value === 'number' ? { value, ...(texts.length > 0 && { detail }) } : { detail };
-    this.#report(rule, watched, { device: key, level, ...seen, ...moment });
+    this.#report(rule, this.#watched(subject), { device: key, level, ...seen, ...moment });
   }
 
   #isNews(rule: Rule, device: string, level: Observation['level']): boolean {

@@ -27,7 +27,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   status: () => Promise<GatewayStatus>;
   /** Must be cheap, since anyone may call it at any rate. */
   health: () => Pick<GatewayStatus, 'id' | 'brokerUp' | 'storeUp' | 'problems'>;
-  devices: () => Iterable<DeviceEntry>;
+  devices: () => Iterable<DeviceEntry | undefined>;
   device: (site: string, device: string) => DeviceEntry | undefined;
   /** The timestamp of the device's last reading, if this gateway knows it. */
   timestampOf?: (entry: DeviceEntry) => number | undefined;
@@ -73,12 +73,12 @@ export function createApi(options: ApiOptions): FastifyInstance {
     return { ...status, refusals: refusals.length > 0 ? refusals : undefined };
   });
   route(GATEWAY.metrics, async (_input, _request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
-  function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>): Generator<DeviceEntry & { tsMs?: unknown }> {
+  function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>): Generator<object | undefined> {
     const [site = '', device] = only?.split('/') ?? [];
     let count = 0;
-    for (const entry of device === undefined ? options.devices() : [options.device(site, device) ?? []].flat()) {
-      if (!all && count++ === DEVICES_LISTED_MAX) return;
-      yield all ? { ...entry, tsMs: options.timestampOf?.(entry) } : entry;
+    for (const entry of device === undefined ? options.devices() : [options.device(site, device)]) {
+      if (entry && !all && count++ === DEVICES_LISTED_MAX) return;
+      yield entry && all ? { ...entry, tsMs: options.timestampOf?.(entry) } : entry;
     }
   }
   route(DEVICES.list, ({ query }, _request, reply) => {

@@ -98,7 +98,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     random: deps.random.fork('alerts'),
     log: deps.log,
     disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
-    devices: { entries: site.devices.ofAllSites, lastSeen: (name) => state.devices.lastSeen(name) },
+    devices: { entries: site.devices.scan, lastSeen: (name) => state.devices.lastSeen(name) },
     entryOf: site.devices.entry,
     labels: site.devices.labels,
     names: site.fleet.names,

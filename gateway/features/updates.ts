@@ -66,7 +66,7 @@ async function start({
     outcomeOf: (device, plan, progress) => outcomeIn(evidenceOf(device), plan, progress),
     isOffline: (device) => evidenceOf(device).availability === 'offline',
     canUpdate: (device, artifact) => canUpdate(evidenceOf(device), artifact),
-    devices: () => Array.from(devices.ofAllSites(), (entry) => `${entry.site}/${entry.device}`),
+    devices: () => devices.ofAllSites().map((entry) => `${entry.site}/${entry.device}`),
     nameOf,
     ownName: renamed(devices.ownName),
   });

@@ -9,6 +9,10 @@ import { DeviceNames, EditLog, type NameUse } from '../edits/index.ts';
 import type { FleetParts } from './fleet.ts';
 
 const WARNINGS_MAX = 5;
+/** A misspelled name is compared with this many names. */
+const COMPARED_MAX = 5_000;
+
+type Listed = Pick<DeviceEntry, 'site' | 'device' | 'lastSeenMs'>;
 
 /**
  * The one place to look up a device. An entry merges what this gateway has ingested with what the others have replicated.
@@ -27,23 +31,28 @@ export function deviceDirectory(
     const own = registry.get(site, device);
     return own === undefined ? fleet.state?.devices.get(site, device) : complete(own);
   };
-  const listed = (): Pick<DeviceEntry, 'site' | 'device' | 'lastSeenMs'>[] => {
-    const all = [...(fleet.state?.devices.known() ?? [])];
+  function* listed(): Generator<Listed> {
     const unshared = new Set(registry.devices());
-    for (const each of all) {
+    for (const each of fleet.state?.devices.known() ?? []) {
       const own = registry.find(each.site, each.device);
       if (own && unshared.delete(own) && own.wasSeenAfter(each.lastSeenMs ?? 0)) each.lastSeenMs = own.lastSeenMs;
+      yield each;
     }
     for (const { row, lastSeenMs, input } of unshared)
-      if (input === undefined || !fleet.state) all.push({ site: row.site, device: row.device, lastSeenMs });
-    return all.filter(({ device, lastSeenMs }) => !isRetired(device, fleet.names.ownName(device), lastSeenMs));
-  };
-  function* ofAllSites(): Generator<DeviceEntry> {
-    for (const { site, device } of listed().sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0))) {
-      const entry = entryIn(site, device);
-      if (entry !== undefined) yield entry;
-    }
+      if (input === undefined || !fleet.state) yield { site: row.site, device: row.device, lastSeenMs };
   }
+  const isCurrent = ({ device, lastSeenMs }: Listed): boolean =>
+    !isRetired(device, fleet.names.ownName(device), lastSeenMs);
+  function* scan(): Generator<DeviceEntry | undefined> {
+    const all: Listed[] = [];
+    for (const each of listed()) {
+      if (isCurrent(each)) all.push(each);
+      yield undefined;
+    }
+    all.sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
+    for (const { site, device } of all) yield entryIn(site, device);
+  }
+  const ofAllSites = (): DeviceEntry[] => [...scan()].filter((entry) => entry !== undefined);
   const namesBySite = new Map([[ownSite, fleet.names]]);
   /** A linked site's renames arrive with its shared state. */
   const namesIn = (site = ownSite): DeviceNames | undefined => {
@@ -58,13 +67,23 @@ export function deviceDirectory(
     const hasLogin = record?.role === 'device' && !record.isRemoved && nameOf(ownName(device)) === device;
     return hasLogin || entryIn(site, device) !== undefined;
   };
-  const allNames = (): { site: string; device: string }[] => {
-    const logins = Array.from(accounts.records.keys(), (own) => ({ site: ownSite, device: nameOf(own) }));
-    return [...listed(), ...logins.filter(({ device }) => has(device))].filter(({ device }) => !isProbe(device));
+  function* allNames(): Generator<{ site: string; device: string }> {
+    for (const each of listed()) if (isCurrent(each)) yield each;
+    for (const own of accounts.records.keys()) if (has(nameOf(own))) yield { site: ownSite, device: nameOf(own) };
+  }
+  /** Some names of the site's devices, or undefined if one matches. */
+  const unmatched = (site: string, name: string): string[] | undefined => {
+    const names = new Set<string>();
+    for (const each of allNames()) {
+      if (isProbe(each.device) || !matchesPattern(site, each.site)) continue;
+      if (matchesPattern(name, each.device)) return undefined;
+      if (names.size < COMPARED_MAX) names.add(each.device);
+      else if (!(site + name).includes('*')) break;
+    }
+    return [...names];
   };
   const warning = (given: readonly string[], use: NameUse = 'live'): string => {
     const found: string[] = [];
-    let all: ReturnType<typeof allNames> | undefined;
     for (const text of new Set(given)) {
       const [name = '', site = ownSite] = text.split('/').reverse();
       const own = ownName(name);
@@ -73,20 +92,20 @@ export function deviceDirectory(
       const successor = namesIn(site)?.successorOf(name);
       if (successor !== undefined) found.push(`${name} is now named ${successor}.`);
       if (successor !== undefined || use === 'stored') continue;
-      all ??= allNames();
-      const known = all.filter((each) => matchesPattern(site, each.site)).map(({ device }) => device);
+      const known = unmatched(site, name);
       // The devices of a site that shares no state are unknown here.
-      if ((site !== ownSite && known.length === 0) || known.some((each) => matchesPattern(name, each))) continue;
-      found.push(`No live device matches ${site === ownSite ? name : text}.${nearNames(name, [...new Set(known)])}`);
+      if (known === undefined || (site !== ownSite && known.length === 0)) continue;
+      found.push(`No live device matches ${site === ownSite ? name : text}.${nearNames(name, known)}`);
     }
     return found.join(' ');
   };
   return {
     entry: (device) => entryIn(ownSite, device),
-    entries: () => [...ofAllSites()].filter(({ site }) => site === ownSite),
+    entries: () => ofAllSites().filter(({ site }) => site === ownSite),
     labels,
     entryIn,
     ofAllSites,
+    scan,
     live: (device) => registry.find(ownSite, device),
     ownName,
     nameOf,
@@ -103,9 +122,11 @@ export interface DeviceDirectory {
   entry: (device: string) => DeviceEntry | undefined;
   /** This site's devices, most recently seen first. */
   entries: () => DeviceEntry[];
-  /** Like `entry` and `entries`, but including the devices of linked sites. `ofAllSites` builds its entries lazily. */
+  /** Like `entry` and `entries`, but including the devices of linked sites. */
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
-  ofAllSites: () => Generator<DeviceEntry>;
+  ofAllSites: () => DeviceEntry[];
+  /** The same, built lazily for `inSlices`. */
+  scan: () => Generator<DeviceEntry | undefined>;
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
   labels: LabelMirror;

@@ -36,7 +36,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
       storeUp: readings.replicator.isStoreUp,
       problems: faultsOf(site),
     }),
-    devices: devices.ofAllSites,
+    devices: devices.scan,
     device: devices.entryIn,
     timestampOf: (entry) => readings.live.registry.timestampOf(entry),
     query: (text) => fleet.query(text),

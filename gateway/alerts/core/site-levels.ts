@@ -75,6 +75,8 @@ export interface SiteView {
   isWarm: boolean;
   /** Whether a `silent` or `store unreachable` rule is suppressed, because a `node down` rule already reports the cause. */
   isCovered: (rule: Rule) => boolean;
+  /** Whether the rule is full, and the device has been reported as beyond its limit. */
+  isUntracked?: (rule: Rule, device: string) => boolean;
   /** Present while this gateway is on its own. Noticing that takes time, so nodes count as down since `downSinceMs`. */
   alone?: { cause: string; downSinceMs: number | undefined } | undefined;
 }
@@ -159,7 +161,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
     const silentMs = nowMs - seenMs;
     if (alert?.phase === 'firing' && alert.end === undefined) {
       if (seenMs > alert.sinceMs && silentMs < limitMs) recovered.push({ device, level: 'clear', atMs: seenMs });
-    } else if (silentMs >= limitMs - gatherMs && covers(rule, site, device)) {
+    } else if (silentMs >= limitMs - gatherMs && !site.isUntracked?.(rule, device) && covers(rule, site, device)) {
       // Times the breach just after the previous alert's last observation, or the state machine would discard it as old.
       if (silentMs >= limitMs)
         due.push({ device, level: 'breach', atMs: Math.max(seenMs, (alert?.lastMs ?? 0) + 0.001) });

@@ -56,19 +56,24 @@ describe("a metric's limits and firings, for its chart", () => {
 it('reports the breaches that a full rule cannot track, once, and reuses the room of resolved alerts', async () => {
   await site.add({ when: WARM });
   for (let at = 0; at < ALERTS_PER_RULE_MAX + 2; at++) site.send(`d${at}`, { temperature: 0 });
-  await site.pass(S);
-  for (let times = 0; times < 2; times++) {
-    await report(0, 0);
-    site.clock.setWallMs(site.clock.wallMs() + 61 * S);
-    await site.pass(S);
-  }
-  expect(site.sent.map(({ count }) => count)).toEqual([ALERTS_PER_RULE_MAX, 3]);
-  expect(site.sent[1]?.devices).toContain('freezer');
+  const notified = async (count: number, skippedMs = 0): Promise<void> => {
+    site.clock.setWallMs(site.clock.wallMs() + skippedMs);
+    for (let tries = 0; site.sent.length < count && tries < 1_000; tries++) await site.pass(10);
+  };
+  await notified(1);
+  for (const temperature of [0, 1]) site.send('freezer', { temperature });
   site.send('d0', { temperature: -30 });
-  site.clock.setWallMs(site.clock.wallMs() + 61 * S);
-  await site.pass(S);
-  await report(0, S);
-  expect(site.summaries.at(-1)).toMatch(/^firing: freezer: /);
+  await notified(3, 61 * S);
+  site.send('freezer', { temperature: 0 });
+  await notified(4);
+  expect(site.summaries.toSorted()).toEqual(
+    [
+      /^firing: freezer: /,
+      /on 10000 devices/,
+      /on 3 more, such as d10000, d10001, freezer\./,
+      /1 device recovered/,
+    ].map((each) => expect.stringMatching(each)),
+  );
 });
 
 describe('a threshold', () => {
