@@ -1,4 +1,5 @@
 export { BucketSums } from './bucket-sums.ts';
+export { Cache, interned } from './cache.ts';
 export { getOrCreate } from './get-or-create.ts';
 export { Quota, Quotas, withReserve } from './quota.ts';
 export { inSlices, nextTurn } from './slices.ts';

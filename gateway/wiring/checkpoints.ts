@@ -27,6 +27,7 @@ export class Checkpoints {
       path: progressFileOf(options.config),
       buffer: readings.buffer,
       current: () => this.#currentProgress(),
+      devices: () => readings.recovered.dedupIndex.serializeDevices(),
       isCheckpointAhead: options.recovered.isCheckpointAhead,
     });
   }
@@ -71,7 +72,7 @@ export class Checkpoints {
       version: 3,
       takenPosition: intake.takenPosition,
       replication: replicator.progress(),
-      ledger: dedupIndex.snapshot(),
+      ledger: dedupIndex.snapshot({ hasDevices: false }),
       written: { ...tally.written },
       unnumbered: { ...tally.unnumbered },
       touched: touched.snapshot(),

@@ -244,6 +244,10 @@ export class BootDedupIndex {
     this.#keepBounds();
   }
 
+  get isBuffering(): boolean {
+    return this.#buffered.size + this.#bufferedBelow > 0;
+  }
+
   snapshot(boot: string): BootSnapshot {
     const { taken, dropped, stored, rejected } = this.#below;
     return {

@@ -45,7 +45,7 @@ export class DedupIndex {
   }
 
   settle(key: ReadingKey, fate: 'stored' | 'rejected'): void {
-    const device = this.#devices.get(deviceKey(key.site, key.device));
+    const device = this.#get(deviceKey(key.site, key.device));
     device?.boots.get(key.boot)?.settle(key.seq, fate);
     this.#touch(device);
   }
@@ -66,7 +66,13 @@ export class DedupIndex {
 
   /** Call when the buffer is empty; readings still marked as buffered are lost. */
   noteDrained(): void {
-    for (const { boots } of this.#devices.values()) for (const boot of boots.values()) boot.noteDrained();
+    for (const device of this.#devices.values()) {
+      for (const boot of device.boots.values()) {
+        if (!boot.isBuffering) continue;
+        frozen(device);
+        boot.noteDrained();
+      }
+    }
   }
 
   countDuplicate(): void {
@@ -94,6 +100,7 @@ export class DedupIndex {
       for (const boot of device.boots.values()) {
         const count = boot.count();
         if (count.missing + lostIn(count) === 0) continue;
+        frozen(device);
         boot.writeOff();
         this.#touch(device);
       }
@@ -106,12 +113,12 @@ export class DedupIndex {
 
   /** Marks a device as changed, so that its sequence numbers are sent to other gateways again. */
   touch({ site, device }: Pick<ReadingKey, 'site' | 'device'>): void {
-    this.#touch(this.#devices.get(deviceKey(site, device)));
+    this.#touch(this.#get(deviceKey(site, device)));
   }
 
   /** Marks a device as changed, like `touch` but by `deviceKey`. Returns the dedup index of each of its boots. */
   touchAt({ key }: { key: string }): ReadonlyMap<string, BootDedupIndex> | undefined {
-    const device = this.#devices.get(key);
+    const device = this.#get(key);
     this.#touch(device);
     return device?.boots;
   }
@@ -179,16 +186,28 @@ export class DedupIndex {
     }
   }
 
-  snapshot(): DedupSnapshot {
+  /** The devices' part of a snapshot of this moment, as JSON. It can be read while the index changes, until the next call. */
+  serializeDevices(): Iterable<string> {
+    const devices = [...this.#devices.values()];
+    for (const device of devices) device.json = null;
+    return devices.values().map((device) => {
+      const { json } = frozen(device);
+      device.json = undefined;
+      return json as string;
+    });
+  }
+
+  #get(key: string): DeviceEntry | undefined {
+    const device = this.#devices.get(key);
+    return device && frozen(device);
+  }
+
+  snapshot({ hasDevices = true } = {}): DedupSnapshot {
     return {
       duplicates: this.#duplicates,
       folded: { ...this.#earlier },
       shards: this.#shards.flatMap(({ folded }, shard) => (folded.sent > 0 ? [{ shard, folded: { ...folded } }] : [])),
-      devices: [...this.#devices].map(([key, { boots, closed }]) => ({
-        key,
-        closed: [...closed],
-        boots: [...boots].map(([name, boot]) => boot.snapshot(name)),
-      })),
+      devices: hasDevices ? Array.from(this.#devices.values(), snapshotOf) : [],
     };
   }
 
@@ -212,7 +231,7 @@ export class DedupIndex {
   }
 
   #find(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
-    return this.#devices.get(deviceKey(key.site, key.device))?.boots.get(key.boot);
+    return this.#get(deviceKey(key.site, key.device))?.boots.get(key.boot);
   }
 
   /** The dedup index of one boot of a device, created if it is new. Undefined if that boot was evicted. */
@@ -222,7 +241,7 @@ export class DedupIndex {
 
   /** Finds or creates the dedup index of a device's boot, like `bootOf` but by `deviceKey`. */
   bootAt({ key }: { key: string }, name: string): BootDedupIndex | undefined {
-    const device = this.#devices.get(key) ?? this.#addDevice(key);
+    const device = this.#get(key) ?? this.#addDevice(key);
     const known = device.boots.get(name);
     if (known !== undefined || device.closed.has(name)) return known;
     const boot = new BootDedupIndex();
@@ -233,7 +252,14 @@ export class DedupIndex {
 
   #addDevice(name: string): DeviceEntry {
     const [site = '', id = ''] = name.split('/');
-    const device: DeviceEntry = { boots: new Map(), closed: new Set(), shard: shardOf(site, id), version: 0 };
+    const device: DeviceEntry = {
+      key: name,
+      json: undefined,
+      boots: new Map(),
+      closed: new Set(),
+      shard: shardOf(site, id),
+      version: 0,
+    };
     this.#devices.set(name, device);
     (this.#shards[device.shard] as ShardEntry).devices.set(name, device);
     if (this.#devices.size > TRACKED_MAX) this.#foldOldestDevice();
@@ -263,6 +289,16 @@ export class DedupIndex {
   }
 }
 
+function snapshotOf({ key, boots, closed }: DeviceEntry): DedupSnapshot['devices'][number] {
+  return { key, closed: [...closed], boots: [...boots].map(([name, boot]) => boot.snapshot(name)) };
+}
+
+/** Copy on write for `serializeDevices`. Call it before a device changes. */
+function frozen(device: DeviceEntry): DeviceEntry {
+  if (device.json === null) device.json = JSON.stringify(snapshotOf(device));
+  return device;
+}
+
 export interface ReadingKey {
   site: string;
   device: string;
@@ -271,6 +307,9 @@ export interface ReadingKey {
 }
 
 interface DeviceEntry {
+  key: string;
+  /** The device in the snapshot that is being read; null while it is unchanged. */
+  json: string | null | undefined;
   boots: Map<string, BootDedupIndex>;
   closed: Set<string>;
   /** The shard's version at this device's last change. */

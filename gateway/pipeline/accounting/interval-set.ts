@@ -3,7 +3,7 @@
  * one range can hold millions.
  */
 export class IntervalSet {
-  readonly #ranges: [number, number][];
+  #ranges: [number, number][];
   #size: number;
 
   constructor(ranges: readonly (readonly [number, number])[] = []) {
@@ -53,6 +53,8 @@ export class IntervalSet {
     const last = this.#ranges.at(-1);
     if (last !== undefined && value <= last[1]) return this.addRange(value, value) === 1;
     if (value - 1 === last?.[1]) last[1] = value;
+    // A first `push` would reserve 16 more elements in each device.
+    else if (last === undefined) this.#ranges = [[value, value]];
     else this.#ranges.push([value, value]);
     this.#size++;
     return true;

@@ -51,8 +51,14 @@ const firstProgressSchema = z.object({
 export type FirstProgress = z.output<typeof firstProgressSchema>;
 
 /** Resolves with the length of the saved text. */
-export async function saveProgress(path: string, progress: GatewayProgress): Promise<number> {
-  const text = JSON.stringify(progress);
+export async function saveProgress(
+  path: string,
+  { ledger, ...rest }: GatewayProgress,
+  devicesJson: string[] = [],
+): Promise<number> {
+  const devices = [...ledger.devices.map((device) => JSON.stringify(device)), ...devicesJson];
+  const head = JSON.stringify({ ...rest, ledger: { ...ledger, devices: undefined } }).slice(0, -'}}'.length);
+  const text = `${head},"devices":[${devices.join()}]}}`;
   await writeMirrored(path, text);
   return text.length;
 }

@@ -1,11 +1,12 @@
 import type { Logger } from 'pino';
+import { inSlices } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import { type GatewayProgress, saveProgress } from './file.ts';
 import { Reserve } from './reserve.ts';
 
-/** The largest fraction of time spent on checkpoints. Serializing every device blocks the event loop, noticeably at 10,000. */
+/** The largest fraction of time spent on checkpoints. Each one lists every device that numbers its readings. */
 const COST_SHARE_MAX = 0.02;
 
 /** Saves checkpoints one at a time, and trims the buffer records that a checkpoint covers. */
@@ -14,6 +15,7 @@ export class ProgressSaver {
   readonly #reserve: Reserve;
   readonly #buffer: RecordBuffer;
   readonly #current: () => GatewayProgress;
+  readonly #devices: (() => Iterable<string>) | undefined;
   readonly #log: Logger;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** The earliest time for the next periodic save. */
@@ -27,6 +29,8 @@ export class ProgressSaver {
     path: string;
     buffer: RecordBuffer;
     current: () => GatewayProgress;
+    /** The dedup index's devices as JSON, if `current` omits them. */
+    devices?: () => Iterable<string>;
     log: Logger;
     clock: Pick<Clock, 'monotonicMs'>;
     /** True if the saved checkpoint covers buffer positions that were lost. The caller must then save before the first append. */
@@ -38,6 +42,7 @@ export class ProgressSaver {
     this.#reserve = new Reserve(`${options.path}.reserve`);
     this.#buffer = options.buffer;
     this.#current = options.current;
+    this.#devices = options.devices;
     this.#log = options.log;
   }
 
@@ -65,10 +70,12 @@ export class ProgressSaver {
     const state = JSON.stringify([takenPosition, replication, written, delivery]);
     if (state === this.#saved) return;
     try {
+      const devices: string[] = [];
+      for await (const slice of inSlices(this.#devices?.() ?? [])) devices.push(slice.join());
       // Saves the checkpoint even if this sync fails, since only a checkpoint frees space. Recovery refetches the missing
       // records.
       await this.#buffer.sync();
-      const bytes = await this.#reserve.use(() => saveProgress(this.#path, progress));
+      const bytes = await this.#reserve.use(() => saveProgress(this.#path, progress, devices));
       this.#saved = state;
       this.#isCheckpointAhead = false;
       this.#buffer.refusal = undefined;

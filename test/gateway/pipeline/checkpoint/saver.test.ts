@@ -4,8 +4,21 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
+import { loadProgress } from '../../../../gateway/pipeline/checkpoint/file.ts';
 import { type GatewayProgress, ProgressSaver } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
+
+function progressOf(takenPosition: number, ledger: GatewayProgress['ledger']): GatewayProgress {
+  return {
+    version: 3,
+    takenPosition,
+    ledger,
+    replication: { storesNeeded: 1, settled: { floor: 0, ranges: [] }, targets: {} },
+    written: { stored: 0, rejected: 0 },
+    touched: [],
+    unnumbered: { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 },
+  };
+}
 
 it('throttles slow periodic saves, but not explicit ones', async () => {
   const directory = await scratchFolder();
@@ -16,15 +29,7 @@ it('throttles slow periodic saves, but not explicit ones', async () => {
   const current = (): GatewayProgress => {
     saves++;
     clock.advance(100);
-    return {
-      version: 3,
-      takenPosition: ++takenPosition,
-      ledger: new DedupIndex().snapshot(),
-      replication: { storesNeeded: 1, settled: { floor: 0, ranges: [] }, targets: {} },
-      written: { stored: 0, rejected: 0 },
-      touched: [],
-      unnumbered: { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 },
-    };
+    return progressOf(++takenPosition, new DedupIndex().snapshot());
   };
   const saver = new ProgressSaver({
     path: `${directory}/progress.json`,
@@ -43,4 +48,33 @@ it('throttles slow periodic saves, but not explicit ones', async () => {
   await saver.saveThrottled();
   expect(saves).toBe(3);
   await buffer.close();
+});
+
+it('saves many devices in slices, as they were when the checkpoint began', async () => {
+  const directory = await scratchFolder();
+  const [clock, index, path] = [new VirtualClock(0), new DedupIndex(), `${directory}/progress.json`];
+  const log = await openLog({ directory: `${directory}/buffer` }, { clock });
+  const key = (nth: number, seq: number) => ({ site: 'home', device: `d${nth}`, boot: 'b', seq });
+  for (let nth = 0; nth < 1_200; nth++) index.take(key(nth, 2));
+  index.settle(key(1_196, 2), 'stored');
+  const before = index.snapshot();
+  let serialized = 0;
+  const saving = new ProgressSaver({
+    path,
+    buffer: new RecordBuffer({ log, clock }),
+    current: () => progressOf(0, index.snapshot({ hasDevices: false })),
+    devices: () => Iterator.from(index.serializeDevices()).filter(() => ++serialized),
+    clock,
+    log: pino({ level: 'silent' }),
+  }).save();
+  await new Promise(setImmediate);
+  expect(serialized).toBe(500);
+  for (const nth of [0, 1_199, 5_000]) index.take(key(nth, 3));
+  index.settle(key(1_198, 2), 'stored');
+  index.drop(key(1_197, 2));
+  index.noteDrained();
+  index.writeOff();
+  await saving;
+  expect((await loadProgress(path))?.ledger).toEqual(before);
+  await log.close();
 });
