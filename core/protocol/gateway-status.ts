@@ -86,6 +86,8 @@ export const gatewayStatusSchema = z.object({
   /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`, and the faults of its devices; see `isDeviceProblem`. */
   problems: z.array(z.object({ code: z.string(), reason: z.string(), automation: z.string().optional() })).optional(),
   refusals: refusalsSchema,
+  /** The use of limits that a large fleet can reach. `advice` says what happens at the limit, and what to do. */
+  limits: z.array(z.object({ name: z.string(), used: count, max: count, advice: z.string() })).optional(),
   /** This gateway's own store writes, regardless of which gateway owns the devices now. */
   written: z.object({ stored: count, rejected: count }).optional(),
   /** Absent when shards are static, as without a cluster. */

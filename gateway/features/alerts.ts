@@ -37,6 +37,11 @@ export const alerts: Feature = {
         if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
         else anomalies.noteBatch(batch, from, to);
       },
+      limits() {
+        const [used, max] = [anomalies.detector?.devices ?? 0, config.anomalies.devicesMax];
+        const advice = 'more are not monitored: raise gateway.anomalies.devicesMax';
+        return [{ name: 'devices in anomaly detection', used, max, advice }];
+      },
       observeNewest: (batch, index) => engine?.watcher.note(batch, index),
       onShardsLost(shards) {
         anomalies.forget(shards);

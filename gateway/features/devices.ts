@@ -1,19 +1,30 @@
 import { DEVICES } from '../../core/operations/devices.ts';
+import { DEVICES_MAX } from '../../core/process/index.ts';
 import { moveLabel, writeLabelPoints } from '../admin/index.ts';
 import { auditLogOf, deviceRoutes, router } from '../api/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
+
+const ADVICE = {
+  devices: 'more are stored, but cost more CPU: add memory or a node',
+  documents: 'further devices are stored, but not listed: remove retired ones, or raise gateway.state.docsMax',
+  changes: 'more are not ranked: add memory or a node',
+};
 
 /** The devices' logins, labels and locations. The leader copies the labels to the stores, for Grafana. */
 export const devices: Feature = { name: 'devices', start };
 
 function start({
-  config: { site },
+  config: {
+    site,
+    state: { docsMax },
+  },
   clock,
   log,
   cluster: { agreement },
   admin,
   devices,
   fleet,
+  readings,
   state,
   store,
   copies,
@@ -35,6 +46,11 @@ function start({
         warning: devices.warning([`${site}/${device}`]),
       }));
     },
+    limits: () => [
+      { name: 'devices', used: readings.live.registry.size, max: DEVICES_MAX, advice: ADVICE.devices },
+      { name: 'documents', used: state.shared.sizes.docs, max: docsMax, advice: ADVICE.documents },
+      { name: 'series in changes()', ...fleet.gatherer!.changes.usage, advice: ADVICE.changes },
+    ],
     async onDevice(change) {
       if (change.kind !== 'remove' && auditLog) await moveLabel(auditLog, change, { site, by: change.by });
     },

@@ -48,6 +48,8 @@ export interface Running {
   /** Work that the site's leader runs on a schedule. */
   job?: Job;
   findings?(): Finding[];
+  /** `lattice status` names those that are nearly reached. */
+  limits?(): NonNullable<GatewayStatus['limits']>;
   /** The feature's own sections of `GET /status`. */
   status?(): Partial<GatewayStatus>;
   fillMetrics?(registry: Registry): void;

@@ -20,6 +20,7 @@ export async function wholeStatus(site: Site): Promise<GatewayStatus> {
     ...localStatus(site),
     delivery: readings.delivery.status(),
     refusals: site.state.budget.quotas.refusals(),
+    limits: features.with('limits').flatMap((each) => each.limits()),
     problems: [
       ...faultsOf(site),
       ...(site.shards?.settings.problems() ?? []),

@@ -33,6 +33,7 @@ import { alertLines } from '../../views/alert-lines.ts';
 import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
 import { intakeLines } from '../../views/intake-lines.ts';
+import { limitLines } from '../../views/limit-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
 import { pollCountLines } from '../../views/polling.ts';
 import { refusalLines } from '../../views/refusal-lines.ts';
@@ -332,12 +333,8 @@ export function statusText(mesh: MeshStatus): string {
     ...sequenceLines(mesh.account),
     ...pollCountLines(mesh.gateways),
     ...streamLines(mesh.gateways),
+    ...limitLines(mesh.gateways, mesh.storeSeries),
     ...storeLines(mesh),
-    ...(mesh.storeSeries
-      ? [
-          `Store    has ${count(mesh.storeSeries.used)} of ${count(mesh.storeSeries.max)} series, and refuses new ones at the limit: raise store.limits.seriesMax`,
-        ]
-      : []),
     ...(mesh.queriesRefused
       ? [`Store    refused ${count(mesh.queriesRefused)} queries at a memory, row or time limit`]
       : []),

@@ -27,7 +27,7 @@ export class Alerts {
   }
 
   /** Undefined if detection is disabled. */
-  get detector(): Pick<Detector, 'anomalyOf' | 'monitors' | 'move'> | undefined {
+  get detector(): Pick<Detector, 'anomalyOf' | 'devices' | 'monitors' | 'move'> | undefined {
     return this.#detector;
   }
 

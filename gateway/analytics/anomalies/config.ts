@@ -14,6 +14,6 @@ export const anomaliesConfigSchema = z.strictObject({
     .int()
     .min(1)
     .default(Math.max(50_000, DEVICES_MAX))
-    .describe("Devices monitored; more are skipped and counted. Default: the node's device capacity, at least 50,000."),
+    .describe('Devices monitored; more are skipped and counted. Default: 50,000 to 250,000, by memory.'),
 });
 export type AnomaliesConfig = z.infer<typeof anomaliesConfigSchema>;

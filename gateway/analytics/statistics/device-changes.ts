@@ -36,6 +36,10 @@ export class DeviceChanges {
   /** Counts the values skipped because FOLLOWED_MAX device metrics were already tracked. */
   unfollowed = 0;
 
+  get usage(): { used: number; max: number } {
+    return { used: this.#values.length - this.#free.length, max: FOLLOWED_MAX };
+  }
+
   note(row: SeriesRow, shard: number, value: number, nowMs: number): void {
     const cached = (PLACE.get(row) ?? -1) - this.#base;
     const place = cached >= 0 ? cached : this.#follow(row);
@@ -91,17 +95,17 @@ export class DeviceChanges {
   #greatest(places: ReadonlyMap<string, number>, begin: number): DeviceChange[] {
     const greatest: DeviceChange[] = [];
     let least = 0;
-    for (const [device, place] of places) {
+    places.forEach((place, device) => {
       const from = this.#valueSince(place, begin);
       const to = this.#values[place] as number;
       const size = from === undefined ? 0 : Math.abs(to - from);
-      if (from === undefined || size <= least) continue;
+      if (from === undefined || size <= least) return;
       const at = greatest.findIndex((other) => Math.abs(other.to - other.from) < size);
       greatest.splice(at < 0 ? greatest.length : at, 0, { device, from, to });
       if (greatest.length > CHANGES_MAX) greatest.pop();
       const last = greatest.length === CHANGES_MAX ? greatest.at(-1) : undefined;
       least = last === undefined ? 0 : Math.abs(last.to - last.from);
-    }
+    });
     return greatest;
   }
 
