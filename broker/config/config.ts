@@ -4,6 +4,7 @@ import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
 import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
 import { inputsSchema } from '../../core/inputs/index.ts';
 import { keyPinSchema } from '../../core/net/links/index.ts';
+import { DEVICES_MAX } from '../../core/process/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
 import { tlsSchema } from '../../core/tls/index.ts';
@@ -96,12 +97,18 @@ const limitsSchema = z.strictObject({
     .default(16_384)
     .describe('A lower `inflightInboundMax` for MQTT 5 clients, which learn it from CONNACK.'),
   subscriptionsPerClientMax: z.int().min(1).default(50_000).describe('Topic filters per client.'),
-  retainedMessagesMax: z.int().min(1).default(100_000).describe('Retained topics; more are only routed.'),
+  retainedMessagesMax: z
+    .int()
+    .min(1)
+    .default(Math.max(100_000, 4 * DEVICES_MAX))
+    .describe('Retained topics; more are only routed. Default: 100,000 to 1,000,000, by memory.'),
   retainedBytesMax: z
     .int()
     .min(1)
-    .default(256 * 1_024 * 1_024)
-    .describe('Bytes of retained messages, each counted as at least 1 KiB; more are only routed.'),
+    .default(Math.max(256 * MIB, 4 * KIB * DEVICES_MAX))
+    .describe(
+      'Bytes of retained messages, each counted as at least 1 KiB; more are only routed. Default: 256 MiB to 1 GB, by memory.',
+    ),
   tombstonesMax: z.int().min(0).default(10_000).describe('Tombstones kept for deleted retained messages.'),
   tombstoneAgeMsMax: z
     .int()

@@ -1,4 +1,4 @@
-import { Cache } from '../../core/collections/cache.ts';
+import { Cache } from '../../core/collections/index.ts';
 import { filterMatches, isStreamTopic, streamSources } from '../../core/protocol/index.ts';
 
 const CACHED_TOPICS_MAX = 10_000;

@@ -1,4 +1,4 @@
-import { Cache } from '../collections/cache.ts';
+import { Cache } from '../collections/index.ts';
 import { MESH_ROOT } from '../protocol/index.ts';
 import type { InputRule, InputsConfig } from './config.ts';
 import type { Captures } from './decoder.ts';

@@ -1,8 +1,8 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 
-/** About four times what a device with a few metrics takes, which leaves room for richer devices, connections and queries. */
-const DEVICE_BYTES = { memory: 20_000, heap: 10_000 };
+/** A device with three metrics takes about 4 KB of heap, and twice that if it numbers and timestamps its readings. */
+const DEVICE_BYTES = { memory: 25_000, heap: 16_000 };
 /** The upper limit keeps checkpoints and scans of all devices short. */
 const DEVICES = { min: 20_000, max: 250_000 };
 

@@ -1,4 +1,4 @@
-import { Cache } from '../collections/cache.ts';
+import { Cache } from '../collections/index.ts';
 import { fnv1a } from './fnv1a.ts';
 
 export interface DeviceName {

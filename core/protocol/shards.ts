@@ -1,4 +1,4 @@
-import { Cache } from '../collections/cache.ts';
+import { Cache } from '../collections/index.ts';
 import { deviceName } from './device-names.ts';
 import { fnv1a } from './fnv1a.ts';
 import { rendezvousOrder, type Weights } from './rendezvous.ts';

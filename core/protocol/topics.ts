@@ -1,4 +1,4 @@
-import { Cache } from '../collections/cache.ts';
+import { Cache } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { SHADOW_KINDS } from './shadow/topics.ts';
 

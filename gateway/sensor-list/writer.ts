@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import type { Logger } from 'pino';
+import { getOrCreate, inSlices } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { ALL_TIME, type Source } from '../../core/history/index.ts';
 import { type DeviceLabel, isFieldName, isMeshName } from '../../core/protocol/index.ts';
@@ -66,13 +67,19 @@ export class SensorListWriter {
     const { site: ownSite, names, entryIn, labels, outputs, clock, log } = this.#options;
     await this.#lookUp().catch(this.#report);
     let count = 0;
-    for (const [site, live] of new Map([[ownSite, []], ...Map.groupBy(names(), (entry) => entry.site)])) {
+    const bySite = new Map<string, string[]>([[ownSite, []]]);
+    for await (const slice of inSlices(names()))
+      for (const { site, device } of slice) getOrCreate(bySite, site, () => []).push(device);
+    for (const [site, live] of bySite) {
       const stored = site === ownSite ? this.#stored : undefined;
-      const devices = [...new Set([...live.map(({ device }) => device), ...(stored?.keys() ?? [])])].sort();
-      const sensors = devices.slice(0, DEVICES_MAX).flatMap((name) => {
-        const { metrics, analog } = stored?.get(name) ?? {};
-        return sensorsOf(name, entryIn(site, name), stored && labels.labelOf(name), metrics, analog);
-      });
+      const devices = [...new Set([...live, ...(stored?.keys() ?? [])])].sort();
+      const sensors: ReturnType<typeof sensorsOf> = [];
+      for await (const slice of inSlices(devices.slice(0, DEVICES_MAX))) {
+        for (const name of slice) {
+          const { metrics, analog } = stored?.get(name) ?? {};
+          sensors.push(...sensorsOf(name, entryIn(site, name), stored && labels.labelOf(name), metrics, analog));
+        }
+      }
       count += devices.length;
       const [digest, atMs] = [hash('sha1', JSON.stringify(sensors)), clock.wallMs()];
       const writes = outputs.map(async ({ store, descriptor }, index) => {

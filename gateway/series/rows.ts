@@ -1,4 +1,4 @@
-import { interned } from '../../core/collections/cache.ts';
+import { interned } from '../../core/collections/index.ts';
 import { deviceKey, isProbe, type MetricValue, shardOf } from '../../core/protocol/index.ts';
 
 /** A row of the series table. Its cells hold the pipeline stages' state, and are deleted with it. */

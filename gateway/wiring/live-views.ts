@@ -60,10 +60,11 @@ export class LiveViews {
       shared: {
         get: (site, device) => devices.state?.devices.get(site, device),
         placeholder: (site, device, metric) => devices.state?.devices.placeholder(site, device, metric),
-        owned: () =>
-          [...(devices.state?.devices.entries() ?? [])].filter(
-            ({ site, device }) => site === config.site && options.owns(shardOf(site, ownName(site, device))),
-          ),
+        *owned() {
+          for (const entry of devices.state?.devices.entries() ?? [])
+            if (entry.site === config.site && options.owns(shardOf(entry.site, ownName(entry.site, entry.device))))
+              yield entry;
+        },
       },
     });
     const onRemoved = (site: string, device: string): void =>

@@ -1,4 +1,4 @@
-import { Cache } from '../../../core/collections/cache.ts';
+import { Cache } from '../../../core/collections/index.ts';
 import { isStreamFilter, parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 

@@ -1,4 +1,4 @@
-import { Cache } from '../../../core/collections/cache.ts';
+import { Cache } from '../../../core/collections/index.ts';
 import { parseShareFilter } from '../../../core/protocol/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 

@@ -1,5 +1,4 @@
-import { Cache } from '../../../core/collections/cache.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { Cache, getOrCreate } from '../../../core/collections/index.ts';
 import { parseShardTopic, parseShareFilter } from '../../../core/protocol/index.ts';
 import { isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 import { FilterTrie } from './filter-trie.ts';

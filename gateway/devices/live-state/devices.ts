@@ -99,6 +99,7 @@ export class SharedDevices {
     };
     for (const doc of this.#state.docs(DEVICES)) {
       for (const { leaf, value } of doc.leaves()) {
+        if (typeof value !== 'string') continue;
         const prefix = leaf.startsWith(ROLE_PREFIX) ? ROLE_PREFIX : KIND_PREFIX;
         if (leaf.startsWith(prefix)) note(leaf.slice(prefix.length), undefined, value as FieldRole);
       }

@@ -267,7 +267,7 @@ export class FleetState {
 
   /** Deletes the device's last values, availability, description and metric settings on every gateway. */
   remove(site: string, device: string): void {
-    this.#lastValues.flush();
+    this.#lastValues.flush(deviceKey(site, device));
     const leaves = [...(this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [])];
     for (const { leaf } of leaves) this.#set(deviceKey(site, device), leaf, undefined);
   }
@@ -296,7 +296,7 @@ export class FleetState {
 
   /** Leaves out the assigned field names, which a decoder looks up under the device's own name, also after a rename. */
   #liveLeaves(site: string, device: string) {
-    this.#lastValues.flush();
+    this.#lastValues.flush(deviceKey(site, device));
     const leaves = this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [];
     return [...leaves].filter(({ leaf }) => leaf !== NAMES_LEAF);
   }
@@ -329,7 +329,8 @@ export class FleetState {
   #set(key: string, leaf: string, value: StateValue | undefined): void {
     const place: Place = { collection: DEVICES, key, leaf };
     // Skips unchanged values, since retained messages are redelivered on each connection.
-    if (JSON.stringify(this.shared.state.leaf(place)?.value) === JSON.stringify(value)) return;
+    const known = this.shared.state.leaf(place)?.value;
+    if (known === value || (typeof known === 'object' && JSON.stringify(known) === JSON.stringify(value))) return;
     try {
       this.shared.write(place, value);
     } catch (error) {

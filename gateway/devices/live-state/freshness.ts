@@ -1,4 +1,4 @@
-import { interned } from '../../../core/collections/cache.ts';
+import { interned } from '../../../core/collections/index.ts';
 import { staleAfterMs } from '../../series/index.ts';
 import type { LiveDevice } from '../registry/index.ts';
 

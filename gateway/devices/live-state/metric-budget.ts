@@ -101,5 +101,6 @@ export class MetricBudget {
 const deviceOf = (key: string): string => key.slice(key.indexOf('/') + 1);
 
 function namesOf(doc: Doc): string[] {
-  return [...(doc?.leaves() ?? [])].flatMap(({ leaf, value }) => (value === undefined ? [] : (metricOf(leaf) ?? [])));
+  const names = [...(doc?.leaves() ?? [])].map(({ leaf, value }) => (value === undefined ? undefined : metricOf(leaf)));
+  return names.filter((name) => name !== undefined);
 }

@@ -20,6 +20,7 @@ const PER_ROUND_MAX = 200;
  * messages.
  */
 const UNASKED_DEVICES_MAX = 1_000;
+const RESTORE_STEPS = 2_500;
 const FLOOD_DEVICES = 10_000;
 
 export interface DiscoveryOptions extends EntityStatesOptions {
@@ -28,7 +29,7 @@ export interface DiscoveryOptions extends EntityStatesOptions {
   shared?: {
     get(site: string, device: string): DeviceEntry | undefined;
     placeholder?(site: string, device: string, metric: string): MetricValue | undefined;
-    owned(): DeviceEntry[];
+    owned(): Iterable<DeviceEntry>;
   };
   /** The name in the topics of a renamed device. */
   ownName?: (device: string) => string;
@@ -52,6 +53,7 @@ export class Discovery {
   readonly #forgotten = new WeakMap<LiveDevice, string[]>();
   readonly #states: EntityStates;
   readonly #timer: OnDemandTimer;
+  #restoring: Iterator<void> | undefined;
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
@@ -101,9 +103,15 @@ export class Discovery {
 
   /** Call when Home Assistant starts. */
   announceAll(): void {
+    this.#restoring = this.#restoreAll();
+    this.#timer.arm();
+  }
+
+  /** Takes a step for each device, so that the rounds can spread a large fleet's work. */
+  *#restoreAll(): Generator<void> {
     const { registry, shared } = this.#options;
-    for (const entry of shared?.owned() ?? []) if (entry.input === undefined) registry.restore(entry);
-    for (const device of registry.devices()) this.noteDescribed(device);
+    for (const entry of shared?.owned() ?? []) yield entry.input === undefined ? registry.restore(entry) : undefined;
+    for (const device of registry.devices()) yield this.noteDescribed(device);
   }
 
   /** Republishes outdated retained states. Call it when Home Assistant stops, so that it does not restart with older values. */
@@ -113,6 +121,7 @@ export class Discovery {
 
   /** Publishes one batch of discovery messages. Concurrent changes and failed publishes are left for the next round. */
   async #round(): Promise<void> {
+    for (let step = 0; step < RESTORE_STEPS && this.#restoring?.next().done === false; step++) this.#timer.arm();
     const removed = this.#removed.splice(0, PER_ROUND_MAX);
     for (const device of this.#deferred.take(PER_ROUND_MAX)) if (!device.row.isDeleted) this.#enqueue(device);
     const changed = this.#pending.take(PER_ROUND_MAX - removed.length);

@@ -1,4 +1,4 @@
-import { interned } from '../../../core/collections/cache.ts';
+import { interned } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';

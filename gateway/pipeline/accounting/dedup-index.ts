@@ -186,15 +186,14 @@ export class DedupIndex {
     }
   }
 
-  /** The devices' part of a snapshot of this moment, as JSON. It can be read while the index changes, until the next call. */
-  serializeDevices(): Iterable<string> {
+  /** The devices' part of a snapshot, as JSON, as of the first step. The index may change meanwhile. Run one at a time. */
+  *serializeDevices(): Iterable<string> {
     const devices = [...this.#devices.values()];
     for (const device of devices) device.json = null;
-    return devices.values().map((device) => {
-      const { json } = frozen(device);
+    for (const device of devices) {
+      yield frozen(device).json as string;
       device.json = undefined;
-      return json as string;
-    });
+    }
   }
 
   #get(key: string): DeviceEntry | undefined {

@@ -70,6 +70,7 @@ export class ProgressSaver {
     const state = JSON.stringify([takenPosition, replication, written, delivery]);
     if (state === this.#saved) return;
     try {
+      // Nothing may be awaited before the first slice, so that the devices match `progress`.
       const devices: string[] = [];
       for await (const slice of inSlices(this.#devices?.() ?? [])) devices.push(slice.join());
       // Saves the checkpoint even if this sync fails, since only a checkpoint frees space. Recovery refetches the missing

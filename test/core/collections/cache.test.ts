@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type ByteEntry, ByteTable, keyOf } from '../../../core/bytes/index.ts';
-import { Cache, interned } from '../../../core/collections/cache.ts';
+import { Cache, interned } from '../../../core/collections/index.ts';
 
 interface Entry extends ByteEntry<Entry> {}
 const [cache, table] = [new Cache<string, true>(1_000), new ByteTable<Entry>(1_000)];

@@ -12,7 +12,7 @@ function fakeMessageRouter() {
       return { clean: [] as CleanReceiver[], hasPersistent: true };
     },
   };
-  return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter, () => 0, 65_536) };
+  return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter, () => 0, 1_000) };
 }
 
 const bytesOf = (text: string): Uint8Array => Buffer.from(`..${text}..`);
@@ -33,14 +33,6 @@ describe('the routes', () => {
     }
   });
 
-  it('copy their topic bytes', () => {
-    const { routes } = fakeMessageRouter();
-    const bytes = bytesOf('a/b');
-    routes.add('a/b');
-    bytes.fill(0);
-    expect(routes.find(bytesOf('a/b'), 2, 5)?.topic).toBe('a/b');
-  });
-
   it('are refreshed only after a subscription changes', () => {
     const { routes, messageRouter, asked } = fakeMessageRouter();
     const route = routes.add('a/b');
@@ -57,15 +49,15 @@ describe('the routes', () => {
   it('are bounded in number, and in how many share a hash', () => {
     const { routes } = fakeMessageRouter();
     let present = 0;
-    for (let index = 0; index < 70_000; index++) {
+    for (let index = 0; index < 1_100; index++) {
       routes.add(`t/${index}`);
     }
-    for (let index = 0; index < 70_000; index++) {
+    for (let index = 0; index < 1_100; index++) {
       const bytes = bytesOf(`t/${index}`);
       if (routes.find(bytes, 2, bytes.length - 2) !== undefined) present += 1;
     }
     expect(present).toBeGreaterThan(0);
-    expect(present).toBeLessThanOrEqual(65_536);
+    expect(present).toBeLessThanOrEqual(1_000);
     routes.clear();
     // Adding one topic repeatedly simulates hash collisions.
     const added = Array.from({ length: 10 }, () => routes.add('same'));

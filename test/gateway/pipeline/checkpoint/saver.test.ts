@@ -63,7 +63,9 @@ it('saves many devices in slices, as they were when the checkpoint began', async
     path,
     buffer: new RecordBuffer({ log, clock }),
     current: () => progressOf(0, index.snapshot({ hasDevices: false })),
-    devices: () => Iterator.from(index.serializeDevices()).filter(() => ++serialized),
+    *devices() {
+      for (const json of index.serializeDevices()) if (++serialized) yield json;
+    },
     clock,
     log: pino({ level: 'silent' }),
   }).save();
