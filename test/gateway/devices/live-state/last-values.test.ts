@@ -99,3 +99,13 @@ it('writes a large fleet in slices, and none of it for a reader', () => {
   expect(values.unsaved('home/d1999')?.get('n')).toBe(1_999);
   expect(Object.keys(writtenAfter(1))).toHaveLength(2 * 1_749);
 });
+
+it.each([2, 5, 8])('writes a device first seen at %i s together with others, on a lone gateway', (seconds) => {
+  const { note, writtenAfter } = setUp(true);
+  writtenAfter(seconds);
+  note({ n: 1 });
+  writtenAfter(1);
+  note({ n: 2 });
+  expect(writtenAfter(29 - seconds)).toEqual({});
+  expect(writtenAfter(1)).toMatchObject({ 'home/d1 =m.n': 2 });
+});
