@@ -53,8 +53,9 @@ export class Checkpoints {
       buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.#readings.replicator.position);
     const isPrompt = freesSegment || recovered.delivery.version !== this.#last.version;
     const ageMs = deps.clock.monotonicMs() - this.#last.atMs;
-    const { intake, replicator } = this.#readings;
-    const isQuiet = replicator.isStoreUp && intake.takenPosition - this.#last.position < QUIET.records;
+    const { intake, replicator, fault } = this.#readings;
+    const isQuiet =
+      fault === undefined && replicator.isStoreUp && intake.takenPosition - this.#last.position < QUIET.records;
     const intervalMs = isQuiet ? QUIET.intervalMs : checkpointMs;
     if (ageMs >= (isPrompt ? promptMs : intervalMs)) await this.#saver.saveThrottled();
   }
