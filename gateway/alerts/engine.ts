@@ -239,13 +239,14 @@ export class Engine {
     const needsProbe = (): boolean => isInUse() || this.heartbeat.isSet || this.#users.some((isNeeded) => isNeeded());
     const canAnnounce = (): boolean => this.#announced.length > 0 && this.mirror.revision > 0;
     const canLead = (): boolean => this.#isReporting && isInUse();
-    // Sends status reports to peers even without rules, since a peer needs one as soon as it sees the first rule.
+    // Sends status reports to peers even without rules, at half the rate, since a peer needs one as soon as it sees the first rule.
     const needsReport = (): boolean => {
       const isNeeded = needsProbe() || this.gateways.length > 1;
       this.#isReporting &&= isNeeded;
       return isNeeded;
     };
     const fallback = this.#fallback;
+    let rounds = 0;
     this.#running = [
       fallback.start(signal).then(() => this.#every(INTERVAL_MS.probe, needsProbe, () => fallback.check(signal))),
       this.#every(
@@ -256,7 +257,9 @@ export class Engine {
       // Ticks in its own loop, because the flush loop below blocks until a write times out.
       this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
       this.#every(INTERVAL_MS.flush, hasUnsent, () => this.#writer.flush(signal)),
-      this.#every(INTERVAL_MS.report, needsReport, () => this.#report()),
+      this.#every(INTERVAL_MS.report, needsReport, async () => {
+        if (needsProbe() || rounds++ % 2 === 0) await this.#report();
+      }),
       this.#every(INTERVAL_MS.round, canLead, () => this.#lead()),
       this.#every(INTERVAL_MS.round, canAnnounce, () => this.#commitAnnounced()),
       this.#every(
