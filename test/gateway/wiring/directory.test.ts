@@ -7,9 +7,9 @@ it("reads a linked site's renames from the shared state", () => {
   const value = { id: '1', kind: 'rename', from: 'pi', to: 'pump', names: [['pi', 'pump']] };
   const doc = (_: string, site: string) => (site === 'barn' ? { leaves: () => [{ leaf: '=e.1', value }] } : undefined);
   const get = (...key: string[]) => (key.join() === 'barn,pump' ? entry : undefined);
-  const state = { shared: { state: { doc, onChange() {} } }, devices: { get, entries: () => [entry] } };
+  const state = { shared: { state: { doc, onChange() {} } }, devices: { get, known: () => [entry] } };
   const fleet = { state, names: new DeviceNames({ edits: [] }) };
-  const registry = { get() {}, entries: () => [] };
+  const registry = { get() {}, find() {}, devices: () => [] };
   const devices = deviceDirectory('home', fleet as never, registry as never, {} as never, { records: new Map() });
   expect([devices.ownName('pump', 'barn'), devices.ownName('pump'), devices.nameOf('pi', 'barn')]).toEqual([
     'pi',
