@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { useEncryption } from '../core/encryption/index.ts';
 import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
-import { makePrivateDirectory } from '../core/files/index.ts';
+import { machineBoot, makePrivateDirectory } from '../core/files/index.ts';
 import type { Service } from '../core/process/index.ts';
 import { HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
 import { delay, repeatAligned } from '../core/time/index.ts';
@@ -52,7 +52,7 @@ export async function startGateway(
     for (const gap of buffer.gaps) deps.log.error({ code: 'BUFFER_DAMAGED', ...gap }, ERROR_CODES.BUFFER_DAMAGED.what);
     const recovered = await recover(progressFileOf(config), buffer, deps.log);
     const letters = await DeadLetterStore.open({ directory: join(config.dataDir, 'dead-letters'), clock: deps.clock });
-    return await run(new Site(config, deps, { buffer, recovered, letters }), features);
+    return await run(new Site(config, deps, { buffer, recovered, letters, boot: await machineBoot() }), features);
   } catch (error) {
     await buffer.close();
     throw error;

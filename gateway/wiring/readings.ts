@@ -12,7 +12,7 @@ import { RecordBuffer, syncOptionsOf } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
 import { type DeadLetterStore, DeadLetters } from '../pipeline/dead-letters/index.ts';
 import { type FeedClient, FeedConsumer } from '../pipeline/feed/index.ts';
-import { Intake } from '../pipeline/ingest/index.ts';
+import { CrashGuard, Intake } from '../pipeline/ingest/index.ts';
 import type { BehindNoticesOptions, Replicator } from '../pipeline/replication/index.ts';
 import type { Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
@@ -49,6 +49,8 @@ export interface ReadingsOptions {
   /** Answers queries for all of the site's readings. */
   reader?: Pick<TimeSeriesStore, 'query'>;
   letters: DeadLetterStore;
+  /** The machine's boot id. Without it, a crash cannot be distinguished from a power cut. */
+  boot?: string;
   /** QoS 1 by default; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string, retain: boolean, qos?: 0 | 1) => Promise<void>;
   /** Whether a topic has a subscriber or a retained message. */
@@ -137,7 +139,7 @@ export class Readings {
     return new Intake(
       {
         observer: this.watch,
-        crashesPath: join(config.dataDir, 'decoder-crashes'),
+        guard: options.boot ? new CrashGuard(join(config.dataDir, 'decoder-crashes'), options.boot) : undefined,
         onBrokerHealth: (site, { node, atMs, replication }) => {
           if (site === config.site && replication?.state === 'single') this.singleCopyMs.set(node, atMs);
           else if (site === config.site) this.singleCopyMs.delete(node);

@@ -60,7 +60,7 @@ export class Site {
   constructor(
     config: GatewayConfig,
     deps: GatewayDeps,
-    files: Pick<ReadingsOptions, 'buffer' | 'recovered' | 'letters'>,
+    files: Pick<ReadingsOptions, 'buffer' | 'recovered' | 'letters' | 'boot'>,
   ) {
     const { clock, log } = deps;
     const cluster = new ClusterParts(config, deps);

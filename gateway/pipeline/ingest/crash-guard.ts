@@ -7,21 +7,24 @@ const BLANK = ' '.repeat(64);
 
 /**
  * Finds a message that ends the process, as by exhausting the heap. A message's id is the file's last line while it is decoded, so
- * each line that remains stands for a crash. The file is never synced, and decoding continues without it if the disk fails.
+ * each line that remains stands for a crash. Only lines of the machine's current boot count, since a power cut can leave one too.
+ * The file is never synced, and decoding continues without it if the disk fails.
  */
 export class CrashGuard {
   readonly #path: string;
+  readonly #prefix: string;
   #fd: number | undefined;
   #crashes = '';
 
-  constructor(path: string) {
+  constructor(path: string, boot: string) {
+    this.#prefix = `\n${boot} `;
     this.#path = path;
   }
 
   /** Call before decoding a message. Throws READING_SCHEMA if it has crashed the process repeatedly. */
   enter(id: string): void {
-    this.#write(`\n${id};`);
-    if (this.#crashes.split(`\n${id};`).length > CRASHES_MAX)
+    this.#write(`${this.#prefix}${id};`);
+    if (this.#crashes.split(`${this.#prefix}${id};`).length > CRASHES_MAX)
       throw new LatticeError('READING_SCHEMA', `Decoding this message crashed the gateway ${CRASHES_MAX} times.`);
   }
 
@@ -34,7 +37,7 @@ export class CrashGuard {
     if (this.#fd === undefined) return;
     try {
       closeSync(this.#fd);
-      if (this.#crashes === '') rmSync(this.#path);
+      if (!this.#crashes.includes(this.#prefix)) rmSync(this.#path);
     } catch {}
     this.#fd = undefined;
   }

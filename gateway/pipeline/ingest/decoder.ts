@@ -35,7 +35,7 @@ import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
 import { eraKey, eraOf, isOnEarlierClock, type Taken } from '../retime/index.ts';
 import type { Appendable } from './appender.ts';
 import { Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
-import { CrashGuard } from './crash-guard.ts';
+import type { CrashGuard } from './crash-guard.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
 import { Plans, Scanner } from './plans/index.ts';
 import { sourceFlags } from './source-flags.ts';
@@ -106,8 +106,7 @@ export interface IntakeObserver {
 
 export interface DecoderOptions {
   observer?: IntakeObserver;
-  /** The file of the CrashGuard. Default: no guard. */
-  crashesPath?: string;
+  guard?: CrashGuard | undefined;
   onBrokerHealth?: (site: string, health: BrokerHealth) => void;
   table: SeriesTable;
   dedupIndex: DedupIndex;
@@ -161,7 +160,6 @@ export class Decoder {
   readonly #options: DecoderOptions;
   readonly #classifier: Classifier;
   readonly #plans: Plans;
-  readonly #guard: CrashGuard | undefined;
   /** When each device was removed. Another broker's feed may still deliver earlier readings, which must not bring it back. */
   readonly #removedMs = new Map<string, number>();
   #decoded = emptyDecoded(0);
@@ -186,7 +184,6 @@ export class Decoder {
     };
     this.#classifier = new Classifier(options.dedupIndex, options.table);
     this.#plans = new Plans(this.#decoding);
-    this.#guard = options.crashesPath === undefined ? undefined : new CrashGuard(options.crashesPath);
   }
 
   /** Clears the shards' duplicate-detection state, and all plans. Call it before their messages may be read from the feed again. */
@@ -278,7 +275,7 @@ export class Decoder {
       if (update && batch.count > index && mayPlan)
         this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
     }
-    this.#guard?.close();
+    this.#options.guard?.close();
     this.#noteLive();
     return decoded;
   }
@@ -345,7 +342,8 @@ export class Decoder {
     const isBackfill = topic?.kind === 'backfill';
     countWork(ITEM_WORK + arrival.topic.length + arrival.payload.length);
     // A message that crashed the process is read again after the restart, so newer ones need no guard.
-    const guard = arrival.mayBeReplay || arrival.receivedMs < (arrival.resumedMs ?? 0) ? this.#guard : undefined;
+    const guard =
+      arrival.mayBeReplay || arrival.receivedMs < (arrival.resumedMs ?? 0) ? this.#options.guard : undefined;
     try {
       guard?.enter(`${arrival.receivedMs} ${arrival.tieBreak}`);
       if (topic === undefined || topic.kind === 'state' || isBackfill) return this.#decodeUpdates(arrival, isBackfill);

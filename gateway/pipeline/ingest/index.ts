@@ -1,5 +1,6 @@
 export { noteRecord } from './appender.ts';
 export { keyOf } from './classifier.ts';
+export { CrashGuard } from './crash-guard.ts';
 export type { Arrival, DecodedMessage, IntakeObserver, Refusal } from './decoder.ts';
 export type { ShardProgress } from './fetched.ts';
 export { Intake, type IntakeOptions } from './intake.ts';

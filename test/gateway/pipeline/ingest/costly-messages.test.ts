@@ -8,7 +8,7 @@ import { SharedStore } from '../../../../gateway/devices/live-state/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
-import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
+import { CrashGuard, Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable, type Stage } from '../../../../gateway/series/index.ts';
 import { decoder, NOW_MS, summary } from '../../../core/inputs/support.ts';
 import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
@@ -127,13 +127,13 @@ test("an account's declarations have a share, to which other gateways' writes co
 });
 
 describe('a batch', () => {
-  function ingesting(apply: Stage['apply'] = () => {}, guard: { crashesPath?: string } = {}) {
+  function ingesting(apply: Stage['apply'] = () => {}, guard?: CrashGuard) {
     const table = new SeriesTable();
     const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
     const result = { buffered: 0, refused: [] as string[] };
     const intake = new Intake(
       {
-        ...guard,
+        guard,
         clock,
         table,
         buffer: new RecordBuffer({ log: new MemoryLog(), clock }),
@@ -192,17 +192,21 @@ describe('a batch', () => {
     expect(await take(times(4, reading))).toEqual({ buffered: 3, refused: ['a stage failed'] });
   });
 
-  test('rejects a message during which the process ended twice', async () => {
+  test('rejects a message during which the process ended twice, but not by a power cut', async () => {
     const crashesPath = join(await folder(), 'crashes');
     let atCrash = '';
     const apply: Stage['apply'] = (batch, index) => {
       if (batch.value(index, 0) === 0) atCrash = readFileSync(crashesPath, 'utf8');
     };
-    const restart = () => ingesting(apply, { crashesPath })(times(3, reading));
+    const restart = (boot = 'first') => ingesting(apply, new CrashGuard(crashesPath, boot))(times(3, reading));
     for (const hasCrashed of [false, true]) {
       expect([await restart(), existsSync(crashesPath)]).toEqual([{ buffered: 3, refused: [] }, hasCrashed]);
       writeFileSync(crashesPath, atCrash);
     }
     expect(await restart()).toEqual({ buffered: 2, refused: [expect.stringContaining('crashed the gateway 2 times')] });
+    for (const boot of ['second', 'third', 'fourth']) {
+      expect([await restart(boot), existsSync(crashesPath)]).toEqual([{ buffered: 3, refused: [] }, false]);
+      writeFileSync(crashesPath, atCrash);
+    }
   });
 });
