@@ -21,6 +21,7 @@ export const withReserve = (max: number): number => Math.floor(max * (1 + RESERV
 
 export class Quota {
   max: number;
+  refusedTotal = 0;
   readonly #name: string;
   readonly #held = new Map<string, number>();
   readonly #refused = new Map<string, number>();
@@ -73,6 +74,7 @@ export class Quota {
   }
 
   noteRefusal(account: string): void {
+    this.refusedTotal++;
     const count = (this.#refused.get(account) ?? 0) + 1;
     this.#refused.delete(account);
     this.#refused.set(account, count);
@@ -87,6 +89,10 @@ export class Quota {
 /** The quotas of one part of a node, which it reports together. */
 export class Quotas {
   readonly #all = new Map<string, Quota>();
+
+  get refusedTotal(): number {
+    return [...this.#all.values()].reduce((sum, quota) => sum + quota.refusedTotal, 0);
+  }
 
   /** Creates the quota on first use. */
   of(name: string, max: number): Quota {

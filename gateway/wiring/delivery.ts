@@ -71,7 +71,7 @@ export class Delivery {
     tally.noteDrained();
   }
 
-  get letters(): Pick<DeadLetterStore, 'list' | 'size'> {
+  get letters(): Pick<DeadLetterStore, 'list' | 'size' | 'quota'> {
     return this.#options.letters;
   }
 

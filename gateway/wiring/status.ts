@@ -19,7 +19,7 @@ export async function wholeStatus(site: Site): Promise<GatewayStatus> {
   const status: GatewayStatus = {
     ...localStatus(site),
     delivery: readings.delivery.status(),
-    refusals: site.state.budget.quotas.refusals(),
+    refusals: [...site.state.budget.quotas.refusals(), ...readings.delivery.letters.quota.refusals()],
     limits: features.with('limits').flatMap((each) => each.limits()),
     problems: [
       ...faultsOf(site),

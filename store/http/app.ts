@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, LogController } from 'fastify';
 import { codeOf } from '../../core/errors/index.ts';
+import { quotasOf } from '../../core/net/http/index.ts';
 import { groupRoutes } from '../group/index.ts';
 import { authenticate } from './auth.ts';
 import { BodyBudget } from './body-budget.ts';
@@ -52,9 +53,10 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
       ...deps.engine.stats(),
       seriesMax: deps.limits.seriesMax,
       queries: deps.running.stats(),
+      requestsRefused: quotasOf(app).refusedTotal || undefined,
     }),
   );
-  const room = new BodyBudget(deps.limits.writeQueueBytesMax);
+  const room = new BodyBudget(quotasOf(app).of('writes', deps.limits.writeQueueBytesMax));
   writeRoutes(app, deps, room);
   queryRoutes(app, deps);
   maintenanceRoutes(app, deps);

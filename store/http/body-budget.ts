@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { Quota } from '../../core/collections/index.ts';
+import type { Quota } from '../../core/collections/index.ts';
 import { sendError } from './errors.ts';
 import type { WriteAnswer } from './write.ts';
 
@@ -12,14 +12,14 @@ export const BUSY = {
 export class BodyBudget {
   readonly #quota: Quota;
 
-  constructor(bytesMax: number) {
-    this.#quota = new Quota('request bodies', bytesMax);
+  constructor(quota: Quota) {
+    this.#quota = quota;
   }
 
   /** Reserves memory for a body. Returns a release function to call once, or undefined if over budget; a lone body always fits. */
   reserve(account: string, bytes: number): (() => void) | undefined {
-    if (this.#quota.used > 0 && !this.#quota.allows(account, bytes)) return undefined;
-    this.#quota.add(account, bytes);
+    if (this.#quota.used === 0) this.#quota.add(account, bytes);
+    else if (!this.#quota.take(account, bytes)) return undefined;
     return () => this.#quota.add(account, -bytes);
   }
 

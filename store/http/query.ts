@@ -1,4 +1,5 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { quotasOf } from '../../core/net/http/index.ts';
 import { BYTES, isReadOnly, parseQuery } from '../influxql/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import { BodyBudget } from './body-budget.ts';
@@ -70,7 +71,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
   };
   app.get('/query', answer);
   // Limits the memory for POST bodies, which are read before authentication since they may hold the credentials.
-  const room = new BodyBudget(FORMS_BYTES_MAX);
+  const room = new BodyBudget(quotasOf(app).of('queries', FORMS_BYTES_MAX));
   app.post('/query', { bodyLimit: FORM_BYTES_MAX, onRequest: room.hook(FORM_BYTES_MAX) }, answer);
 }
 

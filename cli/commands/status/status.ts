@@ -24,7 +24,7 @@ import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { floatingFault } from '../../clients/floating-address.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
-import { limitedQueries } from '../../clients/limited-queries.ts';
+import { consoleRefusals, limitedQueries } from '../../clients/limited-queries.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
@@ -82,6 +82,8 @@ export interface MeshStatus {
   queriesRefused?: number;
   /** Queries that waited for memory there. Absent if none. */
   queriesQueued?: number;
+  /** Requests that the console and the embedded stores refused beyond an account's share. Absent if none. */
+  requestsRefused?: { console?: number; store?: number };
   /** Present if an embedded store is near its series limit. */
   storeSeries?: { used: number; max: number };
   /** Topics that devices publish to but no input decodes. Absent if there are none. They do not affect `closed`. */
@@ -111,7 +113,12 @@ export async function status(options: { data: string; json: boolean }): Promise<
 
 export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const endpoints = loadEndpoints(dataDir);
-  const [parts, fault] = await Promise.all([meshStatus(endpoints, systemClock), floatingFault(endpoints, systemClock)]);
+  const [parts, fault, byConsole] = await Promise.all([
+    meshStatus(endpoints, systemClock),
+    floatingFault(endpoints, systemClock),
+    consoleRefusals(endpoints.console),
+  ]);
+  if (byConsole > 0) parts.requestsRefused = { console: byConsole };
   parts.floatingFault = fault;
   parts.closed &&= fault === undefined;
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
@@ -129,12 +136,13 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
     // Queries the store after the gateways, so that it holds at least the readings that they count as stored.
     const answer = await (isEmbedded ? askStore(endpoints) : askExternalStore(endpoints, parts));
     // Checks for damage after the count, since the count's scan may have discovered some.
-    const [problems, { refused, queued, series }] = await Promise.all([
+    const [problems, { refused, queued, series, requestsRefused: byStore }] = await Promise.all([
       storeDamage(endpoints),
       limitedQueries(endpoints),
     ]);
     parts.storeProblems = problems;
     if (refused > 0) parts.queriesRefused = refused;
+    if (byStore > 0) parts.requestsRefused = { ...parts.requestsRefused, store: byStore };
     if (series) parts.storeSeries = series;
     if (queued > 0) parts.queriesQueued = queued;
     parts.closed &&= parts.storeProblems.length === 0;
@@ -312,6 +320,9 @@ export function statusText(mesh: MeshStatus): string {
     ...retainedLines(mesh.brokers),
     ...intakeLines(mesh.brokers),
     ...refusalLines([...mesh.brokers, ...mesh.gateways]),
+    ...Object.entries(mesh.requestsRefused ?? {}).map(
+      ([part, total]) => `The ${part} refused ${count(total)} requests beyond an account's share.`,
+    ),
     '',
     ...(links === undefined ? [] : [links, '']),
     table(['GATEWAY', 'STATE', 'DEVICES', 'SHARDS', 'STORED', 'BUFFERED', 'P50/P99 MS'], gateways),

@@ -4,6 +4,7 @@ import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { errorSchema, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
 import { isForConsole } from '../../../core/operations/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { ApiFault } from '../model/types.ts';
@@ -18,7 +19,7 @@ const gatewayFault = errorSchema.extend({ message: z.string() }).partial();
 /** Forwards `/api/gateway/ROUTE` to a gateway as the logged-in user. The gateway checks the role and writes the audit entry. */
 export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPluginAsync {
   return async (scope) => {
-    let inFlight = 0;
+    const inFlight = quotasOf(scope).of('requests to gateways', IN_FLIGHT_MAX);
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
     scope.route({
@@ -33,14 +34,10 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
           throw new LatticeError('REFUSED_FOR_SAFETY', 'This operation is not available through the console.');
         }
         if (reply.raw.destroyed) return reply.hijack();
-        if (inFlight >= IN_FLIGHT_MAX)
+        if (!inFlight.takeUntilClosed(reply.raw, request.user?.username ?? request.ip))
           throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many requests are in flight.');
         const closed = new AbortController();
-        inFlight++;
-        reply.raw.once('close', () => {
-          inFlight--;
-          closed.abort();
-        });
+        reply.raw.once('close', () => closed.abort());
         const gateway = target.searchParams.get('gateway') ?? undefined;
         target.searchParams.delete('gateway');
         try {

@@ -146,7 +146,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     throw new LatticeError('UNREACHABLE', 'Not found.');
   });
 
-  app.get('/health', async () => ({ status: 'ok' }));
+  app.get('/health', async () => ({ status: 'ok', requestsRefused: quotasOf(app).refusedTotal || undefined }));
   app.get('/login', async (request, reply) =>
     sendHtml(reply, loginPage(assets, options.site, '', nextPageOf(request))),
   );

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { nextTurn } from '../../../core/collections/index.ts';
 import { type DeviceLabel, guessedKindOf, isRising, statedKindOf } from '../../../core/protocol/index.ts';
 import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';

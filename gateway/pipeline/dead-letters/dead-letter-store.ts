@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { Quota } from '../../../core/collections/index.ts';
 import { jsonFields, recordDamage, unknownJsonKind } from '../../../core/files/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type DurableLog, openLog } from '../../../core/wal/index.ts';
@@ -43,22 +44,33 @@ const letterSchema = z.object({ a: z.number(), s: z.string(), w: z.string(), r: 
 const goneSchema = z.object({ gone: z.array(z.tuple([z.int(), z.int()])) });
 const entrySchema = z.union([letterSchema, messageLetterSchema, goneSchema]);
 
-const BYTES_MAX = 64 * 1024 * 1024;
+const BYTES_MAX = 80 * 1024 * 1024;
+/**
+ * Accounts share this part of the log for their recent letters, so that one account's flood does not evict the others' before an
+ * operator can replay them. The rest covers the quota's reserve, framing and the segment that is dropped.
+ */
+const RECENT = { part: 0.8, ageMs: 86_400_000 };
 const SEGMENT_BYTES = 1024 * 1024;
 const READ_BYTES = 256 * 1024;
 
 export interface DeadLetterStoreOptions {
   directory: string;
   clock: Clock;
-  /** At the limit the oldest letters are dropped. Default 64 MiB. */
+  /** At the limit the oldest letters are dropped. Default 80 MiB. */
   bytesMax?: number;
 }
 
 export class DeadLetterStore {
+  readonly quota: Quota;
   readonly #log: DurableLog;
   readonly #gone: IntervalSet;
+  readonly #clock: Clock;
+  /** The letters that count towards the quota, by id, oldest first. */
+  readonly #recent = new Map<number, { account: string; bytes: number; untilMs: number }>();
 
-  private constructor(log: DurableLog, gone: IntervalSet) {
+  private constructor(log: DurableLog, gone: IntervalSet, clock: Clock, bytesMax: number) {
+    this.quota = new Quota('dead letters', RECENT.part * bytesMax);
+    this.#clock = clock;
     this.#log = log;
     this.#gone = gone;
   }
@@ -73,7 +85,7 @@ export class DeadLetterStore {
         gone.addRange(from, to);
       }
     }
-    const letters = new DeadLetterStore(log, gone);
+    const letters = new DeadLetterStore(log, gone, clock, bytesMax);
     await letters.#reportDamage(directory);
     return letters;
   }
@@ -95,16 +107,35 @@ export class DeadLetterStore {
     return durablePosition > firstPosition ? this.#gone.missingIn(firstPosition, durablePosition - 1) : 0;
   }
 
-  /** Resolves once the letters are durable. */
+  /** Resolves once the letters are durable. A message beyond its account's share is only counted. */
   async add(letters: readonly (Omit<RecordLetter, 'id'> | Omit<MessageLetter, 'id'>)[]): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [id, { untilMs }] of this.#recent) {
+      if (untilMs > nowMs && id >= this.#log.firstPosition) break;
+      this.#release(id);
+    }
     await Promise.all(
-      letters.map((letter) => {
+      letters.map(async (letter) => {
         const content =
           'message' in letter ? { message: letter.message } : { s: letter.store, r: recordText(letter.record) };
-        const entry = { a: letter.atMs, w: letter.reason, ...content };
-        return this.#log.append(Buffer.from(JSON.stringify(entry)));
+        const entry = Buffer.from(JSON.stringify({ a: letter.atMs, w: letter.reason, ...content }));
+        const [account, bytes] = [content.message?.account, entry.length];
+        if (account && !this.quota.take(account, bytes)) return;
+        try {
+          const id = await this.#log.append(entry);
+          if (account) this.#recent.set(id, { account, bytes, untilMs: nowMs + RECENT.ageMs });
+        } catch (error) {
+          if (account) this.quota.add(account, -bytes);
+          throw error;
+        }
       }),
     );
+  }
+
+  #release(id: number): void {
+    const charge = this.#recent.get(id);
+    if (charge !== undefined) this.quota.add(charge.account, -charge.bytes);
+    this.#recent.delete(id);
   }
 
   /** Oldest first, starting at `fromId`. */
@@ -129,6 +160,7 @@ export class DeadLetterStore {
     const id = await this.#log.append(Buffer.from(JSON.stringify({ gone: gone.ranges })));
     for (const [from, to] of gone.ranges) this.#gone.addRange(from, to);
     this.#gone.add(id);
+    for (const each of ids) this.#release(each);
   }
 
   close(): Promise<void> {

@@ -2,6 +2,7 @@ import { get, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
+import { consoleRefusals } from '../../../cli/clients/limited-queries.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { User } from '../../../dashboards/console/http/login.ts';
 import { type ConsoleServerOptions, consoleServer } from '../../../dashboards/console/http/server.ts';
@@ -9,7 +10,7 @@ import { STREAMS_MAX } from '../../../dashboards/console/http/stream.ts';
 import { MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
 import { eventually } from '../../support/eventually.ts';
 
-it('holds no slot for pages that closed before their stream began', async () => {
+it('holds no slot for pages that closed before their stream began, and counts refused ones', async () => {
   // Simulates a slow password check.
   const checked = Promise.withResolvers<User>();
   let waiting = 0;
@@ -45,5 +46,7 @@ it('holds no slot for pages that closed before their stream began', async () => 
     get(url, { agent: false }, resolve).on('error', reject);
   });
   expect(answer.statusCode).toBe(200);
+  const more = await Promise.all(Array.from({ length: STREAMS_MAX }, () => fetch(url)));
+  expect([await consoleRefusals(url), more.filter(({ ok }) => !ok).length]).toEqual([1, 1]);
   answer.destroy();
 });

@@ -1,6 +1,9 @@
 import { type ClientRequest, request } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { limitedQueries } from '../../../cli/clients/limited-queries.ts';
+import { Quota } from '../../../core/collections/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { BodyBudget } from '../../../store/http/body-budget.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ask, PASSWORD, sendLines, startEmbedded, type TestServer, USERNAME } from '../servers.ts';
@@ -37,6 +40,7 @@ const writePacked = async (): Promise<number> => {
 test.each(['gzip', 'identity'])('slow bodies (%s) share one limit across all entry points', async (encoding) => {
   begin('/write?db=db', { ...credentials, 'content-length': QUEUE_BYTES_MAX, 'content-encoding': encoding });
   await eventually(async () => expect(await writePacked()).toBe(503));
+  expect(await limitedQueries({ store: { url: server.url } } as Endpoints)).toMatchObject({ requestsRefused: 1 });
   begun.pop()?.destroy();
   await eventually(async () => expect(await writePacked()).toBe(204));
   expect((await sendLines(server.url, 'db', 'm v=1 1')).status).toBe(204);
@@ -54,7 +58,7 @@ test('unauthenticated clients cannot fill the memory with queries', async () => 
 });
 
 test("has room for a gateway's write beside another account's stalled bodies", () => {
-  const budget = new BodyBudget(1_000);
+  const budget = new BodyBudget(new Quota('writes', 1_000));
   const release = budget.reserve('reader', 1_000);
   expect(budget.reserve('reader', 50)).toBeUndefined();
   expect(budget.reserve('gateway', 50)).toBeDefined();

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import type { Readable } from '../../../../gateway/pipeline/buffer/index.ts';
@@ -96,4 +96,30 @@ describe('stored dead letters', () => {
     expect(left.length).toBeLessThan(3_000);
     expect((await letters.list(0, 5_000)).at(-1)).toMatchObject({ record: { reading: { seq: 3_000 } } });
   });
+});
+
+it("keeps others' letters through an account's flood, whose share returns after a day or a discard", async () => {
+  await letters.close();
+  letters = await open(1024 * 1024);
+  const message = { code: 'READING_SCHEMA', topic: 't', payloadBytes: 1, tieBreak: 0, isCounted: true };
+  const send = (account: string, count = 1): Promise<void> =>
+    letters.add(
+      Array(count).fill({
+        atMs: 0,
+        reason: account,
+        message: { ...message, account, payloadBase64: 'A'.repeat(10_000) },
+      }),
+    );
+  await send('door');
+  await send('hub', 200);
+  await send('door');
+  expect((await letters.list(0, 1_000)).filter(({ reason }) => reason === 'door')).toHaveLength(2);
+  const refusals = [{ limit: 'dead letters', account: 'hub', count: 202 - letters.size }];
+  await discard(letters, 'all');
+  await send('hub', 80);
+  const later = vi.spyOn(systemClock, 'monotonicMs');
+  onTestFinished(() => later.mockRestore());
+  later.mockReturnValueOnce(Number.POSITIVE_INFINITY);
+  await send('hub', 80);
+  expect(letters.quota.refusals()).toEqual(refusals);
 });
