@@ -67,6 +67,8 @@ export interface FederationPort {
    * May be empty.
    */
   unwanted(): { from: number; until: number };
+  /** The end of the last record that may hold a command to a device. */
+  readonly commandsUntil?: number;
   /** Present if synced records wait for a second copy. Streams then stop at `unwanted().until`, and are woken through this. */
   gate?: { onAdvanced: () => void } | undefined;
   onVolatile(callback: (message: FederatedMessage) => void): () => void;

@@ -40,6 +40,7 @@ export class BrokerFederationPort implements FederationPort {
   readonly brokerId: string;
   readonly noteGap: (to: string, cause: string, count: number) => void;
   gate: FederationPort['gate'];
+  commandsUntil = 0;
   readonly #renewIncarnation: () => Promise<string>;
   #incarnation: string;
   readonly #store: BrokerStore;
@@ -118,6 +119,11 @@ export class BrokerFederationPort implements FederationPort {
   /** Marks a record that another broker may want. */
   noteWanted(position: number): void {
     this.#unwantedFrom = position + 1;
+  }
+
+  /** Marks a record with a message that is neither ingested nor retained. */
+  noteUnfed(topic: string, position: number): void {
+    if (!topic.startsWith('$')) this.commandsUntil = position + 1;
   }
 
   unwanted(): { from: number; until: number } {

@@ -29,6 +29,8 @@ export function createPublishPaths(
   store.onPublished = (position, record) => {
     const messages = record.kind === 'batch' ? record.messages : [record];
     if (messages.some(isWanted)) port.noteWanted(position);
+    if (record.kind === 'publish' && !record.retain && record.receipt === undefined)
+      port.noteUnfed(record.topic, position);
     for (const { qos, topic } of messages) if (qos === 0) port.emitJournalledVolatile(topic, position);
   };
   const options: FastPathOptions = {
@@ -37,6 +39,7 @@ export function createPublishPaths(
     delaysMs: WRITE_DELAYS_MS[config.wear],
     commandTopic: meshTopic(site, brokerId, 'cmd'),
     onWanted: (position) => port.noteWanted(position),
+    onUnfed: (topic, position) => port.noteUnfed(topic, position),
     onRefused: (error) => ingress.noteRefusal(error),
     holdMs: HOLD_MS,
   };

@@ -41,6 +41,7 @@ export class Cursor implements LogCursor {
   #generation: number;
   #flushedPosition: number;
   #timer: Timer | undefined;
+  #saveMs = 0;
   #flushing: Promise<void> = Promise.resolve();
   #isClosed = false;
 
@@ -94,7 +95,10 @@ export class Cursor implements LogCursor {
     const position = Math.min(toPosition, this.#durablePosition());
     if (!(position > this.#position) || this.#isClosed) return;
     this.#position = position;
-    this.#timer ??= this.#clock.setTimer(saveMs, () => {
+    if (this.#timer !== undefined && saveMs >= this.#saveMs) return;
+    this.#timer?.cancel();
+    this.#saveMs = saveMs;
+    this.#timer = this.#clock.setTimer(saveMs, () => {
       this.#timer = undefined;
       // Ignore a failed flush: it is retried at the next advance and at close, and a lagging saved position is safe.
       this.flush().catch(() => {});

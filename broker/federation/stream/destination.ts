@@ -1,8 +1,10 @@
 import type { LogCursor } from '../../../core/wal/index.ts';
+import type { FederationPort } from '../port.ts';
 
 export interface DestinationOptions {
   node: string;
   cursor: LogCursor;
+  port: Pick<FederationPort, 'commandsUntil'>;
   nowMs: number;
   onAdvanced: (node: string) => void;
 }
@@ -26,6 +28,7 @@ interface Flight {
 export class Destination {
   readonly node: string;
   readonly #cursor: LogCursor;
+  readonly #port: DestinationOptions['port'];
   readonly #onAdvanced: (node: string) => void;
   /** Nothing is sent until the destination has reported its position. */
   isLive = false;
@@ -52,10 +55,11 @@ export class Destination {
   incarnation: string | undefined;
   offlineSinceMs: number;
 
-  constructor({ node, cursor, nowMs, onAdvanced }: DestinationOptions) {
+  constructor({ node, cursor, port, nowMs, onAdvanced }: DestinationOptions) {
     this.offlineSinceMs = nowMs;
     this.node = node;
     this.#cursor = cursor;
+    this.#port = port;
     this.#onAdvanced = onAdvanced;
     this.#acked = cursor.position;
     this.next = cursor.position;
@@ -155,8 +159,10 @@ export class Destination {
 
   #advance(until: number): void {
     if (until <= this.#acked) return;
+    // The destination does not know of skipped records. After a crash, it would get an old command for a device that has moved there.
+    const skipsCommand = (this.#port.commandsUntil ?? 0) > Math.max(this.#acked, this.sentUntil);
     this.#acked = until;
-    this.#cursor.advance(until, SAVE_MS);
+    this.#cursor.advance(until, skipsCommand ? undefined : SAVE_MS);
     this.#onAdvanced(this.node);
   }
 }

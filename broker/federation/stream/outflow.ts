@@ -210,8 +210,8 @@ export class Outflow {
 
   async #openCursor(node: string): Promise<void> {
     const cursor = await this.#journal.cursor(CURSOR_PREFIX + node, 'next');
-    const { clock, onAdvanced } = this.#options;
-    const destination = new Destination({ node, cursor, nowMs: clock.monotonicMs(), onAdvanced });
+    const { clock, port, onAdvanced } = this.#options;
+    const destination = new Destination({ node, cursor, port, nowMs: clock.monotonicMs(), onAdvanced });
     this.#destinations.set(node, destination);
     this.#follow(destination);
   }

@@ -43,6 +43,8 @@ export interface FastPathOptions {
   mustFollow: (topic: string) => boolean;
   /** Called with the position of each batch that another broker may want. */
   onWanted: (position: number) => void;
+  /** Called for a batch's topics that are not ingested. */
+  onUnfed: (topic: string, position: number) => void;
   /** Called when a batch's write fails. */
   onRefused: (error: unknown) => void;
   /** Delay between a failed write and disconnecting its publishers. */
@@ -144,9 +146,13 @@ export class FastPath {
     return true;
   }
 
-  /** Whether messages are waiting for a shared sync. */
-  get isDeferring(): boolean {
-    return !this.#pacer.isUrgent && this.#batch.count + this.#deferred.length > 0;
+  /** Whether messages are waiting for a shared sync that this payload could join. */
+  mayJoin(payload: Buffer): boolean {
+    return !this.#pacer.isUrgent && this.#batch.count + this.#deferred.length > 0 && this.#hasRoomFor(payload);
+  }
+
+  #hasRoomFor(payload: Buffer): boolean {
+    return this.#deferred.length < DEFERRED.writesMax && payload.length <= DEFERRED.payloadBytesMax && this.#isWritable;
   }
 
   /** Delivers a QoS 0 or 1 message of the slow path, and commits it with the next shared sync. False if it must be committed now. */
@@ -157,8 +163,8 @@ export class FastPath {
     onFailed: (error: unknown) => void,
   ): boolean {
     const { topic, payload, qos, retain, properties, clientId: publisher } = record;
-    const hasRoom = this.#deferred.length < DEFERRED.writesMax && payload.length <= DEFERRED.payloadBytesMax;
-    if (!this.#pacer.add(connection, hasRoom && this.#isWritable, qos > 0)) return false;
+    if (!this.#pacer.add(connection, this.#hasRoomFor(payload), qos > 0)) return false;
+    if (qos === 0 && record.receipt !== undefined) this.#pacer.limitForQos0();
     const marks = retain ? { retained: retain } : undefined;
     const early = [
       this.#early.send({ ...volatileMessage(topic, payload, { properties, publisher, marks }), qos, isView: true }),
@@ -275,14 +281,16 @@ export class FastPath {
   }
 
   #committed(batch: PacketBatch, position: number): void {
-    const { store, messageRouter, counters, isWantedElsewhere, onWanted } = this.#options;
+    const { store, messageRouter, counters, isWantedElsewhere, onWanted, onUnfed } = this.#options;
     let hasPersistent = false;
     let isWanted = false;
     for (let index = 0; index < batch.count; index++) {
       const route = batch.routes[index] as Route;
+      if (route === batch.routes[index - 1]) continue;
+      if (route.shard === NO_SHARD) onUnfed(route.topic, position);
       this.routes.refresh(route);
       hasPersistent ||= route.hasPersistent;
-      isWanted ||= route !== batch.routes[index - 1] && isWantedElsewhere(route.topic);
+      isWanted ||= isWantedElsewhere(route.topic);
     }
     if (isWanted) onWanted(position);
     // Without persistent subscribers, skip applying the record: only the state's journal position would change.

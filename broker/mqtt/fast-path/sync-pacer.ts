@@ -6,6 +6,8 @@ export interface SyncDelays {
   readingInterval: number;
   /** If above 0, they wait this long instead, even after a quiet interval. */
   reading: number;
+  /** The longest wait of a QoS 0 reading, which its publisher does not retry after a crash. */
+  qos0: number;
 }
 
 export type Publisher = Pick<Connection, 'pendingPublishes' | 'ackedMs' | 'pace'>;
@@ -28,6 +30,7 @@ export class SyncPacer {
   readonly #delaysMs: SyncDelays;
   readonly #onDue: () => void;
   #timer: Timer | undefined;
+  #qos0Timer: Timer | undefined;
   #isUrgent = false;
   #sealedMs = Number.NEGATIVE_INFINITY;
 
@@ -51,7 +54,14 @@ export class SyncPacer {
     return waitMs > 0;
   }
 
+  /** Call when a QoS 0 reading waits. */
+  limitForQos0(): void {
+    this.#qos0Timer ??= this.#clock.setTimer(this.#delaysMs.qos0, this.#onDue);
+  }
+
   sealed(): void {
+    this.#qos0Timer?.cancel();
+    this.#qos0Timer = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#isUrgent = false;

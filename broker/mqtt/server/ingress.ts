@@ -92,7 +92,7 @@ export interface IngressOptions {
 }
 
 interface SharedSync {
-  readonly isDeferring: boolean;
+  mayJoin(payload: Buffer): boolean;
   defer(from: Connection, record: PublishRecord, onCommitted: () => void, onFailed: (error: unknown) => void): boolean;
 }
 
@@ -161,7 +161,7 @@ export class Ingress {
   }
 
   #admit(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
-    if (packet.qos === 0 && !packet.retain && !this.#mustFollow(connection, packet.topic)) {
+    if (packet.qos === 0 && !packet.retain && !this.#mustFollow(connection, packet)) {
       this.#takeVolatile(connection, packet, done);
       return;
     }
@@ -170,9 +170,9 @@ export class Ingress {
   }
 
   /** Whether a QoS 0 message must be journalled to stay behind an earlier one: over links, or without ending its wait for a sync. */
-  #mustFollow({ pendingPublishes }: Connection, topic: string): boolean {
+  #mustFollow({ pendingPublishes }: Connection, { topic, payload }: IncomingPacket): boolean {
     const { mustFollow, isWantedElsewhere, sharedSync } = this.#options;
-    return mustFollow(topic) || (pendingPublishes > 0 && (sharedSync?.isDeferring || isWantedElsewhere(topic)));
+    return mustFollow(topic) || (pendingPublishes > 0 && (sharedSync?.mayJoin(payload) || isWantedElsewhere(topic)));
   }
 
   publishOwn(topic: string, payload: Buffer, { qos = 0, retain = false, onRefused }: OwnOptions = {}): void {

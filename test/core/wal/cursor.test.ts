@@ -21,7 +21,9 @@ describe('a cursor', () => {
     const { fs, clock, log, reopen, cutNow } = await logOf(30);
     const cursor = await log.cursor('reader');
     const syncs = fs.syncs;
-    for (let position = 1; position <= 20; position++) cursor.advance(position);
+    cursor.advance(1, 60_000);
+    for (let position = 2; position < 20; position++) cursor.advance(position);
+    cursor.advance(20, 60_000);
     expect((await (await reopen(cutNow())).cursor('reader')).position).toBe(0);
     clock.advance(1000);
     await eventually(async () => expect((await (await reopen(cutNow())).cursor('reader')).position).toBe(20));

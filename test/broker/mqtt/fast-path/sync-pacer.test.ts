@@ -49,6 +49,24 @@ describe('readings at sensor pace', () => {
     expect(recordsWith('paced')).toBe(1);
   });
 
+  it.each([true, false])('wait at most 100 ms with one of QoS 0 (retain: %s)', async (retain) => {
+    const { clock, first, recordsWith, gather } = await fleet();
+    await gather(first, 0);
+    await gather(first, 0, { qos: 0, retain, payload: 'never retried' });
+    expect(recordsWith('never retried')).toBe(0);
+    clock.advance(100);
+    expect(recordsWith('never retried')).toBe(1);
+  });
+
+  it('do not take a large QoS 0 message into the journal', async () => {
+    const { open, first, recordsWith, gather } = await fleet();
+    const home = await (await open()).subscribe('camera/image');
+    await gather(first, 0);
+    first.send(publishPacket('camera/image', 'pixel'.repeat(1_000), { qos: 0 }));
+    await home.message();
+    expect(recordsWith('pixel')).toBe(0);
+  });
+
   type Fleet = Awaited<ReturnType<typeof fleet>>;
   it.each<[string, (site: Fleet) => Promise<unknown>]>([
     ['a reading right after a PUBACK', ({ third }) => third.publish(topicOf(2), 'next')],
