@@ -268,7 +268,8 @@ export class ClockNode {
 
   #onMessage(from: string, message: ClockMessage | undefined, nowMs: number): void {
     // An unsolicited report can reach a new leader before it has become master.
-    if (message?.type === 'report' && this.#master === undefined && message.term >= this.#term) return;
+    const mayBecomeMaster = this.#master === undefined && (this.#leader ?? this.#options.name) === this.#options.name;
+    if (message?.type === 'report' && mayBecomeMaster && message.term >= this.#term) return;
     const reason = this.#refusal(from, message);
     if (reason !== undefined) {
       this.#refused[reason] += 1;
