@@ -1,4 +1,5 @@
 export type { BodyRows, RowLayout, RowShape } from './body-rows.ts';
+export { byKey, cachedFold } from './catalogue/index.ts';
 export { type Column, ColumnBuilder, type Run, valueAt } from './columns.ts';
 export { eraStartNs, offsetIn, toEraTime, toTimeNs } from './era.ts';
 export { exportDatabase, linesOf } from './export.ts';

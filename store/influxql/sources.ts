@@ -1,6 +1,7 @@
 import { RE2JS } from 're2js';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
+import { cachedFold } from '../engine/index.ts';
 import type { MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 
@@ -21,19 +22,17 @@ export function matching(policy: RetentionPolicy, match: string | RE2JS): Measur
 }
 
 /** Cached because dashboard menus repeat these queries. Series lists are immutable, so entries never go stale. */
-const tagKeys = new WeakMap<readonly Series[], readonly string[]>();
 const tagValues = new WeakMap<readonly Series[], Map<string, readonly string[]>>();
+const tagKeys = cachedFold(
+  () => new Set<string>(),
+  (found, { tags }) => {
+    for (const [key] of tags) found.add(key);
+  },
+);
 
 /** The distinct tag keys of these series, sorted. */
 export function tagKeysIn(some: readonly Series[]): readonly string[] {
-  let keys = tagKeys.get(some);
-  if (keys === undefined) {
-    const found = new Set<string>();
-    for (const series of some) for (const [key] of series.tags) found.add(key);
-    keys = [...found].sort(compareBytes);
-    tagKeys.set(some, keys);
-  }
-  return keys;
+  return [...tagKeys(some)].sort(compareBytes);
 }
 
 /** The distinct values of one tag in these series, sorted. */

@@ -1,4 +1,3 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
 import { isDerived, MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
@@ -8,6 +7,7 @@ import { RollupState } from '../rollup-state.ts';
 import type { Field, FieldType, Series } from '../types.ts';
 import type { CatalogueChange, StoredCatalogue } from './database-file.ts';
 import { KeyIndex } from './key-index.ts';
+import { SeriesList } from './series-list.ts';
 import { type Layout, SeriesRecord } from './series-record.ts';
 
 export interface MeasurementRecord {
@@ -16,8 +16,8 @@ export interface MeasurementRecord {
   readonly policy: PolicyRecord;
   readonly fields: Map<string, Field>;
   readonly seriesByKey: Map<string, SeriesRecord>;
-  /** The series sorted by key; a cache that is cleared when a series is added or removed. */
-  sorted: readonly SeriesRecord[] | undefined;
+  /** A cache that is cleared when a series is removed. */
+  list: SeriesList | undefined;
   /** The next series id. Ids are never reused, so a dropped series' leftover points stay invisible. */
   nextSeries: number;
   /** In-memory points not yet flushed to chunk files, by era (eight-week time partition). */
@@ -223,7 +223,7 @@ export class Catalogue {
   removeSeries(series: SeriesRecord): void {
     const { measurement } = series;
     if (!measurement.seriesByKey.delete(series.key)) return;
-    measurement.sorted = undefined;
+    measurement.list = undefined;
     this.#countSeries(measurement.name, -1);
     this.note(['dropSeries', measurement.id, series.id]);
     this.#noteMeasurement(measurement);
@@ -262,17 +262,16 @@ export class Catalogue {
   #putSeries(measurement: MeasurementRecord, id: number, key: string): SeriesRecord {
     const series = new SeriesRecord(measurement, id, key);
     measurement.seriesByKey.set(key, series);
-    measurement.sorted = undefined;
+    measurement.list?.log.push(series);
     measurement.nextSeries = Math.max(measurement.nextSeries, id + 1);
     this.#countSeries(measurement.name, 1);
     return series;
   }
 }
 
-/** Sorted by key bytes, as influxd lists them. */
 export function sortedSeries(measurement: MeasurementRecord): readonly Series[] {
-  measurement.sorted ??= [...measurement.seriesByKey.values()].sort((a, b) => compareBytes(a.key, b.key));
-  return measurement.sorted;
+  measurement.list ??= new SeriesList(measurement.seriesByKey.values());
+  return measurement.list.sorted;
 }
 
 function putPolicy(
@@ -291,7 +290,7 @@ function putMeasurement(policy: PolicyRecord, id: number, name: string, nextSeri
     policy,
     fields: new Map(),
     seriesByKey: new Map(),
-    sorted: undefined,
+    list: undefined,
     nextSeries,
     tables: new Map(),
     table: undefined,

@@ -13,4 +13,5 @@ export {
   isCatalogueLost,
   readOrResetCatalogue,
 } from './database-file.ts';
+export { byKey, cachedFold } from './series-list.ts';
 export { type Layout, SeriesRecord } from './series-record.ts';

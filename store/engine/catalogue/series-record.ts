@@ -26,7 +26,8 @@ class KeyTags {
     for (let at = key.indexOf(',') + 1, next = 0; at > 0; at = next) {
       const equals = key.indexOf('=', at);
       next = key.indexOf(',', equals) + 1;
-      if (equals === at + name.length && key.startsWith(name, at)) return key.slice(equals + 1, next ? next - 1 : undefined);
+      if (equals === at + name.length && key.startsWith(name, at))
+        return key.slice(equals + 1, next ? next - 1 : undefined);
     }
     return undefined;
   }
@@ -35,8 +36,13 @@ class KeyTags {
     return this.get(name) !== undefined;
   }
 
-  [Symbol.iterator](): Iterator<[string, string]> {
-    return (parseSeriesKey(this.#key) as SeriesKey).tags.entries();
+  *[Symbol.iterator](): Iterator<[string, string]> {
+    const key = this.#key;
+    for (let at = key.indexOf(',') + 1, next = 0; at > 0; at = next) {
+      const equals = key.indexOf('=', at);
+      next = key.indexOf(',', equals) + 1;
+      yield [key.slice(at, equals), key.slice(equals + 1, next ? next - 1 : undefined)];
+    }
   }
 }
 

@@ -1,12 +1,19 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
-import type { Measurement, Series } from '../../engine/index.ts';
+import { byKey, cachedFold, type Measurement, type Series } from '../../engine/index.ts';
 import type { Expr } from '../ast.ts';
 import { tagKeysIn } from '../sources.ts';
 import { isTag } from './condition.ts';
 import type { FieldReader } from './field-reader.ts';
 
-/** Cached by tag and value. Series lists are immutable, so entries never go stale. */
-const indexes = new WeakMap<readonly Series[], Map<string, Map<string, Series[]>>>();
+/** The series by a tag's value. A single series needs no array. */
+const indexFor = cachedFold(
+  () => new Map<string | undefined, Series | Series[]>(),
+  (index, series, tag) => {
+    const value = series.tags.get(tag);
+    const known = index.get(value);
+    if (Array.isArray(known)) known.push(series);
+    else index.set(value, known === undefined ? series : [known, series]);
+  },
+);
 
 /** A regular expression for one exact text, as Grafana writes for a variable's value. */
 const EXACT = /^\^((?:[\w -]|\\[./-])+)\$$/;
@@ -23,11 +30,7 @@ export function candidatesOf(measurement: Measurement, expr: Expr | undefined, f
   const exact = op === '=~' && right.type === 'regex' ? EXACT.exec(right.regex.pattern())?.[1] : undefined;
   const value = op === '=' && right.type === 'string' ? right.value : exact?.replaceAll('\\', '');
   if (!value || !isTag(left, fields)) return all;
-  return tagKeysIn(all).includes(left.name) ? (indexFor(all, left.name).get(value) ?? []) : [];
-}
-
-function indexFor(all: readonly Series[], tag: string): Map<string, Series[]> {
-  const known = indexes.get(all) ?? new Map<string, Map<string, Series[]>>();
-  indexes.set(all, known);
-  return getOrCreate(known, tag, () => Map.groupBy(all, (series) => series.tags.get(tag) ?? ''));
+  const found = tagKeysIn(all).includes(left.name) ? indexFor(all, left.name).get(value) : undefined;
+  if (!Array.isArray(found)) return found === undefined ? [] : [found];
+  return found.length === all.length ? all : found.sort(byKey).slice();
 }
