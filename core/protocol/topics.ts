@@ -85,17 +85,19 @@ export function meshFilter(parts: { site?: string; device?: string; kind?: Topic
   return `${MESH_ROOT}/${parts.site ?? '+'}/${parts.device ?? '+'}/${parts.kind ?? '+'}`;
 }
 
-/** A cache of parsed topics, cleared when full. */
 const PARSED_MAX = 10_000;
 const parsed = new Cache<string, Readonly<MeshTopic>>(PARSED_MAX);
+/** One message's topic is parsed several times in a row, also when the cache is full. */
+let last: { topic: string; found: MeshTopic } | undefined;
 
 export function parseMeshTopic(topic: string): Readonly<MeshTopic> | undefined {
   if (!topic.startsWith('mesh/v1/')) return undefined;
-  const known = parsed.get(topic);
+  const known = topic === last?.topic ? last.found : parsed.get(topic);
   if (known !== undefined) return known;
   const found = parseUncached(topic);
   if (found === undefined) return undefined;
   parsed.set(topic, found);
+  last = { topic, found };
   return found;
 }
 
