@@ -103,7 +103,7 @@ export class Engine {
   readonly #dispatcher: Dispatcher;
   readonly #outage: BrokerOutage;
   readonly #unconfirmed: UnconfirmedNotice;
-  readonly #overflow = new Overflow();
+  readonly #overflow: Overflow;
   readonly #stopped = new AbortController();
   #stops: (() => void)[] = [];
   #running: Promise<void>[] = [];
@@ -151,16 +151,14 @@ export class Engine {
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
     const hasPeers = (): boolean => this.gateways.length > 1;
     this.directory = directory;
-    const onUntracked = (rule: Rule, key: string): void => this.#overflow.note(rule, key, clock.wallMs());
-    this.watcher = new Watcher({
+    const overflow = new Overflow({
       ...options,
       mirror,
-      writer: this.#writer,
-      directory,
-      hasOldPeer,
-      hasPeers,
-      onUntracked,
+      announce: (event) => this.announce(event),
+      isOver: (rule, device, sinceMs) => this.watcher.isOver(rule, device, sinceMs),
     });
+    this.#overflow = overflow;
+    this.watcher = new Watcher({ ...options, mirror, writer: this.#writer, directory, hasOldPeer, hasPeers, overflow });
     this.excursions = new Excursions({
       site,
       timeZone: options.timeZone,
@@ -180,7 +178,7 @@ export class Engine {
       names: options.names,
       stores: stores.length,
       nowMs: () => clock.wallMs(),
-      onUntracked,
+      onUntracked: overflow.note.bind(overflow),
       isMine: (rule, device) => this.#isMine(rule, device),
     });
     this.#unconfirmed = new UnconfirmedNotice({ ...options, mirror });
@@ -245,6 +243,7 @@ export class Engine {
       this.#isReporting &&= isNeeded;
       return isNeeded;
     };
+    const needsTick = (): boolean => isInUse() || this.#overflow.rules.size > 0;
     const fallback = this.#fallback;
     let rounds = 0;
     this.#running = [
@@ -255,7 +254,10 @@ export class Engine {
         () => this.#saveIfDue(),
       ),
       // Ticks in its own loop, because the flush loop below blocks until a write times out.
-      this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
+      this.#every(INTERVAL_MS.round, needsTick, async () => {
+        this.#tick();
+        await this.#overflow.check(Math.floor(clock.wallMs()));
+      }),
       this.#every(INTERVAL_MS.flush, hasUnsent, () => this.#writer.flush(signal)),
       this.#every(INTERVAL_MS.report, needsReport, async () => {
         if (needsProbe() || rounds++ % 2 === 0) await this.#report();
@@ -382,9 +384,7 @@ export class Engine {
   }
 
   #tick(): void {
-    const { site, clock } = this.#options;
-    this.watcher.tick(clock.wallMs(), this.#isCaughtUp);
-    for (const event of this.#overflow.take(site, this.mirror, Math.floor(clock.wallMs()))) this.announce(event);
+    this.watcher.tick(this.#options.clock.wallMs(), this.#isCaughtUp);
   }
 
   #wake(): void {
@@ -511,7 +511,7 @@ export class Engine {
       reports,
       seenMs: this.#seenMs,
       seenLagMs: seenLagMs + Math.floor(clock.monotonicMs() - startMs),
-      isUntracked: (rule, device) => this.#overflow.has(rule, device) && this.mirror.isFull(rule),
+      isUntracked: (rule, device) => this.mirror.isFull(rule) && this.#overflow.rulesOf(device).includes(rule.name),
       isWarm,
       isCovered,
       alone,

@@ -10,6 +10,7 @@ import {
   isAboutDevices,
   type Names,
   notificationOf,
+  type Observation,
   parseCondition,
   type Rule,
   type SiteView,
@@ -58,7 +59,7 @@ export interface EvaluatorOptions {
   /** The number of stores to which alert history is written. */
   stores: number;
   nowMs: () => number;
-  onUntracked: (rule: Rule, key: string) => void;
+  onUntracked: (rule: Rule, observation: Observation, nowMs: number) => void;
   /** Whether this gateway runs an alert's timers. Without a quorum, another reachable gateway may do that. */
   isMine: (rule: Rule, device: string) => boolean;
 }
@@ -127,7 +128,7 @@ export class Evaluator {
       : site?.isWarm === true;
     const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
-    for (const key of untracked) this.#options.onUntracked(rule, key);
+    for (const observation of untracked) this.#options.onUntracked(rule, observation, nowMs);
     const events = transitions.flatMap((transition) => this.#event(rule, transition, head));
     return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }

@@ -29,6 +29,7 @@ import {
 import type { Directory } from './directory.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Mirror } from './mirror.ts';
+import type { Overflow } from './overflow.ts';
 import { type Field, Watched, type WatchedOptions } from './watched.ts';
 
 /** Readings that were older than this on arrival are not evaluated. The margin allows for inaccurate device clocks. */
@@ -72,7 +73,7 @@ export interface WatcherOptions {
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
   hasOldPeer: () => boolean;
   hasPeers: () => boolean;
-  onUntracked: (rule: Rule, key: string) => void;
+  overflow: Overflow;
   freshnessOf: WatchedOptions['freshnessOf'];
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
@@ -316,21 +317,32 @@ export class Watcher {
     this.lagging.clear();
   }
 
+  /** Whether the rule no longer covers a device, or the device has sent a reading since `sinceMs` that was not checked here. */
+  isOver({ selector, condition }: Rule, device: string, sinceMs: number): boolean {
+    const { directory } = this.#options;
+    if (!selects(selector, device, directory.locationOf(device))) return true;
+    if (condition.kind !== 'silent' && (this.#devices.get(device)?.shard ?? -1) >= 0) return false;
+    return (directory.entryOf(device)?.lastSeenMs ?? Number.POSITIVE_INFINITY) > sinceMs + 1;
+  }
+
   #hasAlert({ device, fields }: Watched): boolean {
-    const { mirror, writer } = this.#options;
-    if (mirror.open.size === 0 && writer.inFlight.size === 0) return false;
+    const { mirror, writer, overflow } = this.#options;
+    if (mirror.open.size + writer.inFlight.size + overflow.rules.size === 0) return false;
     return this.#isOpen(device) || fields.some(({ key, missingKey }) => this.#isOpen(key) || this.#isOpen(missingKey));
   }
 
   #isOpen(key: string): boolean {
-    return this.#options.mirror.open.has(key) || this.#options.writer.inFlight.has(key);
+    const { mirror, writer, overflow } = this.#options;
+    return (
+      mirror.open.has(key) || writer.inFlight.has(key) || (overflow.rules.size > 0 && overflow.rulesOf(key).length > 0)
+    );
   }
 
   /** The rules that have an alert with this key. */
   #openRules(key: string): Rule[] {
     const { mirror, writer } = this.#options;
     const names = [...(mirror.open.get(key) ?? []), ...(writer.inFlight.get(key)?.keys() ?? [])];
-    return names.flatMap((name) => mirror.rules.get(name) ?? []);
+    return names.concat(this.#options.overflow.rulesOf(key)).flatMap((name) => mirror.rules.get(name) ?? []);
   }
 
   /** `metrics` has the values that have just arrived. */
@@ -428,7 +440,9 @@ export class Watcher {
       latest,
       condition.isSimple ? undefined : 'clear',
     );
-    if (level === undefined || !this.#isNews(rule, key, level)) return;
+    if (level === undefined) return;
+    if (level !== 'breach') this.#options.overflow.note(rule, { device: key, level, ...moment }, this.#nowMs);
+    if (!this.#isNews(rule, key, level)) return;
     // The cause of a recovery may be another metric, which `until` reads.
     const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
     const value = sample?.reported ?? sample?.value;
@@ -460,15 +474,16 @@ export class Watcher {
   }
 
   #report(rule: Rule, watched: Watched, observation: Observation): void {
-    const { mirror, writer, onUntracked } = this.#options;
+    const { mirror, writer, overflow } = this.#options;
     const { device, level, atMs } = observation;
+    if (level !== 'breach') overflow.note(rule, observation, this.#nowMs);
     if (!this.#isNews(rule, device, level)) return;
     const hasRoom = level !== 'breach' || !mirror.isFull(rule) || mirror.alertsOf(rule).has(device);
     // Breaks ties by adding 1 µs: the leader orders observations by time, and several readings may arrive in one millisecond.
     const isTied = atMs <= watched.observedMs && watched.observedMs - atMs < 1;
     watched.observedMs = isTied ? watched.observedMs + 0.001 : atMs;
     const isQueued = hasRoom && writer.add(rule, { ...observation, atMs: watched.observedMs });
-    if (!isQueued && level === 'breach') onUntracked(rule, device);
+    if (!isQueued && level === 'breach') overflow.note(rule, observation, this.#nowMs);
   }
 
   #currentIndex(): RuleIndex {

@@ -89,14 +89,14 @@ const FLAP_NOTICES_MAX = 4;
 /** A metric must be missing for at least this long, since sensors fail single readings. */
 const MISSING_MS_MIN = 20_000;
 
-/** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` has the breaches beyond ALERTS_PER_RULE_MAX. */
+/** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` has the observations that got no alert, as at ALERTS_PER_RULE_MAX. */
 export function step(
   rule: Rule,
   before: Alerts,
   input: Step,
-): { alerts: Alerts; transitions: Transition[]; untracked: string[] } {
+): { alerts: Alerts; transitions: Transition[]; untracked: Observation[] } {
   const alerts = new Map(before);
-  const untracked: string[] = [];
+  const untracked: Observation[] = [];
   const evictable = alerts.entries();
   const hasRoom = (): boolean => {
     if (alerts.size < ALERTS_PER_RULE_MAX) return true;
@@ -107,9 +107,8 @@ export function step(
   for (const observation of input.observations) {
     const known = alerts.get(observation.device);
     const next = observe(rule, known, observation, input);
-    if (next === undefined) continue;
-    if (known === undefined && !hasRoom()) untracked.push(observation.device);
-    else alerts.set(observation.device, next);
+    if (known === undefined && (next === undefined || !hasRoom())) untracked.push(observation);
+    else if (next !== undefined) alerts.set(observation.device, next);
   }
   for (const [device, alert] of alerts) {
     const keptMs = Math.max(OVER_KEPT_MS, (alert.flap && rule.flapWindowMs) ?? 0);

@@ -53,27 +53,26 @@ describe("a metric's limits and firings, for its chart", () => {
   });
 });
 
-it('reports the breaches that a full rule cannot track, once, and reuses the room of resolved alerts', async () => {
-  await site.add({ when: WARM });
-  for (let at = 0; at < ALERTS_PER_RULE_MAX + 2; at++) site.send(`d${at}`, { temperature: 0 });
-  const notified = async (count: number, skippedMs = 0): Promise<void> => {
+it('reports the lasting breaches that a full rule cannot track, and their recovery, and reuses the room of resolved alerts', async () => {
+  await site.add({ when: WARM, forMs: 100 * S });
+  const next = async (skippedMs: number, count = 1): Promise<string> => {
+    const from = site.sent.length;
     site.clock.setWallMs(site.clock.wallMs() + skippedMs);
-    for (let tries = 0; site.sent.length < count && tries < 1_000; tries++) await site.pass(10);
+    await site.pass(S);
+    for (let tries = 0; site.sent.length < from + count && tries < 100; tries++) await site.pass(100);
+    return site.summaries.slice(from).sort().join('\n');
   };
-  await notified(1);
-  for (const temperature of [0, 1]) site.send('freezer', { temperature });
-  site.send('d0', { temperature: -30 });
-  await notified(3, 61 * S);
-  site.send('freezer', { temperature: 0 });
-  await notified(4);
-  expect(site.summaries.toSorted()).toEqual(
-    [
-      /^firing: freezer: /,
-      /on 10000 devices/,
-      /on 3 more, such as d10000, d10001, freezer\./,
-      /1 device recovered/,
-    ].map((each) => expect.stringMatching(each)),
-  );
+  for (let at = 0; at < ALERTS_PER_RULE_MAX + 2; at++) site.send(`d${at}`, { temperature: 0 });
+  await next(0, 0);
+  for (const device of ['freezer', 'freezer', 'brief']) site.send(device, { temperature: 0 });
+  expect(await next(61 * S, 0)).toBe('');
+  site.send('brief', { temperature: -30 });
+  expect(await next(61 * S, 2)).toMatch(/on 10000 devices.*\n.*on 3 more, such as d10000, d10001, freezer\./);
+  for (const device of ['d0', 'd10000', 'd10001']) site.send(device, { temperature: -30 });
+  expect(await next(61 * S)).toMatch(/^.*1 device recovered.*$/);
+  site.send('freezer', { temperature: -30 });
+  site.send('brief', { temperature: 0 });
+  expect(await next(101 * S, 2)).toMatch(/^firing: brief: .*\nresolved: .* beyond the rule's limit have recovered/);
 });
 
 describe('a threshold', () => {
