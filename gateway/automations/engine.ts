@@ -103,7 +103,7 @@ export class Engine {
 
   constructor(options: EngineOptions) {
     this.#options = options;
-    this.table = new Table(new Inputs(options.directory, () => this.rules.values()));
+    this.table = new Table(new Inputs(options.directory, this));
     this.#startedMs = this.nowMs();
     this.election = new Election(options.gateway, this.#startedMs);
   }

@@ -6,6 +6,7 @@ import { type DeviceEntry, type LiveDevice, liveValue } from '../devices/registr
 import type { IsDeleted } from '../edits/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
+import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
 import type { Engine } from './engine.ts';
 
@@ -73,10 +74,15 @@ export class Tap {
     const { engine, directory, clock, liveOf } = this.#options;
     const { inputs } = engine.table;
     const timed: Sample[] = [];
+    const shares = rules.map((rule) => ({ rule, left: INPUT_DEVICES_MAX }));
     for (const entry of directory.entries()) {
       const { device, metrics } = entry;
-      const used = rules.flatMap((rule) => inputsFrom(rule, device, directory));
-      if (used.length === 0 || !inputs.hasRoomFor(device)) continue;
+      const used = shares.flatMap((share) => {
+        const read = inputsFrom(share.rule, device, directory);
+        const isNamed = share.rule.devices.includes(device) || read.some((input) => input.device === device);
+        return isNamed || (read.length > 0 && share.left-- > 0) ? read : [];
+      });
+      if (used.length === 0) continue;
       const fields = Object.keys(metrics).filter((field) => used.some((input) => readsField(input, field, entry)));
       for (const metric of fields) {
         const [value, known] = [metrics[metric] ?? null, inputs.get(device, metric)];

@@ -15,65 +15,62 @@ import type { Report } from './relay.ts';
 import type { Now, Rule, Sample, Target } from './rule.ts';
 
 export const INPUT_DEVICES_MAX = 1_000;
-/** Limits the devices that one eviction evaluates. */
-const SPARED_MAX = 16;
+/** An eviction evaluates every rule, so it waits for this many further devices. */
+const EVICTED_AT_ONCE = 250;
+const RANKS = { breach: 0, band: 1, clear: 2, unknown: 3 };
 /** Longer than the stored state takes to reach every gateway. */
 const RECENT_MS = 30_000;
+
+interface Owner {
+  rules: ReadonlyMap<string, Rule>;
+  now(): Now;
+}
 
 /** The latest live values of the metrics that automations use. Every gateway has all of them. */
 export class Inputs {
   /** Counts the devices that were forgotten at INPUT_DEVICES_MAX. */
   evicted = 0;
-  readonly #devices = new Map<string, Map<string, Sample>>();
+  #devices = new Map<string, Map<string, Sample>>();
   readonly #directory: Directory;
-  readonly #rules: () => Iterable<Rule>;
+  readonly #owner: Owner;
   /** Shared by the rules that are evaluated together. */
   readonly #entries = new WeakMap<Now, Map<string, DeviceEntry | undefined>>();
 
-  constructor(directory: Directory, rules: () => Iterable<Rule> = () => []) {
-    this.#rules = rules;
+  constructor(directory: Directory, owner: Owner) {
+    this.#owner = owner;
     this.#directory = directory;
   }
 
   /** Ignores a sample that is not newer, by `marginMs`, than the known one. */
   note(sample: Sample, marginMs = 0): void {
+    if (this.#devices.size >= INPUT_DEVICES_MAX + EVICTED_AT_ONCE && !this.#devices.has(sample.device)) this.#evict();
     const metrics = getOrCreate(this.#devices, sample.device, () => new Map<string, Sample>());
     if (sample.atMs < (metrics.get(sample.metric)?.atMs ?? Number.NEGATIVE_INFINITY) + marginMs) return;
     metrics.set(sample.metric, sample);
-    // Keeps the devices in the order of their last samples.
-    this.#devices.delete(sample.device);
-    this.#devices.set(sample.device, metrics);
-    if (this.#devices.size > INPUT_DEVICES_MAX) this.#evict();
   }
 
-  /** Evicts the longest-silent device, but spares those that a rule names and, if it can, those that may hold a rule on. */
+  /**
+   * Keeps the devices that rules name. The rules then choose in turn, so that a broad one cannot displace a narrow one's inputs.
+   * Each prefers the devices that meet its condition, and among equals those that it kept before, whose `forMs` is running.
+   */
   #evict(): void {
-    const rules = [...this.#rules()];
-    let spared = 0;
-    for (const [device, metrics] of this.#devices) {
-      const isNamed = (rule: Rule): boolean =>
-        rule.devices.includes(device) ||
-        rule.target?.device === device ||
-        inputsFrom(rule, device, this.#directory).some((input) => input.device === device);
-      const mayHold = (rule: Rule): boolean => {
-        const others = thresholdOf(rule)?.inputs.flatMap((input) => this.#devices.get(input.device ?? '') ?? []) ?? [];
-        const fresh = [metrics, ...others].flatMap((each) => [...each.values()]);
-        return (evaluate(rule, { fresh, stale: [] }, this.#directory).levels.get(device) ?? 'clear') !== 'clear';
-      };
-      this.#devices.delete(device);
-      if (++spared > INPUT_DEVICES_MAX || !(rules.some(isNamed) || (spared <= SPARED_MAX && rules.some(mayHold))))
-        break;
-      this.#devices.set(device, metrics);
+    const [now, turns] = [this.#owner.now(), new Map<string | undefined, number>()];
+    for (const rule of this.#owner.rules.values()) {
+      const { fresh, stale, levels } = this.evaluate(rule, now);
+      const rankOf = (device: string): number => RANKS[levels.get(device) ?? 'unknown'];
+      const read = [...new Set([...fresh, ...stale].map(({ device }) => device))].sort((a, b) => rankOf(a) - rankOf(b));
+      for (const [turn, device] of read.entries()) turns.set(device, Math.min(turn, turns.get(device) ?? turn));
+      const others = thresholdOf(rule)?.inputs.map(({ device }) => device) ?? [];
+      for (const device of [...rule.devices, ...others, this.named(rule.target)?.device]) turns.set(device, -1);
     }
-    this.evicted++;
+    const turnOf = (device: string): number => turns.get(device) ?? this.#devices.size;
+    const kept = [...this.#devices].sort(([a], [b]) => turnOf(a) - turnOf(b));
+    this.evicted += kept.splice(INPUT_DEVICES_MAX).filter(([device]) => turns.has(device)).length;
+    this.#devices = new Map(kept);
   }
 
   get(device: string, metric: string): Sample | undefined {
     return this.#devices.get(device)?.get(metric);
-  }
-
-  hasRoomFor(device: string): boolean {
-    return this.#devices.size < INPUT_DEVICES_MAX || this.#devices.has(device);
   }
 
   all(): Sample[] {

@@ -15,16 +15,42 @@ const tried = async (values: Record<string, string>) =>
 const TANK = 'temperature < 55 and power@solar > 2000';
 afterEach(() => site.stop());
 
-test.each(['*', 'greenhouse'])(
-  'a fleet beyond the limit does not evict the input that holds a rule on %s',
-  async (name) => {
+describe('a fleet beyond the limit', () => {
+  const flood = async (prefix: string, metrics: Record<string, number>): Promise<void> => {
+    for (let at = 0; at < 1.3 * INPUT_DEVICES_MAX; at++) site.send(prefix + at, metrics);
+    await site.pass(1_000);
+  };
+
+  test.each(['*', 'greenhouse'])('does not evict the input that holds a rule on %s', async (name) => {
     await start({ devices: [name, 'd*'] });
     await site.hold(35);
-    for (let at = 0; at < INPUT_DEVICES_MAX + 5; at++) site.send(`d${at}`, { temperature: 20 });
-    await site.pass(1_000);
+    await flood('d', { temperature: 20 });
     expect([site.toggles, fan()?.warnings]).toEqual([[true], [expect.stringContaining('dropped')]]);
-  },
-);
+  });
+
+  test('does not restart the duration of a breach', async () => {
+    await start({ devices: ['*'], forMs: 2_500 });
+    for (const prefix of 'abc') await flood(prefix, { temperature: 35 });
+    await site.pass(500);
+    expect(site.toggles).toEqual([true]);
+  });
+
+  test('leaves another rule its input, also one from before the rule', async () => {
+    await start();
+    await site.add({
+      name: 'wide',
+      devices: ['d*'],
+      when: 'humidity > 90',
+      switch: undefined,
+      onEnter: ['publish a/b 1'],
+    });
+    await site.hold(20);
+    await flood('d', { humidity: 95 });
+    await site.add({ devices: ['green*'] });
+    await flood('dd', { humidity: 95 });
+    expect(fan()?.reason).toBe('the condition does not hold');
+  });
+});
 
 describe('a hysteresis', () => {
   test('is refused for unlike quantities, and draws a warning if it is implausible', async () => {
