@@ -7,6 +7,7 @@ import type { Feature, Running, Site } from '../wiring/index.ts';
 const ADVICE = {
   devices: 'more are stored, but cost more CPU: add memory or a node',
   documents: 'further devices are stored, but not listed: remove retired ones, or raise gateway.state.docsMax',
+  dedup: 'retries and gaps of evicted ones go unnoticed: add memory',
   changes: 'more are not ranked: add memory or a node',
 };
 
@@ -49,6 +50,7 @@ function start({
     limits: () => [
       { name: 'devices', used: readings.live.registry.size, max: DEVICES_MAX, advice: ADVICE.devices },
       { name: 'documents', used: state.shared.sizes.docs, max: docsMax, advice: ADVICE.documents },
+      { name: 'devices with sequence numbers', ...readings.recovered.dedupIndex.usage, advice: ADVICE.dedup },
       { name: 'series in changes()', ...fleet.gatherer!.changes.usage, advice: ADVICE.changes },
     ],
     async onDevice(change) {

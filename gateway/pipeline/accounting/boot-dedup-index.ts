@@ -66,6 +66,8 @@ export interface BootCount {
  */
 export class BootDedupIndex {
   readonly run = new SequenceRun();
+  /** The device may have been evicted before, so the numbers below its first one are not missing. */
+  mayResume = false;
   #taken = new IntervalSet();
   #dropped = new IntervalSet();
   #stored = new IntervalSet();
@@ -118,7 +120,7 @@ export class BootDedupIndex {
   /** Marks a new sequence number as received and buffered. False for a duplicate, or a number too old to be tracked individually. */
   take(seq: number): boolean {
     if (seq <= this.#floor) return false;
-    if (seq - this.#max() > GAP_MAX) this.#jumpTo(seq);
+    if (this.#isJump(seq)) this.#jumpTo(seq);
     const isNew = this.#taken.add(seq);
     if (isNew) this.#buffered.add(seq);
     this.#keepBounds();
@@ -168,7 +170,7 @@ export class BootDedupIndex {
   declareDropped(fromSeq: number, toSeq: number): void {
     const from = Math.max(fromSeq, this.#floor + 1);
     if (from > toSeq) return;
-    if (from - this.#max() > GAP_MAX) this.#jumpTo(from);
+    if (this.#isJump(from)) this.#jumpTo(from);
     this.#dropped.addRange(from, toSeq);
     this.#keepBounds();
   }
@@ -300,6 +302,10 @@ export class BootDedupIndex {
 
   #max(): number {
     return Math.max(this.#floor, this.#taken.max, this.#dropped.max, this.#plain?.max ?? 0);
+  }
+
+  #isJump(seq: number): boolean {
+    return seq - this.#max() > (this.mayResume && this.#taken.size + this.#below.taken === 0 ? 1 : GAP_MAX);
   }
 
   #jumpTo(seq: number): void {

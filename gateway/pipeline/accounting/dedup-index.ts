@@ -10,6 +10,8 @@ const BOOTS_PER_DEVICE_MAX = 16;
 const CLOSED_BOOTS_PER_DEVICE_MAX = 64;
 /** Limit on tracked devices, since any account can invent names. Beyond it, the oldest device is evicted and only its totals remain. */
 const TRACKED_MAX = 2 * DEVICES_MAX;
+/** One eviction passes over at most this many devices with buffered or missing readings. */
+const SPARED_MAX = 16;
 
 /**
  * Tracks sequence numbers by device and boot, to detect duplicates and gaps. For each shard:
@@ -29,6 +31,21 @@ export class DedupIndex {
   #duplicates = 0;
   /** Totals loaded from an older checkpoint format, which had no shards or per-number outcomes. */
   #earlier = noTotals();
+  readonly #devicesMax: number;
+  /** Kept between evictions, since a new iterator would first step over all deleted entries. */
+  #oldest: Iterator<DeviceEntry> | undefined;
+
+  constructor(devicesMax = TRACKED_MAX) {
+    this.#devicesMax = devicesMax;
+  }
+
+  get usage(): { used: number; max: number } {
+    return { used: this.#devices.size, max: this.#devicesMax };
+  }
+
+  get #isFull(): boolean {
+    return this.#devices.size >= this.#devicesMax;
+  }
 
   /** Whether this or another gateway has already received and buffered the reading. */
   has(key: ReadingKey): boolean {
@@ -182,6 +199,8 @@ export class DedupIndex {
     for (const { key, boots } of fates) {
       const [site, device] = key.split('/');
       if (site === undefined || device === undefined || shardOf(site, device) !== shard) continue;
+      // An evicted device's numbers are in the totals already.
+      if (this.#isFull && !this.#devices.has(key)) continue;
       for (const of of boots) this.bootOf({ site, device, boot: of.boot })?.merge(of);
     }
   }
@@ -244,6 +263,7 @@ export class DedupIndex {
     const known = device.boots.get(name);
     if (known !== undefined || device.closed.has(name)) return known;
     const boot = new BootDedupIndex();
+    boot.mayResume = this.#isFull && device.boots.size === 0;
     device.boots.set(name, boot);
     if (device.boots.size > BOOTS_PER_DEVICE_MAX) this.#closeOldest(device);
     return boot;
@@ -259,9 +279,9 @@ export class DedupIndex {
       shard: shardOf(site, id),
       version: 0,
     };
+    if (this.#isFull) this.#foldOldestDevice();
     this.#devices.set(name, device);
     (this.#shards[device.shard] as ShardEntry).devices.set(name, device);
-    if (this.#devices.size > TRACKED_MAX) this.#foldOldestDevice();
     return device;
   }
 
@@ -274,10 +294,17 @@ export class DedupIndex {
     if (closed.size > CLOSED_BOOTS_PER_DEVICE_MAX) closed.delete(closed.values().next().value as string);
   }
 
-  #foldOldestDevice(): void {
-    const [name, { boots, shard }] = this.#devices.entries().next().value as [string, DeviceEntry];
-    this.#devices.delete(name);
-    (this.#shards[shard] as ShardEntry).devices.delete(name);
+  #foldOldestDevice(spared = 0): void {
+    this.#oldest ??= this.#devices.values();
+    const device: DeviceEntry = this.#oldest.next().value;
+    const { key, boots, shard } = device;
+    this.#devices.delete(key);
+    if (spared < SPARED_MAX && [...boots.values()].some((boot) => boot.isBuffering || boot.count().missing > 0)) {
+      this.#devices.set(key, device);
+      this.#foldOldestDevice(spared + 1);
+      return;
+    }
+    (this.#shards[shard] as ShardEntry).devices.delete(key);
     for (const boot of boots.values()) this.#fold(shard, boot);
   }
 

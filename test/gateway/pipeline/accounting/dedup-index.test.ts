@@ -4,6 +4,32 @@ import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 
 const device = { site: 'home', device: 'd1', boot: 'b1' };
 
+describe('a full DedupIndex', () => {
+  const store = (index: DedupIndex, names: string, seq: number): void => {
+    for (const name of names) {
+      expect(index.take({ ...device, device: name, seq })).toBe(true);
+      index.settle({ ...device, device: name, seq }, 'stored');
+    }
+  };
+
+  it('counts each reading of evicted devices once, also when a peer reports them', () => {
+    const [index, peer] = [new DedupIndex(3), new DedupIndex()];
+    for (const seq of [1, 2, 3]) for (const each of [index, peer]) store(each, 'abcde', seq);
+    for (const name of 'abcde') index.merge(shardOf('home', name), peer.fates(shardOf('home', name)));
+    expect(index.totals()).toEqual(peer.totals());
+    store(index, 'e', 5);
+    expect(index.totals().missing).toBe(1);
+  });
+
+  it('spares devices with buffered or missing readings', () => {
+    const index = new DedupIndex(3);
+    index.take({ ...device, seq: 1 });
+    store(index, 'a', 2);
+    store(index, 'bcdea', 1);
+    expect(index.totals()).toMatchObject({ sent: 7, stored: 6, buffered: 1, missing: 0 });
+  });
+});
+
 describe('DedupIndex', () => {
   it('reconciles: sent = taken + dropped + missing', () => {
     const dedupIndex = new DedupIndex();
