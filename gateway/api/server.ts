@@ -101,10 +101,11 @@ export function createApi(options: ApiOptions): FastifyInstance {
   return app;
 }
 
+/** Puts each slice on its own line, so that the console can parse it in slices too. */
 async function* jsonArray(items: Iterable<unknown>): AsyncGenerator<string> {
   let slices = 0;
   yield '[';
-  for await (const slice of inSlices(items)) yield (slices++ === 0 ? '' : ',') + JSON.stringify(slice).slice(1, -1);
+  for await (const slice of inSlices(items)) yield (slices++ === 0 ? '' : '\n,') + JSON.stringify(slice).slice(1, -1);
   yield ']';
 }
 

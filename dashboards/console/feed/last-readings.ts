@@ -1,5 +1,6 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { inSlices } from '../../../core/collections/index.ts';
+import { splitLines } from '../../../core/bytes/index.ts';
+import { nextTurn } from '../../../core/collections/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isProbe } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
@@ -15,7 +16,7 @@ const PAUSE_MS_MAX = 600_000;
 export interface LastReadingsOptions {
   site: string;
   directory: Pick<AccountDirectory, 'records'>;
-  gateways: Pick<GatewayClient, 'read'>;
+  gateways: Pick<GatewayClient, 'open'>;
   devices: DeviceTable;
   clock: Clock;
 }
@@ -26,7 +27,7 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
   let dueMs = Number.NEGATIVE_INFINITY;
   let pauseMs = PAUSE_MS_MIN;
   const attempt = async (): Promise<void> => {
-    if (clock.monotonicMs() < dueMs || !(await restore(options))) return;
+    if (clock.monotonicMs() < dueMs || !(await restore(options).catch(() => false))) return;
     dueMs = clock.monotonicMs() + Math.max(pauseMs, options.devices.size * PAUSE_MS_PER_DEVICE);
     pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
   };
@@ -34,12 +35,14 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
   return { ready, ...repeat(clock, RETRY_MS, () => ready.then(attempt)) };
 }
 
-/** Copies the gateways' last readings into the device table. Returns false if a retry is needed. */
+/** Copies the gateways' last readings into the device table. Returns false or rejects if a retry is needed. */
 async function restore({ site, directory, gateways, devices, clock }: LastReadingsOptions): Promise<boolean> {
   const { removals } = devices;
-  const entries = await gateways.read(DEVICES.list, { query: { all: true } }).catch(() => undefined);
-  if (entries === undefined) return false;
-  for await (const slice of inSlices(entries)) {
+  const { ok, body } = await gateways.open(DEVICES.list, { query: { all: true } });
+  if (!ok) return false;
+  // Each line holds whole elements of the array.
+  for await (const line of splitLines(body as AsyncIterable<Uint8Array>)) {
+    const slice = DEVICES.list.response.parse(JSON.parse(`[${line.slice(1, line.endsWith(']') ? -1 : undefined)}]`));
     // Retries if a device was removed since the request, as the response may still contain it.
     if (devices.removals !== removals) return false;
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
@@ -49,6 +52,7 @@ async function restore({ site, directory, gateways, devices, clock }: LastReadin
       if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
       devices.restore(entry, now);
     }
+    if (!line.endsWith(']')) await nextTurn();
   }
   return true;
 }

@@ -12,7 +12,9 @@ function started(max?: number) {
     const timer = followLastReadings({
       site: 'home',
       directory: { records: new Map() },
-      gateways: { read } as never,
+      gateways: {
+        open: async () => new Response(JSON.stringify(await read()).replace(',{"site":"home","device":"plug"', '\n$&')),
+      },
       devices,
       clock,
     });
