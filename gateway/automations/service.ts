@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
+import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
 import type * as api from '../../core/protocol/automations.ts';
@@ -34,7 +35,7 @@ export interface AutomationServiceOptions {
   tap: Tap;
   book: RuleBook;
   effects: Effects;
-  directory: Directory & { entries(): Iterable<DeviceEntry>; ownName(device: string): string };
+  directory: Directory & { names(): string[]; ownName(device: string): string };
   /** Whether the user's own ACL denies a topic. */
   isDenied: (user: string, topic: string) => boolean;
   keys: SiteKeyRing;
@@ -116,7 +117,8 @@ export class AutomationService {
       holdsStates: true,
       createdBy: by,
     };
-    const isReported = (metric: string): boolean => [...directory.entries()].some(({ metrics }) => metric in metrics);
+    const isReported = (metric: string): boolean =>
+      directory.names().some((name) => metric in (directory.entry(name)?.metrics ?? {}));
     for (const part of ['when', 'until'] as const)
       rule[part] &&= clarifiedWhen(rule[part].replace(/\p{Cc}/gu, ' ').trim(), isReported);
     if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
@@ -298,12 +300,13 @@ export class AutomationService {
   /** Lists the fleet only if a rule has a pattern. */
   #entries(): Devices {
     const { directory } = this.#options;
-    let all: Map<string, DeviceEntry> | undefined;
-    const keys = (): Iterable<string> => {
-      all ??= new Map([...directory.entries()].map((entry) => [entry.device, entry]));
-      return all.keys();
+    let names: string[] | undefined;
+    const keys = (): string[] => {
+      names ??= directory.names();
+      return names;
     };
-    return { keys, get: (device) => all?.get(device) ?? directory.entry(device) };
+    const built = new Map<string, DeviceEntry | undefined>();
+    return { keys, get: (device) => getOrCreate(built, device, () => directory.entry(device)) };
   }
 
   #viewOf(rule: Rule, devices: Devices = new Map()): api.Automation {

@@ -30,7 +30,7 @@ interface Watched {
 export interface TapOptions {
   site: string;
   clock: Clock;
-  directory: Directory & { entries(): Iterable<DeviceEntry> };
+  directory: Directory & { names(): string[] };
   engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'nowMs' | 'note'>;
   /** What this gateway has ingested from a device. */
   liveOf: (device: string) => Pick<LiveDevice, 'shard' | 'lateMs' | 'get' | 'forEachArrival'> | undefined;
@@ -75,15 +75,21 @@ export class Tap {
     const { inputs } = engine.table;
     const timed: Sample[] = [];
     const shares = rules.map((rule) => ({ rule, left: INPUT_DEVICES_MAX }));
-    for (const entry of directory.entries()) {
-      const { device, metrics } = entry;
-      const used = shares.flatMap((share) => {
-        const read = inputsFrom(share.rule, device, directory);
-        const isNamed = share.rule.devices.includes(device) || read.some((input) => input.device === device);
-        return isNamed || (read.length > 0 && share.left-- > 0) ? read : [];
+    for (const device of directory.names()) {
+      let entry: DeviceEntry | undefined;
+      const fields = shares.flatMap((share) => {
+        const used = inputsFrom(share.rule, device, directory);
+        const isNamed = share.rule.devices.includes(device) || used.some((input) => input.device === device);
+        if (used.length === 0 || (share.left <= 0 && !isNamed)) return [];
+        entry ??= directory.entry(device);
+        const read = Object.keys(entry?.metrics ?? {}).filter((field) =>
+          used.some((input) => readsField(input, field, entry ?? {})),
+        );
+        if (read.length > 0) share.left--;
+        return read;
       });
-      if (used.length === 0) continue;
-      const fields = Object.keys(metrics).filter((field) => used.some((input) => readsField(input, field, entry)));
+      if (entry === undefined) continue;
+      const { metrics } = entry;
       for (const metric of fields) {
         const [value, known] = [metrics[metric] ?? null, inputs.get(device, metric)];
         if (known === undefined) inputs.note({ device, metric, value, atMs: engine.nowMs() - UNKNOWN_AGE_MS });

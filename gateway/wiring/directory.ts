@@ -102,6 +102,7 @@ export function deviceDirectory(
   return {
     entry: (device) => entryIn(ownSite, device),
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
+    names: () => [...listed()].filter((each) => each.site === ownSite && isCurrent(each)).map(({ device }) => device),
     labels,
     entryIn,
     ofAllSites,
@@ -122,6 +123,8 @@ export interface DeviceDirectory {
   entry: (device: string) => DeviceEntry | undefined;
   /** This site's devices, most recently seen first. */
   entries: () => DeviceEntry[];
+  /** Their names, in no particular order; far cheaper. */
+  names: () => string[];
   /** Like `entry` and `entries`, but including the devices of linked sites. */
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   ofAllSites: () => DeviceEntry[];

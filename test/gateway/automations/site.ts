@@ -252,7 +252,7 @@ export class Site {
     const isUp = (peer: string): boolean => this.nodes.has(peer) && this.partition === undefined;
     const directory = {
       entry: (device: string) => node.outages.apply(this.devices.get(device)),
-      entries: () => this.devices.values(),
+      names: () => [...this.devices.keys()],
       locationOf: (device: string) => (device.startsWith('bed') ? 'Tunnel' : undefined),
       ownName: (device: string) =>
         [...this.names].find(([, name]) => name === device)?.[0] ?? device.replace('-renamed', ''),
