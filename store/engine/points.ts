@@ -147,6 +147,15 @@ export class Points {
     return readRuns(this.#sources(measurement, series, fromNs, toNs), { from, to, isDescending });
   }
 
+  indexedRows(measurement: MeasurementRecord): number {
+    const tables = [...this.frozen, this.active].flatMap((batch) => batch.tables.get(measurement) ?? []);
+    let rows = tables.reduce((sum, table) => sum + table.rows, 0);
+    for (const { file } of this.files)
+      for (const { start, end } of file.groups(measurement.id))
+        for (let at = start; at < end; at++) if (!file.damaged.has(at)) rows += file.entries.rows(at);
+    return rows;
+  }
+
   isInMemory(measurement: MeasurementRecord, series: number): boolean {
     return [...this.frozen, this.active].some(({ tables }) =>
       tables.get(measurement)?.some(({ last }) => (last[series] ?? 0) > 0),

@@ -52,6 +52,8 @@ export interface Measurement {
   fetch?(series: readonly Series[], fields: readonly Field[], range: ScanRange): Promise<void>;
   /** Describes the known damage in a range, for these series or all. Reading may find more. */
   warnings?(range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): readonly string[];
+  /** Counts the local rows without reading them. Overwritten, deleted and expired ones count until they are compacted. */
+  indexedRows?(): number;
   release?(series: Series): void;
 }
 

@@ -67,7 +67,12 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
   const runs = (series: Series, range: Omit<ScanRange, 'rowsMax'>): Generator<Run> => {
     const { durationNs } = record.policy;
     const oldest = durationNs === 0n ? undefined : nowNs(record.policy) - durationNs;
-    return points.runs(record, series.id, { fromNs: range.fromNs, toNs: range.toNs, isDescending: range.descending, oldest });
+    return points.runs(record, series.id, {
+      fromNs: range.fromNs,
+      toNs: range.toNs,
+      isDescending: range.descending,
+      oldest,
+    });
   };
   return {
     name: record.name,
@@ -84,6 +89,7 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
     },
     rollups: () => LONGEST_FIRST.flatMap((level) => rollupView(record, level, context) ?? []),
     warnings: (range, series) => context.damage.warnings(record, range, series),
+    indexedRows: () => points.indexedRows(record),
     runs,
     page: (series, fields, range) => pageOf(runs(series, range), fields, range),
   };

@@ -52,6 +52,10 @@ export class StoreGroup {
     this.#splitter = new LineSplitter(options.placedBy);
   }
 
+  get copies(): number {
+    return this.#options.placement.copies;
+  }
+
   get down(): string[] {
     return [...this.#down].map((at) => this.#member(at).name);
   }

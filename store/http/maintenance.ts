@@ -1,6 +1,7 @@
 import { isAbsolute } from 'node:path';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { exportDatabase, type Maintenance } from '../engine/index.ts';
 import { authenticate } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
@@ -9,7 +10,7 @@ import { parametersOf } from './parameters.ts';
 
 /**
  * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
- * path on the store's machine), and GET /store/export?db=. GET /store/damage needs only query access.
+ * path on the store's machine), and GET /store/export?db= and /store/size?db=. GET /store/damage needs only query access.
  */
 export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
   const { engine, authenticator, shared } = deps;
@@ -30,6 +31,15 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
   app.post(
     '/store/check',
     asOperator((): Promise<Maintenance> => engine.check()),
+  );
+  app.get(
+    '/store/size',
+    asOperator(async (parameters) => {
+      const readings = engine.database(parameters.get('db') ?? '')?.defaultPolicy?.measurement(MEASUREMENTS.reading);
+      // Each store of a group reports its share, so that the sum has every row once.
+      const rows = (readings?.indexedRows?.() ?? 0) / (shared?.group.copies ?? 1);
+      return { rows, scannedMax: deps.limits.queryPointsMax };
+    }),
   );
   app.get('/store/damage', async (request, reply) => {
     if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { limitedQueries } from '../../cli/clients/limited-queries.ts';
+import { largeStore } from '../../cli/clients/store-size.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import type { MeasurementRecord } from '../../store/engine/catalogue/index.ts';
@@ -16,7 +17,7 @@ function post(path: string, body = ''): Promise<Response> {
 }
 
 beforeAll(async () => {
-  server = await startEmbedded({ limits: { seriesMax: 1_501, cacheBytesMax: 0 } });
+  server = await startEmbedded({ limits: { seriesMax: 1_501, cacheBytesMax: 0, queryPointsMax: DEVICES } });
   const lines = Array.from({ length: DEVICES }, (_, at) => `reading,device=d${(at * 487) % DEVICES},site=test v=1 1`);
   await post('/write?db=lattice', lines.join('\n'));
   await post('/store/compact');
@@ -36,6 +37,16 @@ test('status learns of the series limit from 80% of it', async () => {
   expect((await limitedQueries(endpoints)).series).toBeUndefined();
   await post('/write?db=lattice', 'other v=1');
   expect((await limitedQueries(endpoints)).series).toEqual({ used: 1_201, max: 1_501 });
+});
+
+test('status gets the size of a store beyond the scan limit without reading a chunk', async () => {
+  const endpoints = { store: { url: server.url, db: 'lattice' }, username: USERNAME, password: PASSWORD } as Endpoints;
+  expect(await largeStore(endpoints)).toBeUndefined();
+  await post('/write?db=lattice', 'reading,device=d0,site=test v=1 2');
+  const read = vi.spyOn(ChunkFile.prototype, 'read');
+  expect(await largeStore(endpoints)).toEqual({ rows: DEVICES + 1, canScan: false });
+  expect(read).not.toHaveBeenCalled();
+  read.mockRestore();
 });
 
 test.each(['m', 'a=b,ab=1,b=a', 'm,a=x\\,b\\=y', 'm,a=é,ba=2'])('unparsed tags read like parsed ones: %s', (key) => {

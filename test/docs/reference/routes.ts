@@ -110,6 +110,7 @@ const STORE: Api = {
       'Roll up changed readings, and report the time for retention.',
       rollupRequestSchema,
     ),
+    'GET /store/size': internal("This store's share of the rows of readings, from its index."),
     'POST /store/erase': internal("Delete a part of a device's readings from this store.", eraseRequestSchema),
     'POST /store/group/schema': internal("Get this member's databases and retention policies."),
     'POST /store/group/series': internal('List its series.', group.placeSchema),
