@@ -28,27 +28,31 @@ export class RequestStream extends Duplex {
   }
 
   #take(chunk: Buffer): void {
+    // All uploads together get one read in each turn of the event loop, so that many large ones do not delay a PUBACK.
+    this.#socket.pause();
     // After the response, discard the rest of the request: closing with unread bytes would reset the connection and lose it.
     if (this.writableEnded || this.destroyed) {
-      this.#socket.pause();
-      void nextTurn().then(() => this.#socket.resume());
+      this._read();
       return;
     }
     let bytes = Buffer.concat(this.#line === undefined ? [chunk] : [this.#line, chunk]);
     if (this.#line !== undefined) {
       const end = bytes.indexOf(NEWLINE);
       this.#line = end < 0 && bytes.length <= HEAD_BYTES_MAX ? bytes : undefined;
-      if (this.#line !== undefined) return;
+      if (this.#line !== undefined) {
+        this._read();
+        return;
+      }
       const [, method, target = '', version] =
         (end <= HEAD_BYTES_MAX && REQUEST_LINE.exec(bytes.toString('utf8', 0, end))) || [];
       this.target = target;
       if (method !== undefined) bytes = Buffer.concat([Buffer.from(`${method} / ${version}\r`), bytes.subarray(end)]);
     }
-    if (!this.push(bytes)) this.#socket.pause();
+    this.push(bytes);
   }
 
   override _read(): void {
-    this.#socket.resume();
+    void nextTurn().then(() => this.#socket.resume());
   }
 
   override _write(chunk: Buffer, _encoding: string, done: (error?: Error | null) => void): void {
@@ -56,7 +60,8 @@ export class RequestStream extends Duplex {
   }
 
   override _final(done: () => void): void {
-    this.#socket.end(done).resume();
+    this.#socket.end(done);
+    this._read();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {

@@ -1,11 +1,12 @@
 import { LatticeError } from '../errors/index.ts';
+import type { InputMessage } from '../protocol/index.ts';
 import { isObject, type Observation, parsePayload } from '../protocol/index.ts';
 import type { Declarations } from './declarations.ts';
 import type { Field } from './fields.ts';
 
 export type Captures = Readonly<Record<string, string | undefined>>;
 
-export interface RoutedMessage {
+export interface RoutedMessage extends Pick<InputMessage, 'slice'> {
   topic: string;
   /** `key`, `path` and `captures` are the named groups of the matching topic pattern; see descriptor.ts. */
   key: string;

@@ -94,6 +94,7 @@ function createDecoder(
         payload,
         receivedMs,
         declaredFor,
+        slice: message.slice,
         ...scopeOf(input, key),
       };
       if (input === 'rule') return decodeByRule(found.rule, routed, access).map((report) => observe(report, input));

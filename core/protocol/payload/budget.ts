@@ -6,6 +6,8 @@ import { LatticeError } from '../../errors/index.ts';
  * so one counter serves the process.
  */
 const BUDGET = { base: 300_000, perByte: 32, max: 4_000_000 };
+/** A larger message may have thousands of invalid readings, whose stack traces would cost more than decoding it. */
+const TRACED_BYTES_MAX = 4_096;
 
 let left = Number.POSITIVE_INFINITY;
 let total = 0;
@@ -25,12 +27,15 @@ export function countWork(units = 0): number {
 
 export function withBudget<T>(bytes: number, decode: () => T): T {
   left = Math.min(BUDGET.max, BUDGET.base + BUDGET.perByte * bytes);
+  const { stackTraceLimit } = Error;
+  if (bytes > TRACED_BYTES_MAX) Error.stackTraceLimit = 0;
   try {
     const result = decode();
     // A decoder that skips an invalid part may have caught the error.
     spend(0, 'parts');
     return result;
   } finally {
+    Error.stackTraceLimit = stackTraceLimit;
     left = Number.POSITIVE_INFINITY;
   }
 }

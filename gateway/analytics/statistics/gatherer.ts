@@ -82,6 +82,8 @@ export class Gatherer {
    * Whether an already counted reading was skipped since the last flush. If so, a flush must advance the saved buffer position,
    * or a restart would count that reading again.
    */
+  /** Counted once in a flush or compaction, at its first new series. */
+  #seriesCount: number | undefined;
   #hasSkipped = false;
   #window: Window | undefined;
 
@@ -194,6 +196,7 @@ export class Gatherer {
     if (!shared.isWhole) return;
     this.#flushedMs = clock.monotonicMs();
     this.#hasSkipped = false;
+    this.#seriesCount = undefined;
     this.#othersMs = this.#throughOfOthers();
     this.#doubtful.settle(clock.monotonicMs());
     this.#numbers.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));
@@ -226,6 +229,7 @@ export class Gatherer {
     const nowMs = clock.wallMs();
     const changes = this.changes.snapshot(nowMs);
     if (!shared.isWhole) return;
+    this.#seriesCount = undefined;
     for (const [key, devices] of changes) {
       this.#writeSeries(key, () => changeCells(shared, key).set(NEWEST, encodeChanges(devices)));
     }
@@ -283,7 +287,8 @@ export class Gatherer {
   #writeSeries(key: string, write: () => void): void {
     const { state } = this.#options.shared;
     const isNew = state.doc(SERIES, key) === undefined;
-    if (isNew && [...state.docs(SERIES)].length >= SERIES_MAX) this.#leftOut.refused++;
+    if (isNew) this.#seriesCount = (this.#seriesCount ?? [...state.docs(SERIES)].length) + 1;
+    if (isNew && (this.#seriesCount as number) > SERIES_MAX) this.#leftOut.refused++;
     else this.#write(write);
   }
 

@@ -1,7 +1,7 @@
 import { type Quota, Quotas } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
-import { METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
+import { countWork, METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { ACCOUNT_LEAF, DEVICES, INPUT_LEAF, metricOf, SEEN_LEAF } from './places.ts';
@@ -12,6 +12,8 @@ const SMALL_DEVICE_NAMES = 64;
 const RECOUNT_MS = 10_000;
 /** A recount reads every device, so a large fleet's are further apart. */
 const RECOUNT_MS_PER_DEVICE = 5;
+/** The cost of a name that is new to its device or to the fleet, in the units of `spend`. */
+const NAME_WORK = { device: 300, fleet: 1_500 };
 
 type Doc = ReturnType<SharedState['state']['doc']>;
 
@@ -52,6 +54,7 @@ export class MetricBudget {
   /** Admits names that are new to the device `key`. Returns the reasons for refused names. */
   admit(key: string, names: readonly string[], account: string): Map<string, string> {
     const refused = new Map<string, string>();
+    countWork(NAME_WORK.device * names.length);
     let used = namesOf(this.#options.state.doc(DEVICES, key)).length;
     for (const name of names) {
       const reason = Object.hasOwn(METRICS, name) ? undefined : this.#take(key, name, used, account);
@@ -73,6 +76,7 @@ export class MetricBudget {
     const quota = this.#nameQuota;
     if (used < SMALL_DEVICE_NAMES ? !quota.allows(account) : quota.used >= quota.max / 2)
       return "exceeds the fleet's limit of metric names (state.metricNamesMax)";
+    countWork(NAME_WORK.fleet);
     this.#add(name, account);
     if (account !== deviceOf(key)) this.#options.set(key, ACCOUNT_LEAF, account);
     return undefined;

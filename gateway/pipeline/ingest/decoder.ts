@@ -86,8 +86,16 @@ export interface Decoded extends Appendable, Taken {
   old: { index: number; counts: Outcomes }[];
   /** Readings that count as overwrites, although the earlier point may have been deleted. */
   repeated: Decoded['old'];
-  /** The first message of the fetched batch that is left for the next slice. */
-  next?: number;
+  /** Where the next slice of the fetched batch begins; undefined after the last. */
+  next?: Pick<Slice, 'from' | 'resumed'>;
+}
+
+interface Slice {
+  from?: number;
+  /** The remaining work of the first message, if its decoder paused. */
+  resumed?: Iterator<unknown>;
+  workMax?: number;
+  usesPlans?: boolean;
 }
 
 export interface DecodedMessage {
@@ -203,7 +211,8 @@ export class Decoder {
   }
 
   /** Decodes a batch until `workMax` is spent. Uses a message's cached plan, or else the general decoder, which may build one. */
-  decodeFetched(fetched: Fetched, nowMs: number, { from = 0, workMax = Infinity, usesPlans = true } = {}): Decoded {
+  decodeFetched(fetched: Fetched, nowMs: number, slice: Slice = {}): Decoded {
+    const { from = 0, resumed, workMax = Infinity, usesPlans = true } = slice;
     const { origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs } = fetched;
     const workEnd = countWork() + workMax;
     const decoded = this.#begin(messages.length - from, nowMs);
@@ -247,7 +256,7 @@ export class Decoder {
         this.#takeReading(index, era, mayBeReplay, shards[shard] as ShardProgress);
         continue;
       }
-      if (countWork() > workEnd) decoded.next = at;
+      if (countWork() > workEnd) decoded.next = { from: at };
       if (decoded.next !== undefined) break;
       this.#noteLive();
       const arrival: Arrival = {
@@ -266,12 +275,18 @@ export class Decoder {
         mayBeReplay,
         resumedMs,
         counts,
+        slice: undefined,
       };
       if (observer !== undefined) {
         observer.decoded(arrival, this.#decodeTraced(arrival));
         continue;
       }
+      arrival.slice = { resumed: at === from ? resumed : undefined };
       const update = this.#decodeOne(arrival);
+      if (arrival.slice.rest !== undefined) {
+        decoded.next = { from: at, resumed: arrival.slice.rest };
+        break;
+      }
       if (update && batch.count > index && mayPlan)
         this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
     }
@@ -417,7 +432,7 @@ export class Decoder {
 
   /** Handles updates one by one, so that a rejected reading does not affect the others. */
   #decodeUpdates(message: Arrival, isBackfill: boolean): DeviceUpdate | undefined {
-    this.counters.received++;
+    if (message.slice?.resumed === undefined) this.counters.received++;
     // After a backward clock step, devices on mesh time are ahead for a while, so `#checkFuture` replaces the usual future check.
     this.#decoding.nowMs = isSetBack(message.era) ? Number.POSITIVE_INFINITY : this.#nowMs;
     const updates = decodeMessage(message, this.#decoding);

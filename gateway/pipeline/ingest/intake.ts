@@ -65,23 +65,25 @@ export class Intake extends Appender {
   /** Ingests a feed batch and `extra` records. Retries until all are in the buffer; rejects if the signal aborts first. */
   async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
     const { onRefused, onProvisional, declarations, buffer } = this.#options;
-    const slice = { from: 0, workMax: SLICE.workMax, usesPlans: !this.#failed.has(fetched.origin) };
+    const slice = { workMax: SLICE.workMax, usesPlans: !this.#failed.has(fetched.origin) };
     this.#failed.add(fetched.origin);
+    let next: Decoded['next'];
     do {
-      if (slice.from > 0) await turn(undefined, { signal });
+      if (next !== undefined) await turn(undefined, { signal });
       const ready = declarations?.ready(fetched.messages);
       if (ready !== undefined) await ready;
-      const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs(), slice);
+      const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs(), { ...slice, ...next });
       const saves: unknown[] = [declarations?.save(buffer.end)];
-      if (slice.from === 0) decoded.records.push(...extra);
+      if (next === undefined) decoded.records.push(...extra);
       if (decoded.old.length > 0 || decoded.batch.receipts) await this.#findResent(decoded);
       if (!isEmpty(decoded)) await this.append(decoded, signal);
-      for (const refusal of decoded.refusals) if (saves.push(onRefused(refusal)) % SLICE.refusals === 0) await turn();
+      for (const refusal of decoded.refusals)
+        if (saves.push(onRefused(refusal)) % SLICE.refusals === 0) await Promise.all([...saves.splice(0), turn()]);
       await Promise.all(saves);
       if (decoded.eras.some(Boolean) || decoded.refusals.some(({ era }) => era))
         await onProvisional?.(fetched.origin, decoded);
-      slice.from = decoded.next ?? 0;
-    } while (slice.from > 0);
+      next = decoded.next;
+    } while (next !== undefined);
     this.#failed.delete(fetched.origin);
   }
 

@@ -47,7 +47,8 @@ const published =
   (name: string, kind: string | undefined, messages: (site: string) => CostlyMessage[]): Case =>
   async (node) => {
     const login = await addAccount(node, 'device', name, ...(kind ? ['--kind', kind] : []));
-    return () => publish(node, login, messages(node.endpoints.site));
+    const prepared = messages(node.endpoints.site);
+    return () => publish(node, login, prepared);
   };
 
 /** Seconds over two years, which are refused, and over the ten days that a gateway still streams. */
@@ -93,8 +94,30 @@ const inventedFields = (device: number): CostlyMessage => ({
   payload: JSON.stringify(Object.fromEntries(times(60, (field) => [`f${device}x${field}`, 1]))),
 });
 
+/** Three properties, each with a help text of this length. */
+const definitionOf = (helpLength: number): object => ({
+  vendor: 'Acme',
+  model: 'TH1',
+  exposes: times(3, (nth) => ({
+    type: 'numeric',
+    property: `p${nth}`,
+    unit: 'W',
+    description: 'x'.repeat(helpLength),
+  })),
+});
+
+const invalidReadings = (site: string): CostlyMessage => ({
+  topic: meshTopic(site, 'logger', 'backfill'),
+  payload: JSON.stringify(times(10_000, (nth) => ({ n: 'level', t: (Date.now() + DAY_MS) / 1_000 + nth, v: 1 }))),
+});
+
 export const COSTLY: Record<string, Case> = {
   'device-list': published('zigbee2mqtt', 'zigbee2mqtt', () => [deviceList(20_000), deviceList(4_000)]),
+  definitions: published('zigbee2mqtt', 'zigbee2mqtt', () =>
+    ['a', 'b'].map((prefix) => deviceList(4_000, prefix, definitionOf(50))),
+  ),
+  'long-list': published('zigbee2mqtt', 'zigbee2mqtt', () => [deviceList(4_000, 'd', definitionOf(1_250))]),
+  invalid: published('logger', undefined, (site) => [invalidReadings(site)]),
   discovery: published('big', 'homeassistant', () => [sharedAvailability()]),
   export: longExport,
   names: published('zigbee2mqtt', 'zigbee2mqtt', () => times(70, inventedFields)),

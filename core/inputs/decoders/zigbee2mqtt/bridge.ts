@@ -11,6 +11,7 @@ import { propertiesOf } from './exposes.ts';
  */
 
 const LISTED_MAX = 4_096;
+const DEVICES_PER_SLICE = 200;
 /** An unlisted device does not become a member once this many have declarations, so it does not go offline with the hub. */
 const DECLARED_MAX = 2 * LISTED_MAX;
 const DECLARATIONS = ['isOffline', 'isMember', 'properties', 'description', 'states'];
@@ -46,7 +47,20 @@ export function hubReports(declared: Declarations, state: unknown): Report[] {
   );
 }
 
-export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
+export function declareDevices(message: RoutedMessage): Report[] {
+  const { slice } = message;
+  const steps = (slice?.resumed ?? declareEach(message)) as Iterator<Report[]>;
+  const reports: Report[][] = [];
+  for (let step = steps.next(); !step.done; step = steps.next()) {
+    if (reports.push(step.value) < DEVICES_PER_SLICE || slice === undefined) continue;
+    slice.rest = steps;
+    break;
+  }
+  return reports.flat();
+}
+
+/** Yields once for each device that it declares or forgets. */
+function* declareEach({ payload, declared }: RoutedMessage): Generator<Report[]> {
   // Bypass `parsePayload` and its size limit, because the list has about 5 kB per device. The broker's packet limit still
   // applies.
   const list: unknown = tryParseJson(Buffer.from(payload).toString());
@@ -65,18 +79,20 @@ export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
     const own = declared.of(device);
     const keepMs = own.isKnown('isOffline') || own.isKnown('isMember') ? REPLAY_MS : 0;
     for (const name of DECLARATIONS) own.delete(name, keepMs);
+    yield [];
   }
   const members = declared.get<[string, boolean][]>('members')?.filter(([device]) => listed.has(device));
   declared.set('members', members);
-  return [...listed].flatMap(([device, [properties, description]]) => {
+  for (const [device, [properties, description]] of listed) {
     const own = declared.of(device);
     try {
       own.set('properties', unlessEmpty(properties));
       own.set('description', unlessEmpty(description));
     } catch (error) {
       // Report the failure for this device and continue, so that the others still get their units.
-      return { device, issues: [{ field: 'definition', reason: `cannot be stored: ${messageOf(error)}` }] };
+      yield [{ device, issues: [{ field: 'definition', reason: `cannot be stored: ${messageOf(error)}` }] }];
+      continue;
     }
-    return isMember(own) ? { device, ...description } : [];
-  });
+    yield isMember(own) ? [{ device, ...description }] : [];
+  }
 }

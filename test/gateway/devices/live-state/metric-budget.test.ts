@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { countWork } from '../../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { MetricBudget } from '../../../../gateway/devices/live-state/metric-budget.ts';
 import { DEVICES, metricLeaf } from '../../../../gateway/devices/live-state/places.ts';
@@ -22,12 +23,14 @@ it('reserves half of the names for small devices, and always admits known ones',
 
 it('keeps names for others from a hub that invents them, also after a restart', async () => {
   const { set, start } = await siteOf(4_000);
-  const first = start();
+  const [first, workBefore] = [start(), countWork()];
   for (const device of names('d', 70)) {
     const fields = names(`${device}x`, 60);
     const refused = first.admit(`home/${device}`, fields, 'hub');
     for (const field of fields) if (!refused.has(field)) set(`home/${device}`, metricLeaf(field), '1');
   }
+  // Enough for ingestion to yield about 20 times.
+  expect(countWork() - workBefore).toBeGreaterThan(6_000_000);
   expect(first.quotas.refusals()).toEqual([{ limit: 'metric names', account: 'hub', count: 200 }]);
   for (const budget of [first, start()]) {
     expect(budget.admit('home/another', ['more'], 'hub').size).toBe(1);

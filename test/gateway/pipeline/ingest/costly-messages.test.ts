@@ -127,7 +127,7 @@ test("an account's declarations have a share, to which other gateways' writes co
 });
 
 describe('a batch', () => {
-  function ingesting(apply: Stage['apply'] = () => {}, guard?: CrashGuard) {
+  function ingesting(apply: Stage['apply'] = () => {}, guard?: CrashGuard, store?: SharedStore) {
     const table = new SeriesTable();
     const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
     const result = { buffered: 0, refused: [] as string[] };
@@ -140,7 +140,7 @@ describe('a batch', () => {
         dedupIndex: new DedupIndex(),
         tally: new Tally({ written: { stored: 0, rejected: 0 }, unnumbered }),
         registry: new DeviceRegistry(table),
-        decoding: { site: 'home', timeZone: 'UTC', inputs: createInputs(inputsSchema.parse({})) },
+        decoding: { site: 'home', timeZone: 'UTC', inputs: createInputs(inputsSchema.parse({}), store) },
         stages: [{ apply }],
         onBuffered: (_, from, to) => {
           result.buffered += to - from;
@@ -182,6 +182,19 @@ describe('a batch', () => {
     expect(Math.max(...work.map((each, nth) => (work[nth + 1] ?? countWork()) - each))).toBeLessThan(
       2 * list.payload.length,
     );
+  });
+
+  test('declares a long list in several turns, and all of it before the next message', async () => {
+    const { store, documents } = await declaring();
+    const [declared, values] = [new Set<number>(), [] as unknown[]];
+    let turn = setImmediate(function note() {
+      declared.add(documents());
+      turn = setImmediate(note);
+    });
+    const take = ingesting((batch, index) => void values.push(batch.value(index, 0)), undefined, store);
+    await take([deviceList(500, 'd', BAROMETER), { topic: 'zigbee2mqtt/d499', payload: '{"pressure":99}' }]);
+    clearImmediate(turn);
+    expect([[...declared].slice(0, 2), values]).toEqual([[200, 400], [990]]);
   });
 
   test('that throws on the fast path is retried once, and rejects only the cause', async () => {
