@@ -2,7 +2,8 @@ import { minus, type Span } from '../../core/time/index.ts';
 import {
   addRun,
   type Buckets,
-  inStoredOrder, isSameSummary,
+  inStoredOrder,
+  isSameSummary,
   type Measurement,
   type Rollup,
   rolledUpMetrics,
@@ -20,7 +21,9 @@ export async function compareRollups(
   const raw = floats.map(({ name, id }) => ({ name, places: [id] }));
   const rolledUp = rolledUpMetrics(rollup).filter(({ name }) => source.fields.get(name)?.type === 'float');
   const wrong = new Set<number>();
-  for (const key of new Set([source, rollup].flatMap((each) => inStoredOrder(each.series())).map((series) => series.key))) {
+  for (const key of new Set(
+    [source, rollup].flatMap((each) => inStoredOrder(each.series())).map((series) => series.key),
+  )) {
     const [expected, found]: [Buckets, Buckets] = [new Map(), new Map()];
     for (const run of runsOf(source, key, span)) addRun(expected, run, raw, bucketMs);
     for (const run of runsOf(rollup, key, span)) addRun(found, run, rolledUp, bucketMs);

@@ -32,14 +32,17 @@ interface Held {
  */
 export function* readRuns(sources: readonly Source[], range: RunRange): Generator<Run> {
   const { from, to, isDescending } = range;
-  const wanted = sources.filter(({ era, firstNs, lastNs }) => firstNs <= offsetIn(era, to) && lastNs >= offsetIn(era, from));
+  const wanted = sources.filter(
+    ({ era, firstNs, lastNs }) => firstNs <= offsetIn(era, to) && lastNs >= offsetIn(era, from),
+  );
   const order = isDescending ? latestFirst : earliestFirst;
   // Sources are usually in order, and sorting even a short array is slow.
   if (wanted.some((source, at) => at > 0 && order(wanted[at - 1] as Source, source) > 0)) wanted.sort(order);
   let held: Held[] = [];
   for (let index = 0; index < wanted.length; index++) {
     const source = wanted[index] as Source;
-    for (const run of source.read()) hold(held, source.generation, between(run, offsetIn(source.era, from), offsetIn(source.era, to)));
+    for (const run of source.read())
+      hold(held, source.generation, between(run, offsetIn(source.era, from), offsetIn(source.era, to)));
     const next = wanted[index + 1];
     const only = held.length === 1 ? held[0]?.run : undefined;
     if (next?.era !== source.era || (only && !isDescending && (only.timesNs[only.to - 1] as number) < next.firstNs)) {

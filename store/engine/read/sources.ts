@@ -11,7 +11,7 @@ export function fileSources(
   cache: ChunkCache,
   deletions: readonly Deletion[],
 ): Source[] {
-const sources: Source[] = [];
+  const sources: Source[] = [];
   const { entries } = file;
   for (const group of file.groups(measurement)) {
     for (let at = file.firstFor(group, series); at < group.end && entries.firstSeries(at) <= series; at++) {
@@ -19,7 +19,9 @@ const sources: Source[] = [];
       // Skips fully deleted chunks without reading them.
       if (isDeleted(span, series, generation, deletions)) continue;
       sources.push({
-era: span.era, firstNs: span.firstNs, lastNs: span.lastNs,
+        era: span.era,
+        firstNs: span.firstNs,
+        lastNs: span.lastNs,
         generation,
         read() {
           const run = cache.read(file, at)?.run(series);
@@ -28,7 +30,7 @@ era: span.era, firstNs: span.firstNs, lastNs: span.lastNs,
       });
     }
   }
-return sources;
+  return sources;
 }
 
 export function headSource(

@@ -1,10 +1,6 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
-import {
-  MEASUREMENTS,
-  ROLLUP_BUCKET_MS,
-  type RollupLevel,
-} from '../../../core/protocol/index.ts';
+import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
 import { bucketStart, type Span } from '../../../core/time/index.ts';
 import type { Database, Measurement, Series } from '../types.ts';
@@ -13,7 +9,8 @@ import {
   type Buckets,
   bucketOf,
   coarser,
-  inStoredOrder, isSameSummary,
+  inStoredOrder,
+  isSameSummary,
   type MetricSource,
   rolledUpMetrics,
   runsIn,

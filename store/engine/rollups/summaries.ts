@@ -35,7 +35,13 @@ let range = { fromMs: 0, toMs: 0, fromNs: 0n, toNs: -1n, descending: false };
 
 export function runsIn(measurement: Measurement, series: Series, [fromMs, toMs]: Span): Iterable<Run> {
   if (range.fromMs !== fromMs || range.toMs !== toMs)
-    range = { fromMs, toMs, fromNs: BigInt(fromMs) * 1_000_000n, toNs: BigInt(toMs) * 1_000_000n - 1n, descending: false };
+    range = {
+      fromMs,
+      toMs,
+      fromNs: BigInt(fromMs) * 1_000_000n,
+      toNs: BigInt(toMs) * 1_000_000n - 1n,
+      descending: false,
+    };
   return measurement.runs(series, range);
 }
 
