@@ -70,7 +70,7 @@ interface Share {
 const NOTHING_REJECTED: ReadonlyMap<number, string> = new Map();
 
 /** A sync writes at least a page, so smaller writes share one per interval if the store's queries see them anyway. */
-const DEFERRAL = { intervalMs: 3_000, bytesMax: 8 * 1024 };
+const DEFERRAL = { intervalMs: 5_000, bytesMax: 8 * 1024 };
 /** Concurrent backfill writes: one is decoded while the other is sent. */
 const BACKFILL_WRITES_MAX = 2;
 /** When live writes are this many batches behind, they skip ahead and leave the backlog to the backfill loop. */

@@ -133,7 +133,7 @@ describe('a replicator with one store', () => {
     await replicator.stop();
   });
 
-  it('defers small writes to a local store until 3 s pass, a query arrives, they grow, or it stops', async () => {
+  it('defers small writes to a local store until 5 s pass, a query arrives, they grow, or it stops', async () => {
     const [clock, deferral] = [new VirtualClock(), new WriteDeferral()];
     const stores = [Object.assign(new FakeStore(), { deferral })];
     const { log, store, replicator } = setUp({ stores, parts: { clock, batchBytesMax: 1_000_000 } });
@@ -155,7 +155,7 @@ describe('a replicator with one store', () => {
     };
     replicator.start();
     await add(1);
-    for (const end of [() => clock.advance(3_000), () => deferral.flush(), () => add(500), () => replicator.stop()]) {
+    for (const end of [() => clock.advance(5_000), () => deferral.flush(), () => add(500), () => replicator.stop()]) {
       await add(1);
       await add(1);
       expect(store.written).toHaveLength(last - 2);
