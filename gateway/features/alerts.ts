@@ -7,6 +7,7 @@ import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../core/protocol/index.ts';
 import { AlertService, type AlertServiceOptions, fillAlertMetrics } from '../alerts/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
 import { alertRoutes } from '../api/index.ts';
+import { restartLagMs } from '../devices/live-state/index.ts';
 import { isCaughtUp } from '../pipeline/accounting/index.ts';
 import type { Feature, Site } from '../wiring/index.ts';
 import { automations } from './automations.ts';
@@ -86,6 +87,8 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     if (!delivery.journals.all.some(({ state }) => state === 'up')) return 'no broker is reachable';
     return readings.refusal;
   };
+  const lagMs = SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1);
+  const [startedMs, savedDevices] = [clock.monotonicMs(), [...state.devices.names()].length];
   return new AlertService({
     site: config.site,
     gateway: config.id,
@@ -108,7 +111,9 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     labels: site.devices.labels,
     names: site.fleet.names,
     freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
-    seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
+    get seenLagMs() {
+      return lagMs + restartLagMs(savedDevices, clock.monotonicMs() - startedMs);
+    },
     trust: timeTrust,
     detector: () => anomalies.detector,
     report: async () => {

@@ -13,10 +13,20 @@ const SLICES = { devicesMin: 250, perInterval: 25 };
 const REFRESHED_MAX = 1_000;
 /** Without peers, changing numbers are written only this often. A longer interval would cause false `silent` alerts after a crash. */
 const ALONE_MS = 30_000;
+/** A large fleet's interval is longer, which limits these writes to 1,000 devices a second. */
+const aloneMs = (devices: number): number => Math.max(ALONE_MS, devices);
 /** Devices become due together, up to this much early, so that they share a sync. */
 const GRID_MS = 10_000;
 /** A percentage from here up cannot be taken for a voltage, so its scale is not worth a leaf. */
 const PLAIN_PERCENT = 10;
+
+/**
+ * How much more a large fleet's saved last-seen times may lag after a restart. Only devices that report within their save interval
+ * are affected, so it ends once they have had time to reconnect and do so.
+ */
+export function restartLagMs(devices: number, uptimeMs: number): number {
+  return uptimeMs < aloneMs(devices) + ALONE_MS ? aloneMs(devices) - ALONE_MS : 0;
+}
 
 export interface LastValuesOptions {
   clock: Clock;
@@ -99,7 +109,8 @@ export class LastValues {
 
   #flushDue(): void {
     const { clock, isAlone } = this.#options;
-    const dueMs = isAlone() ? Math.ceil(clock.monotonicMs() / GRID_MS) * GRID_MS - ALONE_MS : Number.POSITIVE_INFINITY;
+    const gridMs = Math.ceil(clock.monotonicMs() / GRID_MS) * GRID_MS;
+    const dueMs = isAlone() ? gridMs - aloneMs(this.#pending.size) : Number.POSITIVE_INFINITY;
     const due: LiveDevice[] = [];
     if (this.#slices.length === 0)
       for (const device of this.#pending.values()) if (device.savedMs <= dueMs) due.push(device);

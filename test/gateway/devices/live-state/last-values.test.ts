@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { LastValues } from '../../../../gateway/devices/live-state/last-values.ts';
+import { LastValues, restartLagMs } from '../../../../gateway/devices/live-state/last-values.ts';
 import { liveRegistry } from '../registry/live-registry.ts';
 
 function setUp(isAlone: boolean, saved: Record<string, unknown> = { '=m.saved': 'eco' }) {
@@ -108,4 +108,17 @@ it.each([2, 5, 8])('writes a device first seen at %i s together with others, on 
   note({ n: 2 });
   expect(writtenAfter(29 - seconds)).toEqual({});
   expect(writtenAfter(1)).toMatchObject({ 'home/d1 =m.n': 2 });
+});
+
+it('writes a very large fleet less often, and allows for that only after a restart', () => {
+  const { note, writtenAfter } = setUp(true);
+  const report = (n) => {
+    for (let nth = 0; nth < 40_000; nth++) note({ n }, { device: `d${nth}` });
+  };
+  report(1);
+  writtenAfter(3);
+  report(2);
+  expect(Object.keys(writtenAfter(36))).toHaveLength(0);
+  expect(Object.keys(writtenAfter(5))).toHaveLength(2 * 40_000);
+  expect([restartLagMs(25, 0), restartLagMs(40_000, 60_000), restartLagMs(40_000, 70_000)]).toEqual([0, 10_000, 0]);
 });
