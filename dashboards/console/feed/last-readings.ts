@@ -8,6 +8,8 @@ import type { DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const RETRY_MS = 1_000;
+/** Pages say that they are incomplete once the first load has taken this long. */
+const SLOW_MS = 2_000;
 /** The pause between polls doubles, as each response holds the whole fleet. Polls repeat since a gateway may be catching up. */
 const PAUSE_MS_MIN = 5_000;
 const PAUSE_MS_PER_DEVICE = 1;
@@ -31,7 +33,13 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
     dueMs = clock.monotonicMs() + Math.max(pauseMs, options.devices.size * PAUSE_MS_PER_DEVICE);
     pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
   };
-  const ready = attempt();
+  const slow = clock.setTimer(SLOW_MS, () => {
+    options.devices.isLoading = true;
+  });
+  const ready = attempt().finally(() => {
+    slow.cancel();
+    options.devices.isLoading = false;
+  });
   return { ready, ...repeat(clock, RETRY_MS, () => ready.then(attempt)) };
 }
 

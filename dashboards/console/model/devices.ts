@@ -15,7 +15,7 @@ import type { Bucket, ImportedDevice } from '../../../core/store-client/index.ts
 import { chartRolesOf, trendMetricOf } from './metric-order.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
-import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
+import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView, Overview } from './types.ts';
 
 /** A device is silent after SILENT_INTERVALS reporting intervals, and at least this long. */
 const SILENT_MS_MIN = 60_000;
@@ -71,6 +71,7 @@ interface Device {
 }
 
 export class DeviceTable {
+  isLoading = false;
   /** The present names of renamed devices, by the names in their topics and accounts. */
   renamed: ReadonlyMap<string, string> = new Map();
   readonly #devices = new Map<string, Device>();
@@ -261,14 +262,14 @@ export class DeviceTable {
     return device === undefined ? undefined : rowOf(device, now);
   }
 
-  counts(now: Instant): { total: number; online: number; silent: number; offline: number; forgotten: number } {
+  counts(now: Instant): Overview['devices'] {
     const retired = this.#retired();
     const counts = { total: this.#devices.size, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
     for (const device of this.#devices.values()) {
       if (isHub(device) || retired.has(device.id)) counts.total--;
       else if (hasPublished(device)) counts[stateOf(device, now)]++;
     }
-    return counts;
+    return this.isLoading ? { ...counts, isLoading: true } : counts;
   }
 
   readingsPerS(now: Instant): number {

@@ -67,6 +67,9 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
     ...(parts.delivery?.hasDeadLetters
       ? [{ tone: 'warn', subject: 'delivery', text: 'Rejected readings need review' } as const]
       : []),
+    ...(parts.devices.isLoading
+      ? [{ tone: 'warn', subject: 'devices', text: 'Still loading devices: lists and counts are incomplete' } as const]
+      : []),
     ...(['offline', 'silent'] as const)
       .filter((state) => parts.devices[state] > 0)
       .map(

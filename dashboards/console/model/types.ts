@@ -146,7 +146,7 @@ export interface Overview {
   words: string[];
   /** Worst first. */
   problems: Problem[];
-  devices: { total: number; online: number; silent: number; offline: number; forgotten: number };
+  devices: { total: number; online: number; silent: number; offline: number; forgotten: number; isLoading?: true };
   readingsPerS: number;
   /** Unparsable messages since the console started. */
   unreadable: number;

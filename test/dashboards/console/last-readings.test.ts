@@ -31,7 +31,7 @@ function started(max?: number) {
     lastSeenMs: clock.wallMs() - ageMs,
     metrics: { t: 1, h: 2 },
   });
-  return { devices, read, now, pass, entry };
+  return { clock, devices, read, now, pass, entry };
 }
 
 it('lists what the gateways remember once one responds, and counts no reading for it', async () => {
@@ -112,4 +112,17 @@ it('shows a value that a hub changed, and keeps the device silent', async () => 
   await pass(1);
   devices.decoded('dead', { readings: 0, values: { t: 22 } }, now());
   expect(devices.row('dead', now())).toMatchObject({ state: 'silent', lastSeenMs: dead.lastSeenMs, values: { t: 22 } });
+});
+
+it('marks the counts as incomplete while a slow first load runs', async () => {
+  const response = Promise.withResolvers<unknown[]>();
+  const { clock, devices, read, now, pass, entry } = started();
+  read.mockReturnValue(response.promise);
+  const loaded = pass(0);
+  clock.advance(2_000);
+  expect(devices.counts(now()).isLoading).toBe(true);
+  response.resolve([entry('a')]);
+  await loaded;
+  expect(devices.counts(now()).isLoading).toBeUndefined();
+  expect(devices.counts(now()).total).toBe(1);
 });
