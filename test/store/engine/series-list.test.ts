@@ -3,7 +3,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { byKey, cachedFold, SeriesList } from '../../../store/engine/catalogue/series-list.ts';
 import type { Series } from '../../../store/engine/index.ts';
 
-const keysOf = (some) => some.map(({ key }) => key);
+const keysOf = (some: readonly Series[]) => some.map(({ key }) => key);
 
 test('snapshots are sorted and never change, and a fold visits each series once', () => {
   const random = seededRandom('series list');

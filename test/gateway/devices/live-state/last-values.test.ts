@@ -112,7 +112,7 @@ it.each([2, 5, 8])('writes a device first seen at %i s together with others, on 
 
 it('writes a very large fleet less often, and allows for that only after a restart', () => {
   const { note, writtenAfter } = setUp(true);
-  const report = (n) => {
+  const report = (n: number) => {
     for (let nth = 0; nth < 40_000; nth++) note({ n }, { device: `d${nth}` });
   };
   report(1);
