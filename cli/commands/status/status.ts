@@ -28,6 +28,7 @@ import { consoleRefusals, limitedQueries } from '../../clients/limited-queries.t
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
+import { largeStore } from '../../clients/store-size.ts';
 import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
 import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
@@ -61,7 +62,7 @@ export interface MeshStatus {
   account: ReadingAccount;
   /** With dynamic sharding, the shards that no reachable gateway owns. */
   unownedShards?: number;
-  /** Readings in the store that have a sequence number; undefined if the store was not queried or did not respond. */
+  /** Readings in the store that have a sequence number; undefined if the store was not queried, did not respond or is too large to scan. */
   storeCount?: number | undefined;
   /** All readings in the store, with or without a sequence number. */
   storePoints?: number;
@@ -165,13 +166,13 @@ type StoreAnswer = Pick<
 
 /** Compares the store's count with the readings written, allowing for retention. */
 export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
-  if (store.storeCount === undefined) return { ...parts, ...store, closed: false };
+  if ((store.storeCount ?? store.storePoints) === undefined) return { ...parts, ...store, closed: false };
   const { stored, unnumbered } = parts.account;
   const { stored: counted = 0, overwritten = 0 } = parts.delivery?.counts ?? {};
   const points = counted - (parts.delivery?.storedRetries ?? 0);
   const deleted = store.storeDeleted ?? { points: 0, numbered: 0 };
   const shortfall = Math.max(
-    stored - unnumbered - store.storeCount - deleted.numbered,
+    stored - unnumbered - (store.storeCount ?? store.storePoints ?? 0) - deleted.numbered,
     points - (store.storePoints ?? points) - deleted.points,
   );
   const storeLacks = store.storeLetsGo ? 0 : Math.max(0, shortfall - overwritten);
@@ -243,18 +244,26 @@ function parseHealth(text: string): Health | undefined {
 }
 
 /** Counts the embedded store's readings: all have the field `tq`, and those with a sequence number have `seq`. */
+async function countReadings(endpoints: Endpoints): Promise<StoreAnswer> {
+  const large = await largeStore(endpoints);
+  const indexed: StoreAnswer = { storePoints: large?.rows ?? 0, storeMayCountTwice: true };
+  if (large?.canScan === false) return indexed;
+  return queryStore(endpoints, `SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`).then(
+    ([all]) => ({ storeCount: Number(all?.values[0]?.[1] ?? 0), storePoints: Number(all?.values[0]?.[2] ?? 0) }),
+    (error: unknown) => (large ? indexed : Promise.reject(error)),
+  );
+}
+
 async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
   try {
-    const [series, policies] = await Promise.all([
-      queryStore(endpoints, `SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`),
+    const [counts, policies] = await Promise.all([
+      countReadings(endpoints),
       queryStore(endpoints, `SHOW RETENTION POLICIES ON "${endpoints.store.db}"`),
     ]);
-    const storeCount = Number(series[0]?.values[0]?.[1] ?? 0);
-    const storePoints = Number(series[0]?.values[0]?.[2] ?? 0);
     // Asked after the count, so that a deletion in between does not show as a loss.
     const [, numbered, points] = (await queryStore(endpoints, COUNT_DELETED))[0]?.values[0] ?? [];
     const deleted = points ? { storeDeleted: { points: Number(points), numbered: Number(numbered) } } : {};
-    return { storeCount, storePoints, ...deleted, ...(hasRetention(policies) && { storeLetsGo: true }) };
+    return { ...counts, ...deleted, ...(hasRetention(policies) && { storeLetsGo: true }) };
   } catch (error) {
     return { storeError: messageOf(error) };
   }
@@ -362,13 +371,14 @@ function storeLines(mesh: MeshStatus): string[] {
   if (storeError !== undefined) return [`Store    unavailable: ${storeError}`];
   const where = mesh.externalStore === undefined ? '' : ` in ${storeTitle(mesh.externalStore)}`;
   if (storePoints === undefined) return where ? [`Store    cannot count the readings${where}: it is write-only`] : [];
+  const inexact = where
+    ? 'may count resent readings twice; run it with -dedup.minScrapeInterval=1ms'
+    : 'is too large to scan: the count may include resent, deleted and expired readings, and hide a loss of as many';
   const advice = storeLacks > storeLacksAcknowledged ? lackOf(mesh) : 'acknowledged';
   return [
     `Store    ${count(storePoints)} readings${where}${mesh.storeLetsGo ? '; retention applies' : ''}`,
     ...(mesh.storeDeleted ? [`Store    ${count(mesh.storeDeleted.points)} readings were deleted on purpose`] : []),
-    ...(mesh.storeMayCountTwice
-      ? ['Store    may count resent readings twice; run it with -dedup.minScrapeInterval=1ms']
-      : []),
+    ...(mesh.storeMayCountTwice ? [`Store    ${inexact}`] : []),
     ...(storeLacks > 0 ? [`Store    is missing ${count(storeLacks)} readings that were written to it: ${advice}`] : []),
   ];
 }

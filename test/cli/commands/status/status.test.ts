@@ -30,6 +30,8 @@ const parts: MeshStatus = {
 describe('reconciliation with the store', () => {
   it('balances when the store has every numbered reading written to it', () => {
     expect(withStore(parts, { storeCount: 100 })).toMatchObject({ closed: true, storeLacks: 0 });
+    expect(withStore(parts, { storePoints: 100 })).toMatchObject({ closed: true, storeLacks: 0 });
+    expect(withStore(parts, { storePoints: 99 })).toMatchObject({ closed: false, storeLacks: 1 });
     expect(withStore(parts, { storeCount: 103 })).toMatchObject({ closed: true, storeLacks: 0 });
   });
 
