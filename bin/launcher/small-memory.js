@@ -26,7 +26,7 @@ export function execWithSmallMemory() {
   if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
   const young = env['NODE_OPTIONS']?.includes('semi-space')
     ? []
-    : ['--min-semi-space-size=2', '--max-semi-space-size=4'];
+    : ['--min-semi-space-size=2', '--max-semi-space-size=16'];
   const flags = [MARKER, ...young, ...BOUNDED_YOUNG, ...FEW_THREADS, '--disable-warning=ExperimentalWarning'];
   process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], { ...MALLOC, ...env });
 }
