@@ -17,6 +17,7 @@ const INTERVAL_MS = { settle: 2_000, check: 60_000, perDevice: 100, lookup: 3_60
 /** Per site, by name. It limits the work at a site that is too large for a chart of all devices anyway. */
 const DEVICES_MAX = 5_000;
 const LOOKUPS_PER_CHECK = 250;
+const LOOKUP_BACKOFF = 4;
 const BATCH_POINTS = 1_000;
 /** A reading's header fields, its strings and its values before calibration. */
 const NO_METRIC = /^(?:seq|boot|tq|.*_text|.*~raw)$/;
@@ -37,7 +38,7 @@ export interface SensorListOptions {
 export class SensorListWriter {
   readonly #options: SensorListOptions;
   readonly #written = new Map<string, { digest: string; atMs: number }>();
-  #stored = new Map<string, { metrics: string[]; analog?: string[]; dueMs: number }>();
+  #stored = new Map<string, { metrics: string[]; analog?: string[]; dueMs: number; pauseMs?: number }>();
   #woken = new AbortController();
 
   constructor(options: SensorListOptions) {
@@ -105,6 +106,7 @@ export class SensorListWriter {
     const names = (await source.devices()).filter(isMeshName).sort().slice(0, DEVICES_MAX);
     this.#stored = new Map(names.map((name) => [name, this.#stored.get(name) ?? { metrics: [], dueMs: 0 }]));
     const due = [...this.#stored].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs());
+    due.sort(([, a], [, b]) => a.dueMs - b.dueMs);
     // A device with only history comes first, since it is not listed without its lookup.
     const { imported = [], live = [] } = Object.groupBy(due, ([name]) => (entryIn(site, name) ? 'live' : 'imported'));
     for (const [name, known] of [...imported, ...live].slice(0, LOOKUPS_PER_CHECK)) {
@@ -113,7 +115,10 @@ export class SensorListWriter {
         isNumber && isFieldName(field) && !NO_METRIC.test(field) ? field : [],
       );
       known.analog = await this.#analogOf(name, known.metrics).catch(() => []);
-      known.dueMs = clock.monotonicMs() + INTERVAL_MS.lookup * Math.ceil(names.length / LOOKUPS_PER_CHECK);
+      // A store may list a device before its points are visible, or while its import runs, so the lookups back off gradually.
+      const pauseMs = entryIn(site, name) ? INTERVAL_MS.lookup : LOOKUP_BACKOFF * (known.pauseMs ?? INTERVAL_MS.settle);
+      known.pauseMs = Math.min(pauseMs, INTERVAL_MS.lookup);
+      known.dueMs = clock.monotonicMs() + known.pauseMs * Math.ceil(names.length / LOOKUPS_PER_CHECK);
     }
   }
 

@@ -110,7 +110,8 @@ function suite(site: SeededSite): void {
     await site.start();
     days = await site.exported('export --every 1d --metric temperature');
     consumption = await site.exported('consumption --from 40d');
-    await site.until(async () => expect((await open('device', last(HOUR))).texts['device']).toContain('101 (plug)'));
+    const listed = expect.arrayContaining(['101 (plug)', FAST, SLOW, 'attic', 'logger']);
+    await site.until(async () => expect((await open('device', last(HOUR))).texts['device']).toEqual(listed));
   });
 
   it('has no dashboard without checks', () => expect(names).toEqual([...Object.keys(PANEL_CHECKS), ...NODE_BOARDS]));

@@ -18,6 +18,7 @@ test('writes each change as one series, after an outage too, and an unchanged li
   const points: Point[] = [];
   const stored = ['live'];
   let isDown = true;
+  let fields = ['co2', 'co2~raw', 'seq'];
   const write = async (batch: readonly Point[]) => {
     if (isDown) throw new Error('down');
     points.push(...batch);
@@ -33,7 +34,7 @@ test('writes each change as one series, after an outage too, and an unchanged li
     source: {
       async *rows() {},
       devices: async () => stored,
-      fields: async () => new Map(['co2', 'co2~raw', 'seq'].map((name) => [name, true])),
+      fields: async () => new Map(fields.map((name) => [name, true])),
     },
     outputs: [{ store: { write }, descriptor: outputOf({}) }],
     clock,
@@ -54,6 +55,12 @@ test('writes each change as one series, after an outage too, and an unchanged li
   expect(await after(2)).toEqual(['imported', 'live', 'end']);
   expect(await after(350)).toEqual([]);
   expect(await after(20)).toEqual(['imported', 'live', 'end']);
+  // InfluxDB lists a new device before its points are visible.
+  stored.splice(1, 1, 'late');
+  fields = [];
+  expect(await after(2)).toEqual(['live', 'end']);
+  fields = ['co2'];
+  expect(await after(3)).toEqual(['late', 'live', 'end']);
 });
 
 test('a gateway without consensus writes the list', async () => {
