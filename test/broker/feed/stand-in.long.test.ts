@@ -43,12 +43,13 @@ async function startSite(count: number) {
       const consumer = await Consumer.at(b('b2').port);
       return startPipeline(new TestOrigin(), [store], { ...options, request: (request) => consumer.send(request) });
     },
-    /** Waits until b1 reports that every other broker has a current copy. */
-    async untilCopied() {
+    /** Waits until b1 reports that every other broker has a current copy, and has sent this many reports. */
+    async untilCopied(reports = 1) {
       const client = await connect(b('b1').port);
       await client.mqtt.subscribeAsync('mesh/v1/home/b1/health');
       const holders = () => JSON.parse(client.payloads().at(-1) ?? '{}').replication?.holders;
       await eventually(() => expect(holders()).toHaveLength(count - 1), WAIT_MS);
+      await eventually(() => expect(client.payloads().length).toBeGreaterThanOrEqual(reports), WAIT_MS);
     },
   };
 }
@@ -68,7 +69,9 @@ it('stores the readings of a broker that is down, returns, and is then wiped, ea
   const until = (expected: object) =>
     eventually(async () => expect(await gateway.status()).toMatchObject(expected), WAIT_MS);
   await publish(site.b('b1'), 10);
-  await Promise.all([until(exact(10)), site.untilCopied()]);
+  await until(exact(10));
+  // The slower holder gets the journal's epoch up to 2 s later. A whole interval lies between the last two reports.
+  await site.untilCopied(3);
 
   await gateway.stop();
   await publish(site.b('b1'), 20);
