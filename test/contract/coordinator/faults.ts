@@ -84,8 +84,12 @@ export function faultsContract(bench: Bench): void {
     test('a closed client ends in-flight calls, and refuses new ones', async () => {
       const client = await bench.cluster.connect();
       await client.put(bench.key('a'), '1');
-      const watching = bench.code(bench.collect(client.watch(bench.all, { signal: new AbortController().signal })));
-      await bench.elapse(50);
+      const fromRevision = (await client.range(bench.all)).revision + 1;
+      await client.put(bench.key('b'), '1');
+      const { signal } = new AbortController();
+      const watch = client.watch(bench.all, { fromRevision, signal })[Symbol.asyncIterator]();
+      await bench.settle(watch.next());
+      const watching = bench.code(watch.next());
       await client.close();
       expect(await bench.settle(watching)).toBe('COORDINATION_UNAVAILABLE');
       expect(await bench.code(client.get(bench.key('a')))).toBe('COORDINATION_UNAVAILABLE');
