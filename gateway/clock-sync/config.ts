@@ -13,18 +13,8 @@ const listen = z.strictObject({
 
 /** Clock synchronisation between a site's gateways. Applies only to gateways with consensus enabled (the `agreement` setting). */
 export const clockConfigSchema = z.strictObject({
-  roundMs: z
-    .int()
-    .min(100)
-    .max(60_000)
-    .default(CLOCK_NODE_DEFAULTS.roundMs)
-    .describe('Interval between sync rounds; four times as long while the clocks are stable.'),
-  probesPerRound: z
-    .int()
-    .min(1)
-    .max(64)
-    .default(CLOCK_NODE_DEFAULTS.probesPerRound)
-    .describe('Probes per peer; a quarter while the clocks are stable.'),
+  roundMs: z.int().min(100).max(60_000).default(CLOCK_NODE_DEFAULTS.roundMs).describe('Interval between sync rounds.'),
+  probesPerRound: z.int().min(1).max(64).default(CLOCK_NODE_DEFAULTS.probesPerRound).describe('Probes per peer.'),
   average: z
     .enum(AVERAGE_NAMES)
     .default(CLOCK_NODE_DEFAULTS.average)

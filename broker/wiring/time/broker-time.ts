@@ -14,7 +14,7 @@ import {
 import type { BrokerConfig } from '../../config/config.ts';
 
 /** Poll the time servers often: a broker timestamps readings, so it must notice a step of mesh time within seconds. */
-const POLLING = { intervalMsMax: 3_000, silentIntervalMsMax: 4_000 };
+const POLLING = { intervalMsMax: 3_000, silentIntervalMsMax: 4_000, asksPerRound: 2 };
 
 export interface BrokerTimeDeps {
   clock: Clock;
@@ -60,8 +60,7 @@ export class BrokerTime {
       servers: time?.servers ?? [],
       device: id,
       password: derivedPassword(siteKey, 'device', id),
-      // A second request only avoids a needless change of server when a packet is lost.
-      follower: { ...POLLING, asksPerRound: time?.servers.length === 1 ? 1 : 2 },
+      follower: POLLING,
       onNote: (note) => {
         logNote(log, note);
         this.#onNote(note);

@@ -16,8 +16,6 @@ export interface TrackerOptions {
   slotMs: number;
   /** Window length, in slots. */
   slots: number;
-  /** Limits the window's duration when samples are sparse, but keeps at least `slotsMin` slots. */
-  window?: { ms: number; slotsMin: number };
   /** The largest rate difference between two clocks: twice one crystal's tolerance. */
   skewPpmMax: number;
   /** How far a rate may wander within the window. */
@@ -159,10 +157,7 @@ export class LineTracker {
   }
 
   #closeSlot(): void {
-    const { slots, window = { ms: 0, slotsMin: slots } } = this.#options;
-    if (this.#slots.length >= slots) this.#slots.shift();
-    const isExpired = ({ startMs }: Slot): boolean => startMs < this.#sampledAtMs - window.ms;
-    while (this.#slots.length >= window.slotsMin && isExpired(this.#slots[0] as Slot)) this.#slots.shift();
+    if (this.#slots.length >= this.#options.slots) this.#slots.shift();
     this.#fit();
   }
 

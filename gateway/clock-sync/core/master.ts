@@ -26,8 +26,6 @@ import {
   SET_ROUNDS,
   SETTLED_ROUNDS,
   SLEWED_MS_MAX,
-  STABLE_ROUNDS,
-  STABLE_SHARE,
   STALE_ROUNDS,
   UNSETTLED_PPM,
 } from './options.ts';
@@ -96,7 +94,6 @@ export class Master {
   /** Why the members' system clocks did not confirm mesh time in the last round; undefined if they did. */
   doubt: Adjust['doubt'];
   #outvotedRounds = 0;
-  #stableRounds = 0;
   epoch: string | undefined;
   round = 0;
   #setInRound = Number.NEGATIVE_INFINITY;
@@ -120,11 +117,6 @@ export class Master {
 
   get isSettled(): boolean {
     return this.#isSettled;
-  }
-
-  /** Whether the clocks have needed so little correction lately that fewer rounds suffice. */
-  get isStable(): boolean {
-    return this.#stableRounds >= STABLE_ROUNDS;
   }
 
   get views(): readonly MemberView[] {
@@ -171,21 +163,7 @@ export class Master {
     else if (!isFirst) this.#followMembers(measured, nowMs);
     this.#adoptOwn(nowMs);
     this.doubt = systemDoubt(this.#systemClocks(nowMs), this.#electorate(nowMs));
-    this.#stableRounds = this.#isStableRound(measured, nowMs) ? this.#stableRounds + 1 : 0;
     return measured.map((member) => this.#correction(member, nowMs));
-  }
-
-  /** A site with an external reference always gets the full precision. */
-  #isStableRound(measured: Measured[], nowMs: number): boolean {
-    const { roundMs, uncertaintyMsMax } = this.#options;
-    const isClose = ({ view, estimate, clock }: Measured): boolean =>
-      view.verdict === 'accepted' &&
-      estimate.sampledAtMs > nowMs - (STALE_ROUNDS * roundMs) / 2 &&
-      clock?.epoch === this.epoch &&
-      estimate.slots > STABLE_ROUNDS &&
-      estimate.uncertaintyMs < STABLE_SHARE * uncertaintyMsMax;
-    const isUndisputed = this.#outvotedRounds === 0 && (this.isPinned || this.doubt === undefined);
-    return this.#own.kind === 'relative' && isUndisputed && measured.filter(isClose).length === this.#views.size;
   }
 
   set({ shownMs, uncertaintyMs, kind, cause }: Step, nowMs: number): void {
@@ -194,7 +172,6 @@ export class Master {
     // Start a new epoch (the id of a time origin), so that members that have not stepped yet are not compared with the new time.
     this.epoch = `${this.#options.name} ${this.#options.boot} ${this.term} ${this.stepCount}`;
     this.#outvotedRounds = 0;
-    this.#stableRounds = 0;
     this.#setInRound = this.round;
     this.#time = { atMs: nowMs, shownMs, rate: this.#time?.rate ?? this.#own.target.rate };
     this.#basis = { atMs: nowMs, quality: { ...this.#quality(nowMs), kind, uncertaintyMs } };

@@ -12,7 +12,7 @@ export interface ClockNodeOptions {
   name: string;
   /** Boot id of this process. Monotonic clocks of different boots are not comparable. */
   boot: string;
-  /** Interval between the master's rounds until the clocks are stable; see STABLE_BACKOFF. */
+  /** Interval between the master's rounds. */
   roundMs: number;
   /** Probes per member and round, sent in a quick burst so that the code and CPU are warm. */
   probesPerRound: number;
@@ -39,7 +39,7 @@ export const CLOCK_NODE_DEFAULTS: Omit<ClockNodeOptions, 'name' | 'boot'> = {
   uncertaintyMsMax: 50,
   plausibleSinceMs: PLAUSIBLE_SINCE_MS,
   slew: SLEW_DEFAULTS,
-  tracker: { ...TRACKER_DEFAULTS, window: { ms: 64_000, slotsMin: 16 } },
+  tracker: TRACKER_DEFAULTS,
 };
 
 /**
@@ -49,11 +49,6 @@ export const CLOCK_NODE_DEFAULTS: Omit<ClockNodeOptions, 'name' | 'boot'> = {
 export const REFERENCE_TRACKER = { slotMs: 16_000, slots: 24, wanderPpm: 2 };
 /** The clock enters holdover when the external reference has been silent this long. */
 export const REFERENCE_STALE_MS = 300_000;
-/** While all clocks are stable, rounds are this many times further apart, with that many times fewer probes. */
-export const STABLE_BACKOFF = 4;
-/** Clocks are stable after this many consecutive rounds in which all were measured to STABLE_SHARE of `uncertaintyMsMax`. */
-export const STABLE_ROUNDS = 4;
-export const STABLE_SHARE = 0.04;
 /** A member counts as offline after this many rounds without a measurement. */
 export const STALE_ROUNDS = 10;
 /** Uncertainty of the measured length of a suspend. */

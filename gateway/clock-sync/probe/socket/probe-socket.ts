@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import type { Logger } from 'pino';
 import { LatticeError } from '../../../../core/errors/index.ts';
@@ -65,7 +64,6 @@ export class ProbeSocket implements ProbeSource {
   }
 
   setPeers(peers: readonly ProbePeer[]): void {
-    if (isDeepStrictEqual(peers, this.#peers)) return;
     this.#peers = peers;
     this.#post({ type: 'peers', peers });
   }
@@ -79,7 +77,7 @@ export class ProbeSocket implements ProbeSource {
   onExchange: ProbeSource['onExchange'] = (listener) => this.#listeners.onExchange(listener);
   onUnanswered: ProbeSource['onUnanswered'] = (listener) => this.#listeners.onUnanswered(listener);
 
-  /** The probe counters. They may be a second old, since the socket thread reports at most once a second. */
+  /** The probe counters. They may be a second old, since the socket thread reports once a second. */
   counters(): ProbeCounters {
     return addCounters(this.#countedBefore, this.#reported.counters);
   }

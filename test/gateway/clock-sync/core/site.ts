@@ -27,7 +27,6 @@ export class Site {
   readonly steps: [string, ClockStep][] = [];
   /** Members that send messages in the 0.2.0 format. */
   readonly released = new Set<string>();
-  probes = 0;
   nowMs = 1_000;
   #away = new Set<string>();
 
@@ -111,7 +110,6 @@ export class Site {
     const { aheadMs } = this.get(from);
     if (effect.type === 'note') this.notes.push([from, effect.note.kind]);
     if (effect.type === 'step') this.steps.push([from, effect.step]);
-    if (effect.type === 'probe') this.probes += effect.count;
     if (effect.type === 'save') this.saved.set(from, effect.saved);
     const to = effect.type === 'send' ? effect.to : effect.type === 'probe' ? effect.peer : undefined;
     if (to === undefined || this.#away.has(to) || this.#away.has(from)) return;
