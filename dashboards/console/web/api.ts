@@ -2,6 +2,7 @@ import type { Call, Operation, Output } from '../../../core/gateway-client/index
 import { urlOf } from '../../../core/gateway-client/url.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import type { ApiFault } from '../model/types.ts';
+import { pagePath, withBase } from './base.ts';
 
 /** Nobody reloads a wall tablet, so a request that hangs must end by itself. */
 const WALL_TIMEOUT_MS = 30_000;
@@ -68,13 +69,13 @@ export function gateway<Op extends ConsoleOperation>(op: Op, call: ConsoleCall<O
 /** Like `api`, for responses that are not JSON. */
 export async function request(path: string, { method, body, signal }: RequestOptions = {}): Promise<Response> {
   method ??= body === undefined ? 'GET' : 'POST';
-  const isWall = location.pathname === WALL_PATH;
+  const isWall = pagePath() === WALL_PATH;
   const headers = new Headers(isWall ? { [LINK_HEADER]: location.hash.slice(1) } : {});
   if (isWall) signal = AbortSignal.timeout(WALL_TIMEOUT_MS);
   if (method !== 'GET') headers.set('x-csrf-token', (await fetchSession()).csrfToken);
   if (body !== undefined) headers.set('content-type', 'application/json');
   const init = { method, headers, body: body === undefined ? null : JSON.stringify(body), signal: signal ?? null };
-  const response = await fetch(path, init).catch(() => {
+  const response = await fetch(withBase(path), init).catch(() => {
     const remedy = 'Check the network, and that Lattice is running.';
     throw new ApiError({ code: 'UNREACHABLE', message: 'The console is not responding.', remedy });
   });

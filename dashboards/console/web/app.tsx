@@ -2,6 +2,7 @@ import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { AlertsProvider, firingOf, useAlerts } from './alerts.tsx';
 import { request } from './api.ts';
+import { withBase } from './base.ts';
 import { Card, Empty, ErrorMessage, Page } from './components/index.ts';
 import { count } from './format.ts';
 import { startLive, useIsDisconnected, useOverview } from './live.ts';
@@ -113,7 +114,7 @@ function useMeshState(): { tone: string; words: string[] } {
 function Logout() {
   const session = useSession();
   const logOut = (): void => {
-    const leave = (): void => location.assign('/login');
+    const leave = (): void => location.assign(withBase('/login'));
     request('/logout', { method: 'POST' }).then(leave, () => location.reload());
   };
   return (

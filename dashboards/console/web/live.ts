@@ -1,6 +1,7 @@
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import type { DeviceRow, DeviceView, MeshDelta, Overview } from '../model/types.ts';
 import { api, queryString } from './api.ts';
+import { withBase } from './base.ts';
 import { Store, useStore } from './store.ts';
 
 /* One event stream serves the whole tab, since browsers allow only six connections to a host. */
@@ -90,7 +91,7 @@ function connectSoon(): void {
 }
 
 function connect(search: string): { source: EventSource; search: string } {
-  const source = new EventSource(`/api/stream${search}`);
+  const source = new EventSource(withBase(`/api/stream${search}`));
   // The first event of each connection has the whole state.
   let isFirst = true;
   source.addEventListener('mesh', (event: MessageEvent<string>) => {

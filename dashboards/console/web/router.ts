@@ -1,15 +1,17 @@
+import { pagePath, withBase } from './base.ts';
 import { Store, useStore } from './store.ts';
 
-const current = new Store(new URL(location.href));
+const pageUrl = (): URL => Object.assign(new URL(location.href), { pathname: pagePath() });
+const current = new Store(pageUrl());
 
 export function useUrl(): URL {
   return useStore(current);
 }
 
 export function navigate(to: string, { replace = false } = {}): void {
-  const url = new URL(to, location.href);
+  const url = new URL(withBase(to), location.href);
   history[replace || url.href === location.href ? 'replaceState' : 'pushState'](null, '', url);
-  current.set(url);
+  current.set(pageUrl());
 }
 
 /** Changes query parameters of the current URL. Undefined or '' removes one, and a list repeats it. */
@@ -27,12 +29,12 @@ export function setParams(
 
 /** Follows the back button, and turns plain `<a href>` links to the console's pages into `navigate` calls. */
 export function startRouter(isPage: (path: string) => boolean): void {
-  addEventListener('popstate', () => current.set(new URL(location.href)));
+  addEventListener('popstate', () => current.set(pageUrl()));
   addEventListener('click', (event) => {
     const link = (event.target as Element).closest('a');
     const isModified = event.button !== 0 || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
     if (link === null || isModified || event.defaultPrevented || link.target || link.hasAttribute('download')) return;
-    if (link.origin !== location.origin || link.hash !== '' || !isPage(link.pathname)) return;
+    if (link.origin !== location.origin || link.hash !== '' || !isPage(pagePath(link))) return;
     event.preventDefault();
     navigate(link.href);
   });

@@ -3,6 +3,7 @@ import { BOARDS } from '../../../../../core/operations/boards.ts';
 import type { Board } from '../../../../../core/protocol/boards.ts';
 import { WALL_PATH } from '../../../model/boards.ts';
 import { gateway } from '../../api.ts';
+import { shareUrl } from '../../base.ts';
 import { CodeBlock, Dialog, ErrorMessage, TextField, Time } from '../../components/index.ts';
 import { useAction } from '../../hooks.ts';
 
@@ -14,7 +15,7 @@ export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: 
     event.preventDefault();
     action.run(async () => {
       const { secret } = await gateway(BOARDS.link, { params: board, body: { name } }).finally(onDone);
-      setUrl(`${location.origin}${WALL_PATH}#${secret}`);
+      setUrl(shareUrl(`${WALL_PATH}#${secret}`));
       setName('');
     });
   };
