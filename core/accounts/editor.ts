@@ -1,5 +1,11 @@
 import type { MqttClient } from 'mqtt';
-import { AccountDirectory, type AccountRecord, assertUnreserved } from '../auth/index.ts';
+import {
+  type AccountChange,
+  AccountDirectory,
+  type AccountRecord,
+  assertUnreserved,
+  changedRecord,
+} from '../auth/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { isMeshName } from '../protocol/index.ts';
 import type { Clock } from '../time/index.ts';
@@ -49,12 +55,9 @@ export abstract class AccountEditor {
   }
 
   /** Merges the change into the account's record, and resolves once that is durable at every online broker. */
-  async write(
-    name: string,
-    change: Partial<AccountRecord> & Pick<AccountRecord, 'role' | 'isRemoved'>,
-  ): Promise<AccountRecord> {
+  async write(name: string, change: AccountChange): Promise<AccountRecord> {
     const updatedMs = Math.max(Math.round(this.clock.wallMs()), this.directory.updatedMs(name) + 1);
-    const record = { ...this.directory.records.get(name), ...change, updatedMs };
+    const record = changedRecord(name, this.directory.records.get(name), { ...change, updatedMs });
     // Clear a removed account's ACL, so that a later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined, poll: undefined });
     else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)

@@ -1,6 +1,7 @@
 import type { AccountRecord } from './account-record.ts';
 import type { Account } from './accounts.ts';
 import { isLockedOut } from './issued-passwords.ts';
+import { loginOf } from './limited-accounts.ts';
 
 type Listener = (username: string, isRemoved: boolean) => void;
 
@@ -51,9 +52,10 @@ export class AccountDirectory {
     if (record.updatedMs <= this.updatedMs(username)) return false;
     this.#records.set(username, record);
     this.version += 1;
-    const { role, passwordHash, isRemoved, updatedMs } = record;
+    const { isRemoved, updatedMs } = record;
+    const { role, scope, passwordHash } = loginOf(record);
     if (isRemoved || role === 'device' || passwordHash === undefined) this.#users.delete(username);
-    else this.#users.set(username, { username, role, passwordHash, updatedMs });
+    else this.#users.set(username, { username, role, passwordHash, updatedMs, ...(scope && { scope }) });
     for (const listener of this.#listeners) listener(username, isRemoved);
     return true;
   }

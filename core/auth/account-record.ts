@@ -24,6 +24,8 @@ export const recordSchema = z.looseObject({
   role: z.enum(['operator', 'reader', 'client', 'device']),
   /** Set only for users, because device passwords are derived from the site key. */
   passwordHash: accountSchema.shape.passwordHash.or(z.string().refine(parseMosquittoHash)).optional(),
+  /** The login of staff, or of a user with a scope; see limited-accounts.ts. */
+  limited: z.unknown().optional(),
   /** Device passwords created before this time (Unix seconds), or without a creation time, are revoked. */
   issuedSince: z.int().optional(),
   /** The creation time (Unix seconds) of the device's newest password. It serves as a generation number for revocation. */

@@ -1,18 +1,21 @@
 import { z } from 'zod';
 import { LatticeError } from '../errors/index.ts';
 import { isProbe } from '../protocol/index.ts';
+import type { Scope } from './scope.ts';
 
 /**
  * A `device` publishes and subscribes below its own name; a `gateway` serves shards and writes the store; a `console` reads
  * everything; an `operator` may do everything; a `reader` only reads; a `client` has only MQTT, on the topics granted to it; a
- * `store` login reads and writes stores, and follows account changes.
+ * `store` login reads and writes stores, and follows account changes. `staff` read, switch, and acknowledge and silence alerts.
  */
-export const ROLES = ['operator', 'reader', 'device', 'gateway', 'console', 'client', 'store'] as const;
+export const ROLES = ['operator', 'reader', 'device', 'gateway', 'console', 'client', 'store', 'staff'] as const;
 export type Role = (typeof ROLES)[number];
 
 export interface Identity {
   username: string;
   role: Role;
+  /** Absent for an account that sees all devices. */
+  scope?: Scope | undefined;
   /** The issue number (creation time) in a device's password, if it has one; see issued-passwords.ts. */
   issue?: number;
   /** Set if a device's password derives from a replaced site key. */
@@ -43,4 +46,8 @@ export const accountSchema = z.object({
     .describe('An operator may make changes; a reader is read-only; a client has only the MQTT topics granted to it.'),
   updatedMs: z.int().optional().describe('When the password was set; a later `lattice user` change overrides it.'),
 });
-export type Account = z.infer<typeof accountSchema>;
+export type ConfiguredAccount = z.infer<typeof accountSchema>;
+
+export interface Account extends Omit<ConfiguredAccount, 'role'>, Pick<Identity, 'scope'> {
+  role: ConfiguredAccount['role'] | 'staff';
+}

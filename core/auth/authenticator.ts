@@ -11,6 +11,7 @@ import { parseMosquittoHash } from './mosquitto-hash.ts';
 import { type LoginSocket, OpenLogins } from './open-logins.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
 import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
+import { sameAccess } from './scope.ts';
 import { isInGrace, keyIdOf, type PreviousSiteKey } from './site-keys.ts';
 
 export interface Login {
@@ -115,7 +116,7 @@ export class Authenticator {
     if (this.isRetired(identity)) return false;
     if (role === 'device' && this.directory.isRevoked(username, issue)) return false;
     const [verified, current] = [this.#verifiedAgainst.get(identity), this.directory.users.get(username)];
-    return verified?.passwordHash === current?.passwordHash && verified?.role === current?.role;
+    return verified?.passwordHash === current?.passwordHash && sameAccess(verified, current);
   }
 
   #isProcess({ username, password }: Login): boolean {
@@ -125,7 +126,7 @@ export class Authenticator {
   #verify(login: Login): Promise<LoginResult> | LoginResult {
     const { address, username, password } = login;
     const account = this.directory.users.get(username);
-    const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role]);
+    const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role, account?.scope]);
     const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
     const cached = this.#results.get(mac);
     // Skip the machine password check if this user login is cached as valid, since a whole fleet may share it. Cached failures
@@ -177,7 +178,8 @@ export class Authenticator {
         let result: LoginResult = { outcome: 'wrong' };
         if ((await matches) && account !== undefined) {
           undoAttempt();
-          result = { outcome: 'known', identity: { username, role: account.role } };
+          const { role, scope } = account;
+          result = { outcome: 'known', identity: { username, role, ...(scope && { scope }) } };
           this.#verifiedAgainst.set(result.identity, account);
         }
         if (this.#results.size >= RESULTS_MAX) this.#results.clear();

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import type { KeySource } from './credentials.ts';
 import { derivedPassword, equalSecrets } from './passwords.ts';
+import { scopeSchema } from './scope.ts';
 
 /*
  * The console logs in to a gateway with its own read-only account, and names the user that it acts for in a header. The header
@@ -16,7 +17,8 @@ export const LOGIN_LINK_USER = 'login link';
 const delegationSchema = z.object({
   username: z.string(),
   /** The user's role according to the console. A gateway grants the lower of this and the role in its own directory. */
-  role: z.enum(['operator', 'reader']),
+  role: z.enum(['operator', 'staff', 'reader']),
+  scope: scopeSchema.optional(),
   /** Whether the browser is on the console's machine, for `admin.localOnly`. */
   isLocal: z.boolean(),
 });
@@ -29,7 +31,10 @@ export interface DelegatedRequest {
 }
 
 export function signDelegation(keys: KeySource, delegation: Delegation, request: DelegatedRequest): string {
-  const body = Buffer.from(JSON.stringify(delegation)).toString('base64url');
+  // A 0.3.0 gateway would ignore the scope, but rejects this nesting.
+  const body = Buffer.from(JSON.stringify(delegation.scope ? { limited: delegation } : delegation)).toString(
+    'base64url',
+  );
   return `${body}.${macOf(keys, body, request)}`;
 }
 
@@ -37,7 +42,8 @@ export function signDelegation(keys: KeySource, delegation: Delegation, request:
 export function verifyDelegation(keys: KeySource, header: string, request: DelegatedRequest): Delegation | undefined {
   const [body = '', mac = ''] = header.split('.');
   if (!equalSecrets(mac, macOf(keys, body, request))) return undefined;
-  return delegationSchema.safeParse(tryParseJson(Buffer.from(body, 'base64url').toString())).data;
+  const given = tryParseJson(Buffer.from(body, 'base64url').toString());
+  return delegationSchema.safeParse(Object(given).limited ?? given).data;
 }
 
 function macOf({ credentials, siteKey }: KeySource, body: string, { method, url }: DelegatedRequest): string {

@@ -14,6 +14,7 @@ export {
   type Account,
   accountSchema,
   assertUnreserved,
+  type ConfiguredAccount,
   type Identity,
   isProcessName,
   isReservedName,
@@ -44,9 +45,22 @@ export {
   NO_GRANTS,
 } from './grants.ts';
 export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
+export { type AccountChange, changedRecord } from './limited-accounts.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';
 export { derivedPassword, equalSecrets, generatePassword, hashPassword, verifyPassword } from './passwords.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
+export {
+  admitsScope,
+  type Scope,
+  type ScopeFacts,
+  type ScopeRule,
+  type Sees,
+  sameAccess,
+  scopeFactsSchema,
+  scopeSchema,
+  scopeText,
+  visibility,
+} from './scope.ts';
 export {
   createSigningKey,
   isSignedBy,

@@ -7,10 +7,11 @@ import type { Identity } from './accounts.ts';
 const VIEWER_ID = /^viewer\/(operator|reader)\/([\w-]*)\//;
 
 export function viewerClientId(
-  { username, role }: { username: string; role: 'operator' | 'reader' },
+  { username, role }: { username: string; role: 'operator' | 'staff' | 'reader' },
   unique: string,
 ): string {
-  return `viewer/${role}/${Buffer.from(username).toString('base64url')}/${unique}`;
+  // Staff read as readers do. A 0.3.0 broker would take an id with another role for the console's own.
+  return `viewer/${role === 'staff' ? 'reader' : role}/${Buffer.from(username).toString('base64url')}/${unique}`;
 }
 
 export function viewerOf(clientId: string): Identity | undefined {

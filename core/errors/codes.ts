@@ -608,6 +608,10 @@ export const ERROR_CODES = {
   },
 
   OPERATOR_REQUIRED: { what: 'This operation requires the operator role.', remedy: 'Use an operator account.' },
+  OUT_OF_SCOPE: {
+    what: 'This is not available to a user who is limited to some devices.',
+    remedy: 'Ask an operator, who can change the limit with `lattice user set`.',
+  },
   KEY_RESERVED: {
     what: 'Keys under lattice/ are reserved for internal use.',
     remedy: 'Choose another key, or use the command that manages this one.',

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { ScopeRule } from '../auth/index.ts';
 
 type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
@@ -8,6 +9,10 @@ interface Details {
    * well as readers. `admin` needs an operator whom the gateway's `admin` settings allow.
    */
   access?: 'public' | 'device' | 'reader' | 'operator' | 'admin';
+  /** Staff may call the operation as an operator may. */
+  staff?: true;
+  /** How the operation treats a user who is limited to some devices. Default: it refuses. */
+  scope?: ScopeRule;
   /**
    * The console may forward this operation for a user. Never set it where site keys, backups, user accounts or membership are
    * involved.

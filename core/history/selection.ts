@@ -1,6 +1,8 @@
 import { LatticeError } from '../errors/index.ts';
 import { parseTimestamp } from '../protocol/index.ts';
 
+export { matchesPattern } from '../protocol/index.ts';
+
 /** What a user typed to select stored readings. */
 export interface Selection {
   /** Names or patterns; none means all. */
@@ -21,21 +23,6 @@ export const ALL_TIME: TimeRange = { fromMs: -9e12, toMs: 9e12 };
 
 const DAY_MS = 86_400_000;
 const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS };
-
-/** Whether a name matches a pattern, in which `*` stands for any text. */
-export function matchesPattern(pattern: string, name: string): boolean {
-  const [first = '', ...rest] = pattern.split('*');
-  const last = rest.pop();
-  if (last === undefined) return name === first;
-  if (!name.startsWith(first)) return false;
-  let at = first.length;
-  for (const part of rest) {
-    const found = name.indexOf(part, at);
-    if (found < 0) return false;
-    at = found + part.length;
-  }
-  return name.length - last.length >= at && name.endsWith(last);
-}
 
 /** Resolves `from` and `to`; a time without an offset is in `timeZone`. Throws USAGE. */
 export function timeRangeOf({ from, to }: Selection, timeZone: string, nowMs: number): TimeRange {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { type Account, consoleCredentials, derivedPassword, storeCredentials } from '../auth/index.ts';
+import { type ConfiguredAccount, consoleCredentials, derivedPassword, storeCredentials } from '../auth/index.ts';
 import { makePrivateDirectory, writeProtectedFile } from '../files/index.ts';
 import { bracketed, hostPort, isLoopback, tlsUrl } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
@@ -177,7 +177,7 @@ export function tlsOf(layout: MeshLayout, dataDir: string): TlsConfig {
   };
 }
 
-export function accountsOf(secrets: MeshSecrets): Account[] {
+export function accountsOf(secrets: MeshSecrets): ConfiguredAccount[] {
   const users = {
     operator: secrets.operator,
     ...(secrets.reader && !secrets.reader.isRemoved && { reader: secrets.reader }),
@@ -185,7 +185,7 @@ export function accountsOf(secrets: MeshSecrets): Account[] {
   return Object.entries(users).map(([role, { username, passwordHash, updatedMs }]) => ({
     username,
     passwordHash,
-    role: role as Account['role'],
+    role: role as ConfiguredAccount['role'],
     ...(updatedMs && { updatedMs }),
   }));
 }

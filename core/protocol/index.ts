@@ -150,6 +150,7 @@ export {
   metricSettingSchema,
 } from './metric-settings.ts';
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
+export { matchesPattern } from './name-pattern.ts';
 export {
   counterKindOf,
   guessedKindOf,

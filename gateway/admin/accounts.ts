@@ -1,10 +1,10 @@
 import type { MqttClient } from 'mqtt';
 import { readAccounts, readKeyUse, writeAccount } from '../../core/accounts/index.ts';
 import {
-  type Account,
   AccountDirectory,
   type AccountRecord,
   ADMIN_USERNAME,
+  type ConfiguredAccount,
   derivedPassword,
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
@@ -19,7 +19,7 @@ export interface AccountSite {
   site: string;
   siteKey: string;
   tls?: TlsConfig | undefined;
-  accounts: Account[];
+  accounts: ConfiguredAccount[];
   brokers: readonly { host: string; port: number }[];
 }
 

@@ -19,6 +19,10 @@ export class LabelMirror {
   readonly labelOf = (device: string): DeviceLabel | undefined => this.#labels.get(device);
   readonly locationOf = (device: string): string | undefined => this.#labels.get(device)?.location;
 
+  locations(): [device: string, location: string][] {
+    return [...this.#labels].flatMap(([device, { location }]) => (location ? [[device, location]] : []));
+  }
+
   /** Calls the listener for each device whose location changes. */
   onMoved(listener: (device: string) => void): void {
     this.#listeners.push((device, isMoved) => isMoved && listener(device));

@@ -42,9 +42,12 @@ export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts:
     if (!operation?.console || operation.method !== request.method)
       return refuse('This operation is not available through the console.');
     const { username } = delegation;
-    const known = parts.authenticator.directory.users.get(username)?.role;
-    const isOperator = known === undefined ? username === LOGIN_LINK_USER : known === 'operator';
-    request.identity = { username, role: isOperator ? delegation.role : 'reader' };
+    const known = parts.authenticator.directory.users.get(username);
+    const roles = [delegation.role, known?.role ?? (username === LOGIN_LINK_USER ? 'operator' : 'reader')];
+    const mayOperate = roles.every((role) => role === 'operator' || role === 'staff');
+    const role = !mayOperate ? 'reader' : roles.includes('staff') ? 'staff' : 'operator';
+    const scope = known?.scope ?? delegation.scope;
+    request.identity = { username, role, ...(scope && { scope }) };
     request.delegation = delegation;
     return undefined;
   });

@@ -29,9 +29,10 @@ function namesIn(value: unknown, field = ''): string[] {
 
 /** Adds a warning header to the response if the request has a name or pattern that no device has. */
 export function warnOfNames(app: FastifyInstance, warningOf: (names: string[], use: NameUse) => string): void {
-  app.addHook('preHandler', async ({ routeOptions, params, query, body }, reply) => {
+  app.addHook('preHandler', async ({ routeOptions, params, query, body, identity }, reply) => {
     const op = routeOptions.config.operation;
-    // A warning lists other devices, which only users may see.
+    // A warning lists other devices, which only users without a scope may see.
+    if (identity?.scope) return;
     if (op === undefined || op.access === 'public' || op.access === 'device' || SILENT.test(op.name)) return;
     const names = namesIn([params, op.query && query, op.body && body]).slice(0, NAMES_MAX);
     const warning = warningOf(names, OWN.test(op.name) ? 'own' : STORED.test(op.name) ? 'stored' : 'live');

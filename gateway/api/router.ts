@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
+import type { Sees } from '../../core/auth/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../core/errors/index.ts';
 import type { Operation, Output, PathParams } from '../../core/gateway-client/index.ts';
 import { checked, type ErrorHandler, sendError } from './errors.ts';
@@ -15,6 +16,8 @@ interface Checked<Op extends Operation> {
   query: Output<Op, 'query'>;
   body: Output<Op, 'body'>;
   user: string;
+  /** Undefined for a caller who sees all devices. */
+  sees: Sees | undefined;
 }
 type Handler<Op extends Operation> = (input: Checked<Op>, request: FastifyRequest, reply: FastifyReply) => unknown;
 export type Route = <Op extends Operation>(op: Op, handler: Handler<Op>) => void;
@@ -37,16 +40,23 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
     app.route({
       method: op.method,
       url: op.path.slice(app.prefix.length) || '/',
-      config: { operation: op, isForDevices: op.access === 'device', ...(nestingCode && { nestingCode }) },
+      config: {
+        operation: op,
+        scope: op.scope,
+        isForDevices: op.access === 'device',
+        ...(nestingCode && { nestingCode }),
+      },
       ...(op.bodyLimit && { bodyLimit: op.bodyLimit }),
       errorHandler,
       async onRequest(request) {
-        if (op.access === 'operator' || op.access === 'admin') requireOperator(request);
+        const isForStaff = op.staff && request.identity?.role === 'staff';
+        if ((op.access === 'operator' || op.access === 'admin') && !isForStaff) requireOperator(request);
         if (op.access === 'admin') assertAdmin(request);
       },
       async handler(request, reply) {
         const [params, query] = [parse(op.params, request.params), parse(op.query, request.query)];
-        const input = { params, query, body: parse(op.body, request.body), user: request.identity?.username ?? '' };
+        const { identity, sees } = request;
+        const input = { params, query, body: parse(op.body, request.body), user: identity?.username ?? '', sees };
         if (op.responseType !== undefined) reply.type(op.responseType);
         return (await handler(input as Checked<typeof op>, request, reply.code(op.status ?? 200))) ?? {};
       },

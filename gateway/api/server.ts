@@ -19,6 +19,7 @@ import { type Fleet, fleetRoutes, type ShadowsApi, shadowRoutes } from './desire
 import { notFound } from './errors.ts';
 import { fillMetrics } from './metrics.ts';
 import { router } from './router.ts';
+import { applyScopes, type ScopesApi } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
 
 /** A gateway without consensus has no `fleet` or `shadows`. */
@@ -41,6 +42,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   delivery?: DeliveryApi;
   trace?: { rejections(inquiry: Inquiry): Promise<DeviceRejections>; trace(inquiry: Inquiry): Promise<TraceView> };
   keys?: SiteKeyRing;
+  scopes?: ScopesApi;
 }
 
 const DEVICES_LISTED_MAX = 1_000;
@@ -58,6 +60,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
 
   letReadersIn(app, options.authenticator, GATEWAY.health.path);
   if (keys !== undefined) acceptDelegation(app, keys, options);
+  applyScopes(app, options.scopes);
   limitBodies(app, ({ identity }) => identity?.username);
   limitBodyNesting(app);
   if (options.shared !== undefined) keepSessions(app, options.shared);

@@ -24,6 +24,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
   const app = createApi({
     ...admin,
     keys: config,
+    scopes: site.scopes,
     shared,
     trace: {
       rejections: (of) => site.inspector.rejections(byOwnName(of)),

@@ -20,6 +20,7 @@ import { Features } from './features.ts';
 import { FleetParts } from './fleet.ts';
 import { createInputParts, type InputParts } from './inputs.ts';
 import { Readings, type ReadingsOptions } from './readings.ts';
+import { Scopes } from './scopes.ts';
 import { ShardParts } from './shards.ts';
 
 const SETTINGS_WAIT_MS = 5_000;
@@ -47,6 +48,7 @@ export class Site {
   readonly inputs: InputParts;
   readonly readings: Readings;
   readonly devices: DeviceDirectory;
+  readonly scopes: Scopes;
   /** This gateway's shards under static sharding. */
   readonly fixedShards: number[];
   readonly startedMs: number;
@@ -122,6 +124,11 @@ export class Site {
     });
     const labels = new LabelMirror(() => cluster.agreement && { ...deps, group: cluster.agreement.coordinator });
     this.devices = deviceDirectory(config.site, this.fleet, this.readings.live.registry, labels, directory);
+    this.scopes = new Scopes(config.site, () =>
+      this.shards?.settings.hasCopy === false
+        ? undefined
+        : { labels, settings: this.state.settings, names: this.fleet.names },
+    );
   }
 
   /** Whether this gateway ingests the devices of a shard. */

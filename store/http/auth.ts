@@ -17,6 +17,7 @@ const RIGHTS: Record<Role, readonly Right[]> = {
   store: ['read', 'write'],
   console: ['read'],
   reader: ['read'],
+  staff: [],
   device: [],
   client: [],
 };

@@ -163,6 +163,7 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
       const keyUse = isAdmin(identity) ? [exact(keyUseFilter(site))] : [];
       return { publish, subscribe: publish.concat(keyUse, exact(SYSTEM), exact(FEED_RESPONSE_TOPIC)) };
     }
+    case 'staff':
     case 'client': {
       const isOpen = identity === ANONYMOUS && rules.every(({ allow }) => allow === undefined);
       if (!isOpen) return { publish: [], subscribe: [] };

@@ -1,20 +1,31 @@
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import { type Authenticator, type Identity, parseBasicAuth, type Role } from '../../auth/index.ts';
+import {
+  type Authenticator,
+  admitsScope,
+  type Identity,
+  parseBasicAuth,
+  type Role,
+  type ScopeRule,
+  type Sees,
+} from '../../auth/index.ts';
 import { ERROR_CODES, type ErrorCode } from '../../errors/index.ts';
 
 declare module 'fastify' {
   interface FastifyRequest {
     /** The authenticated caller; undefined on the open route. */
     identity: Identity | undefined;
+    /** Set by a gateway or the console for a user with a scope, unless the route's rule is `open`. */
+    sees: Sees | undefined;
   }
   interface FastifyContextConfig {
     /** Whether devices may also read the route, with their release passwords. */
     isForDevices?: boolean;
+    scope?: ScopeRule | undefined;
   }
 }
 
 /** The roles that may read the status of a broker or gateway. Devices may not. */
-const READERS: ReadonlySet<Role> = new Set(['operator', 'reader', 'console', 'gateway']);
+const READERS: ReadonlySet<Role> = new Set(['operator', 'staff', 'reader', 'console', 'gateway']);
 
 /** Requires HTTP Basic auth on every route except `openRoute`. Responds with 401, or 429 and Retry-After when throttled. */
 export function letReadersIn(app: FastifyInstance, authenticator: Authenticator, openRoute: string): void {
@@ -30,12 +41,14 @@ export function letReadersIn(app: FastifyInstance, authenticator: Authenticator,
       return refuse(reply.header('retry-after', result.retryAfterS), 429, 'AUTH_THROTTLED');
     }
     if (result.outcome === 'wrong' || !READERS.has(result.identity.role)) return refuse(reply, 401, 'AUTH_FAILED');
+    if (result.identity.scope && !admitsScope(request.routeOptions.config.scope))
+      return refuse(reply, 403, 'OUT_OF_SCOPE');
     request.identity = result.identity;
     return undefined;
   });
 }
 
-function refuse(reply: FastifyReply, status: 401 | 429, code: ErrorCode): FastifyReply {
+function refuse(reply: FastifyReply, status: 401 | 403 | 429, code: ErrorCode): FastifyReply {
   if (status === 401) reply.header('www-authenticate', 'Basic realm="lattice"');
   return reply.code(status).send({ code, ...ERROR_CODES[code] });
 }

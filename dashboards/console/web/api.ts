@@ -1,3 +1,4 @@
+import type { Scope } from '../../../core/auth/index.ts';
 import type { Call, Operation, Output } from '../../../core/gateway-client/index.ts';
 import { urlOf } from '../../../core/gateway-client/url.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
@@ -10,6 +11,7 @@ const WALL_TIMEOUT_MS = 30_000;
 export interface Session {
   username: string;
   role: string;
+  scope?: Scope;
   csrfToken: string;
 }
 

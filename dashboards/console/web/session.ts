@@ -20,3 +20,13 @@ export function useSession(): Session | undefined {
 export function useIsOperator(): boolean {
   return useSession()?.role === 'operator';
 }
+
+/** Whether to show switches, and the buttons that acknowledge or silence an alert. */
+export function useMayOperate(): boolean {
+  return ['operator', 'staff'].includes(useSession()?.role ?? '');
+}
+
+/** Whether the user is limited to some devices, and so cannot read what covers the whole site. */
+export function useIsScoped(): boolean {
+  return useSession()?.scope !== undefined;
+}

@@ -1,0 +1,48 @@
+import { z } from 'zod';
+import { LatticeError } from '../errors/index.ts';
+import type { AccountRecord } from './account-record.ts';
+import type { Account } from './accounts.ts';
+import { type Scope, scopeSchema } from './scope.ts';
+
+/*
+ * Release 0.3.0 would ignore a scope, and would keep the previous record in place of one with an unknown role. So staff and users
+ * with a scope are stored as a `client` without a password, which nobody can log in as, and their login is in `limited`.
+ */
+const limitedSchema = z.strictObject({
+  role: z.enum(['staff', 'reader']),
+  scope: scopeSchema.optional(),
+  passwordHash: z.string().optional(),
+});
+
+/** An absent key is kept. */
+export type AccountChange = { [Key in keyof AccountRecord as Exclude<Key, 'role'>]?: AccountRecord[Key] } & {
+  role: Account['role'] | 'device';
+  scope?: Scope | undefined;
+  isRemoved: boolean;
+};
+
+/** A record's role, scope and password. If `limited` is invalid, there is no password. */
+export function loginOf(record: AccountRecord): Pick<AccountChange, 'role' | 'scope' | 'passwordHash'> {
+  const { role, passwordHash, limited } = record;
+  const isLimited = role === 'client' && passwordHash === undefined;
+  return (isLimited && limitedSchema.safeParse(limited).data) || { role, ...(passwordHash && { passwordHash }) };
+}
+
+/** The record to store after a change. Throws USAGE. */
+export function changedRecord(
+  name: string,
+  before: AccountRecord | undefined,
+  change: AccountChange & { updatedMs: number },
+): AccountRecord {
+  const { role, scope, limited: _, ...rest } = { ...before, ...(before && loginOf(before)), ...change };
+  if (rest.isRemoved) return { ...rest, role: role === 'staff' ? 'client' : role };
+  // Each node also has these two in its configuration, where a password change would restore their roles.
+  const isBuiltIn = (name === 'operator' || name === 'reader') && (scope || role === 'staff' || 'scope' in change);
+  if (isBuiltIn && (scope || role !== name))
+    throw new LatticeError('USAGE', `The built-in user ${name} keeps its role and sees all devices. Add another user.`);
+  if (role !== 'staff' && scope === undefined) return { ...rest, role };
+  if (role !== 'staff' && role !== 'reader')
+    throw new LatticeError('USAGE', `Only staff and readers can be limited to some devices, not the role ${role}.`);
+  const { passwordHash, ...open } = rest;
+  return { ...open, role: 'client', limited: limitedSchema.parse({ role, scope, passwordHash }) };
+}

@@ -1,0 +1,96 @@
+import { z } from 'zod';
+import { getOrCreate } from '../collections/index.ts';
+import { deviceLabelSchema, matchesPattern } from '../protocol/index.ts';
+
+/** Keeps a scope within an HTTP header. */
+const ENTRIES_MAX = 20;
+const listOf = (entry: z.ZodString) => z.array(entry).max(ENTRIES_MAX, `must be at most ${ENTRIES_MAX}`).default([]);
+
+/** The devices that a user may see: those in one of the locations, and those whose present name matches a pattern. */
+export const scopeSchema = z.strictObject({
+  locations: listOf(deviceLabelSchema.shape.location.unwrap().min(1, 'must not be empty')),
+  devices: listOf(z.string().regex(/^[\w.*-]{1,64}$/, 'must be a device name, in which * stands for any text')),
+});
+export type Scope = z.infer<typeof scopeSchema>;
+
+/**
+ * How a route treats a user with a scope. `open`: it says nothing about devices. `device`: it is about the one device in its
+ * request, which is checked before the handler runs. `filter`: the handler applies `sees`. No rule is the same as `refuse`.
+ */
+export type ScopeRule = 'open' | 'device' | 'filter' | 'refuse';
+
+export function admitsScope(rule: ScopeRule = 'refuse'): boolean {
+  return rule !== 'refuse';
+}
+
+const pair = z.tuple([z.string(), z.string()]);
+
+/** The state of a site on which visibility depends. Devices go by their present names. */
+export const scopeFactsSchema = z.object({
+  locations: z.array(pair).describe('Device and location.'),
+  formulas: z
+    .array(z.tuple([z.string(), z.string(), z.array(pair)]))
+    .describe('Device, metric, and the devices and metrics that a present or past formula for it reads.'),
+  renamed: z.array(pair).describe("The name in a device's topics, and its present name."),
+});
+export type ScopeFacts = z.infer<typeof scopeFactsSchema>;
+
+/** Whether a user may see a device of the own site or, with `metric`, that metric of it. */
+export type Sees = (device: string, metric?: string) => boolean;
+
+interface Index {
+  locations: Map<string, string>;
+  /** By `DEVICE/METRIC`. */
+  inputs: Map<string, [string, string][]>;
+}
+const indexes = new WeakMap<ScopeFacts, Index>();
+
+/**
+ * Decides what a user may see, on every path. A computed metric is hidden if any formula behind it reads a hidden device.
+ * Until the facts are loaded, a scope shows nothing. `facts` must not be changed afterwards.
+ */
+export function visibility(scope: Scope | undefined, facts: ScopeFacts | undefined): Sees {
+  if (scope === undefined || facts === undefined) return () => scope === undefined;
+  const { locations, inputs } = indexes.get(facts) ?? indexOf(facts);
+  const places = new Set<string | undefined>(scope.locations.map(folded));
+  const covers = (device: string): boolean =>
+    places.has(locations.get(device)) || scope.devices.some((pattern) => matchesPattern(pattern, device));
+  return (device, metric) => {
+    if (!covers(device)) return false;
+    if (metric === undefined || inputs.size === 0) return true;
+    const reached = new Set([`${device}/${metric}`]);
+    for (const key of reached) {
+      for (const input of inputs.get(key) ?? []) {
+        if (!covers(input[0])) return false;
+        reached.add(input.join('/'));
+      }
+    }
+    return true;
+  };
+}
+
+function indexOf(facts: ScopeFacts): Index {
+  const index: Index = { locations: new Map(), inputs: new Map() };
+  for (const [device, location] of facts.locations) index.locations.set(device, folded(location));
+  for (const [device, metric, read] of facts.formulas)
+    getOrCreate(index.inputs, `${device}/${metric}`, () => []).push(...read);
+  indexes.set(facts, index);
+  return index;
+}
+
+function folded(text: string): string {
+  return text.normalize().toLowerCase();
+}
+
+type Access = { role: string; scope?: Scope | undefined } | undefined;
+
+export function sameAccess(one: Access, other: Access): boolean {
+  return one?.role === other?.role && JSON.stringify(one?.scope) === JSON.stringify(other?.scope);
+}
+
+/** Such as `devices in Greenhouse or named fan-*`. */
+export function scopeText(scope: Scope | undefined): string {
+  if (scope === undefined) return 'all devices';
+  const terms = [...scope.locations.map((each) => `in ${each}`), ...scope.devices.map((each) => `named ${each}`)];
+  return terms.length === 0 ? 'no devices' : `devices ${terms.join(' or ')}`;
+}

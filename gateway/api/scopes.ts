@@ -1,0 +1,36 @@
+import { randomUUID } from 'node:crypto';
+import type { FastifyInstance } from 'fastify';
+import { admitsScope, type ScopeFacts, visibility } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { DEVICES } from '../../core/operations/devices.ts';
+import { describeError } from './errors.ts';
+import { router } from './router.ts';
+
+export interface ScopesApi {
+  site: string;
+  facts(): Promise<ScopeFacts>;
+}
+
+/** Applies each route's scope rule, and sets `request.sees`. Without `scopes`, a user with a scope sees no device. */
+export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined): void {
+  app.decorateRequest('sees', undefined);
+  app.addHook('onRequest', async (request, reply) => {
+    const scope = request.identity?.scope;
+    const rule = request.routeOptions.config.scope;
+    if (scope === undefined || rule === 'open') return undefined;
+    if (!admitsScope(rule))
+      return reply.code(403).send(describeError(new LatticeError('OUT_OF_SCOPE', 'This covers the whole site.')));
+    request.sees = visibility(scope, await scopes?.facts());
+    const { site, device = '' } = request.params as Record<string, string>;
+    if (rule !== 'device' || (site === scopes?.site && request.sees(device))) return undefined;
+    // The response is the same whether or not the device exists.
+    return reply.code(404).send({ code: 'NOT_FOUND', what: 'None of your devices has that name.' });
+  });
+  if (scopes === undefined) return;
+  let last: { revision: string; facts: ScopeFacts } | undefined;
+  router(app)(DEVICES.scopeFacts, async ({ query }) => {
+    const facts = await scopes.facts();
+    if (last?.facts !== facts) last = { revision: randomUUID(), facts };
+    return query.revision === last.revision ? query : last;
+  });
+}

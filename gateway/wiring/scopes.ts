@@ -1,0 +1,66 @@
+import type { ScopeFacts } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { parseExpression, type Reference } from '../../core/expression/index.ts';
+import type { LabelMirror } from '../admin/index.ts';
+import type { DeviceNames } from '../edits/index.ts';
+import type { MetricSettings } from '../metrics/index.ts';
+
+interface Sources {
+  labels: Pick<LabelMirror, 'load' | 'onMoved' | 'locations'>;
+  settings: Pick<MetricSettings, 'onChange' | 'formulaVersions'>;
+  names: DeviceNames;
+}
+
+/** Gathers the facts that decide what a user with a scope sees. It does nothing until it is first asked. */
+export class Scopes {
+  readonly site: string;
+  readonly #sources: () => Sources | undefined;
+  #facts: ScopeFacts | undefined;
+  #namesRevision: number | undefined;
+
+  /** `sources` returns undefined while the gateway waits for the site's settings. */
+  constructor(site: string, sources: () => Sources | undefined) {
+    this.site = site;
+    this.#sources = sources;
+  }
+
+  /** Returns the same object until something changes. Throws SETTINGS_NOT_LOADED. */
+  async facts(): Promise<ScopeFacts> {
+    const sources = this.#sources();
+    if (!sources) throw new LatticeError('SETTINGS_NOT_LOADED', "The gateway is waiting for the site's settings.");
+    const { labels, settings, names } = sources;
+    await labels.load();
+    const forget = (): void => {
+      this.#facts = undefined;
+    };
+    if (this.#namesRevision === undefined) {
+      labels.onMoved(forget);
+      settings.onChange(forget);
+    }
+    if (this.#namesRevision !== names.revision) forget();
+    this.#namesRevision = names.revision;
+    this.#facts ??= { locations: labels.locations(), formulas: this.#formulas(sources), renamed: names.renamed };
+    return this.#facts;
+  }
+
+  /** Past formulas count, since their results are still stored. They have the device names of their time. */
+  #formulas({ settings, names }: Sources): ScopeFacts['formulas'] {
+    return [...settings.formulaVersions(this.site)].flatMap(({ device, metric, formula, sinceMs }) => {
+      const present = (name: string): string => names.moveSince(name, sinceMs)?.to ?? name;
+      return [...new Set([device, present(device)])].map((owner): ScopeFacts['formulas'][number] => [
+        owner,
+        metric,
+        referencesOf(formula).map((input) => [input.device ? present(input.device) : owner, input.metric]),
+      ]);
+    });
+  }
+}
+
+function referencesOf(formula: string): readonly Reference[] {
+  try {
+    return parseExpression(formula).references;
+  } catch {
+    // A later version's formula may read any device, so only the pattern `*` covers it.
+    return [{ device: '?', metric: '?' }];
+  }
+}
