@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import { LatticeError } from '../../core/errors/index.ts';
-import { isLoopback } from '../../core/net/index.ts';
+import { isLocalRequest } from '../../core/net/http/index.ts';
 import { describeSite } from '../admin/index.ts';
 import type { GatewayConfig } from '../config.ts';
 
@@ -13,7 +13,7 @@ export function adminAccess(config: GatewayConfig) {
     throw new LatticeError('CONFIG_INVALID', what);
   };
   const assertAdmin = (request: FastifyRequest): void => {
-    const isLocal = isLoopback(request.ip) || request.ip === request.socket.localAddress;
+    const isLocal = isLocalRequest(request.raw);
     if (!required(config.admin, 'admin').localOnly || (isLocal && request.delegation?.isLocal !== false)) return;
     throw new LatticeError('REFUSED_FOR_SAFETY', `${id} has admin.localOnly set; run this command on its machine.`);
   };

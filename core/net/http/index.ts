@@ -1,4 +1,5 @@
 export { limitBodyNesting } from './body-nesting.ts';
+export { isForwarded, isLocalRequest } from './forwarded.ts';
 export { addCounter, addGauge, fillHlcMetrics, type MetricsPage, metricsNamed, metricsPage } from './metrics-page.ts';
 export { limitBodies, quotasOf } from './quotas.ts';
 export { letReadersIn } from './readers.ts';

@@ -7,7 +7,6 @@ import {
   parseBasicAuth,
 } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { isLoopback } from '../../../core/net/index.ts';
 import type { Sessions } from './sessions.ts';
 
 export type User = Pick<Delegation, 'username' | 'role'>;
@@ -19,8 +18,8 @@ declare module 'fastify' {
   }
 }
 
-export function delegationOf({ user, ip, socket }: FastifyRequest): Delegation {
-  return { ...(user as User), isLocal: isLoopback(ip) || ip === socket.localAddress };
+export function delegationOf({ user, entry }: FastifyRequest): Delegation {
+  return { ...(user as User), isLocal: entry.isLocal };
 }
 
 /** The roles that may log in to the console; device and gateway accounts may not. */

@@ -18,10 +18,11 @@ import { type ApiFault, DEVICE_SORTS, type DeviceList, type DeviceView, type Mes
 import { type Asset, loadAssets, loadScript } from './assets.ts';
 import { admitLink } from './boards.ts';
 import { checked } from './checked.ts';
+import { checkEntry, type ProxySettings, proxyOptions } from './entry.ts';
 import { forwardRoutes } from './forward.ts';
 import { historyRoutes } from './history.ts';
+import { errorPage, escapeHtml } from './html.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
-import { isKnownHost, isSameOrigin } from './origin.ts';
 import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
 import type { Sessions } from './sessions.ts';
 import { STREAMS_MAX, StreamHub } from './stream.ts';
@@ -71,6 +72,7 @@ export interface ConsoleServerOptions {
   trends: Pick<Trends, 'load'>;
   gateways: Pick<GatewayClient, 'send' | 'open'>;
   boards: Pick<BoardFeed, 'ofLink'>;
+  settings?: ProxySettings;
   login: Login;
   sessions: Sessions;
   clock: Clock;
@@ -79,6 +81,7 @@ export interface ConsoleServerOptions {
 
 export function consoleServer(options: ConsoleServerOptions): { app: FastifyInstance; streams: StreamHub } {
   const { model, demand, trends, login, sessions, clock, log } = options;
+  const { settings = { current: { trustedProxies: [] }, refresh: async () => {} } } = options;
   const assets = loadAssets();
   const headers = securityHeaders();
   const streams = new StreamHub(model, clock, (ids) => void demand.use().then(() => trends.load(ids)));
@@ -90,21 +93,21 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   const csrfTokenOf = ({ user, headers }: FastifyRequest): string =>
     sessions.csrfToken((user as User).username, headers.cookie);
   // Requests are not logged: the login link's URL contains its token.
-  const app = Fastify({ logger: false, bodyLimit: BODY_BYTES_MAX, forceCloseConnections: true });
+  const app = Fastify({
+    logger: false,
+    bodyLimit: BODY_BYTES_MAX,
+    forceCloseConnections: true,
+    ...proxyOptions(settings),
+  });
   app.addContentTypeParser('application/x-www-form-urlencoded', { parseAs: 'string' }, (_request, body, done) => {
     done(null, Object.fromEntries(new URLSearchParams(String(body))));
   });
 
+  app.addHook('onRequest', async (_request, reply) => void reply.headers(headers));
+  checkEntry(app, options.names, settings);
   app.decorateRequest('user', undefined);
   app.addHook('onRequest', async (request, reply) => {
-    reply.headers(headers);
-    if (!isKnownHost(request.headers.host, options.names)) {
-      throw new LatticeError('REFUSED_FOR_SAFETY', 'The Host header is not allowed; see listen.names.');
-    }
     const isChange = request.method !== 'GET' && request.method !== 'HEAD';
-    if (isChange && !isSameOrigin(request.headers.origin, request.headers.host)) {
-      throw new LatticeError('REFUSED_FOR_SAFETY', 'Cross-origin requests are not allowed.');
-    }
     if (OPEN_PATHS.includes(pathOf(request))) return;
     if (request.headers[LINK_HEADER] !== undefined) return admitLink(options.boards, request);
     const token = z.object({ token: z.string() }).safeParse(request.query);
@@ -112,7 +115,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
       if (!login.isToken(token.data.token)) {
         throw new LatticeError('AUTH_FAILED', 'This login link is invalid or has expired.');
       }
-      const cookie = sessions.open(LOGIN_LINK_USER, request.protocol === 'https');
+      const cookie = sessions.open(LOGIN_LINK_USER, request.entry.isSecure);
       return reply.header('set-cookie', cookie).redirect(pageUrlOf(request.url), 303);
     }
     request.user = await login.userOf(request);
@@ -134,9 +137,9 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
       log.warn({ path: pathOf(request), code: fault.code, err: messageOf(error) }, 'request failed');
     reply.code(fault.status);
     if (error instanceof LoginThrottled) reply.header('retry-after', error.retryAfterS);
-    const wantsPage = !pathOf(request).startsWith('/api/') && [401, 429].includes(fault.status);
-    if (wantsPage && (request.headers.accept ?? '').includes('text/html')) {
-      const message = fault.code === 'AUTH_REQUIRED' ? '' : fault.message;
+    if (!pathOf(request).startsWith('/api/') && request.headers.accept?.includes('text/html')) {
+      if (![401, 429].includes(fault.status)) return sendHtml(reply, errorPage(fault.message));
+      const message = fault.code === 'AUTH_REQUIRED' ? (request.entry.warning ?? '') : fault.message;
       return sendHtml(reply, loginPage(assets, options.site, message, nextPageOf(request)));
     }
     const { code, message, remedy } = fault;
@@ -153,7 +156,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.post('/login', async (request, reply) => {
     const form = checked(loginForm, request.body);
     const username = await login.withPassword(request, form.username, form.password);
-    const cookie = sessions.open(username, request.protocol === 'https');
+    const cookie = sessions.open(username, request.entry.isSecure);
     return reply.header('set-cookie', cookie).redirect(nextPageOf(request), 303);
   });
   app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));
@@ -238,10 +241,6 @@ function loginPage(assets: ReadonlyMap<string, Asset>, site: string, message: st
   const html = (assets.get('/login.html') as Asset).body.replace('action="/login"', `action="${action}"`);
   const filled: Record<string, string> = { SITE: site, MESSAGE: message };
   return html.replace(/\{\{(SITE|MESSAGE)\}\}/g, (_, key: string) => escapeHtml(filled[key] ?? ''));
-}
-
-function escapeHtml(text: string): string {
-  return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 }
 
 /** Forbids external resources, inline code and framing (OWASP Secure Headers Project). */

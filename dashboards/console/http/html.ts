@@ -1,0 +1,17 @@
+export function escapeHtml(text: string): string {
+  return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
+}
+
+/** Adds the public URL's path to a page's URLs, and names both for web/base.ts. */
+export function rebaseHtml(html: string, base: string, publicUrl: string): string {
+  return html
+    .replace(/ (href|src|action)="(?=\/)/g, (attribute) => attribute + escapeHtml(base))
+    .replace('<html', () => `<html data-base="${escapeHtml(base)}" data-public-url="${escapeHtml(publicUrl)}"`);
+}
+
+/** Has no stylesheet, which a browser could not load through a proxy that the site does not know. */
+export function errorPage(message: string): string {
+  return `<!doctype html><html lang="en"><meta name="viewport" content="width=device-width, initial-scale=1" />
+<meta name="color-scheme" content="light dark" /><title>Lattice</title>
+<main><h1>Lattice cannot show this page</h1><p role="alert">${escapeHtml(message)}</p></main></html>`;
+}
