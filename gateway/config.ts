@@ -50,7 +50,12 @@ export const gatewayConfigSchema = z.strictObject({
     .string()
     .refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin')
     .optional()
-    .describe("Zone of timestamps that name none; the same on all gateways. Default: the machine's."),
+    .describe("The site's time zone, the same on all gateways. It wins over `lattice site set --time-zone`."),
+  defaultTimeZone: z
+    .string()
+    .refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin')
+    .optional()
+    .describe("Applies until a zone is set. `lattice serve` uses the first node's. Default: the machine's."),
   machines: z
     .record(z.string(), z.string())
     .optional()

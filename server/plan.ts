@@ -144,7 +144,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
             .map((role) => [partId(node, role), nodeName(node)]),
         ),
       ),
-      timeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
+      defaultTimeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
       // Wait for all online replicas, or this node's disk could hold the only copy of a reading fetched from another node.
       replication: { awaitOnline: true, backoffMsMax: 2_000 },
       log: { level: LOG_LEVEL },

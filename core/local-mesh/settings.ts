@@ -53,8 +53,15 @@ export function withSettings(
       `${file}: unknown section ${unknown}; expected one of ${[...known].join(', ')}.`,
     );
   }
+  // A store applies its own retention at every start, so gateways must not offer to change it.
+  const storeHours = configs
+    .flatMap(({ kind, name }) => (kind === 'store' ? [sections[name], sections[kind]] : []))
+    .map((section) => Object(section?.['retention'])['durationHours'])
+    .find((hours) => typeof hours === 'number' && hours > 0);
   return configs.map((process) => {
-    const { kind, name, config } = process;
+    const { kind, name } = process;
+    const config =
+      kind === 'gateway' && storeHours ? merged(process.config, { retention: { storeHours } }) : process.config;
     const byKind = merged(
       inputs && (kind === 'broker' || kind === 'gateway') ? { ...config, inputs } : config,
       sections[kind] ?? {},

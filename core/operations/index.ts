@@ -11,6 +11,7 @@ import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
 import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
+import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 
@@ -31,6 +32,7 @@ const AREAS = [
   ROLLOUTS,
   BACKUPS,
   EDITS,
+  SETTINGS,
   SITE,
 ];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));

@@ -50,5 +50,5 @@ export interface Poller<Settings = unknown> {
   /** Empty if only the device's answer tells. */
   pointsOf(settings: Settings): Point[];
   /** Imports the implementation, and returns a connection for one endpoint. `timeZone` is the site's, for local times. */
-  open(clock: Clock, timeZone?: string): Promise<Connection<Settings>>;
+  open(clock: Clock, timeZone?: () => string): Promise<Connection<Settings>>;
 }

@@ -17,7 +17,7 @@ export interface Job<Settings = unknown> {
   poller: Poller<Settings>;
   settings: Settings;
   everyMs: number;
-  timeZone?: string;
+  timeZone?: () => string;
   /** Gets each poll, or its failure. `skipped` counts the polls before it for which the endpoint had no time. Must not throw. */
   onPoll(result: Poll | Error, skipped: number): void;
 }

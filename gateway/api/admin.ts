@@ -23,7 +23,7 @@ interface BackupParts extends Pick<admin.SnapshotSources, 'shared' | 'sources'> 
   backups?: ScheduledBackups | undefined;
 }
 
-export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts): void {
+export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & { timeZone?: () => string }): void {
   const { config, authenticator, agreement, shared, sources, clock } = api;
   const { siteKey } = config;
   const keys = admin.localSiteKeys(siteKey);
@@ -41,7 +41,11 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts): 
 
   backupRoutes(route, api);
   route(SITE.describe, async () =>
-    describe(agreement === undefined || (await agreement.status()).leader !== undefined),
+    admin.describeSite(
+      { ...config, timeZone: api.timeZone?.() },
+      required(config.admin, 'admin'),
+      agreement === undefined || (await agreement.status()).leader !== undefined,
+    ),
   );
   route(ADMIN.publicKeys, async () => ({ ...(await keys.publicKeys()), keyState: mesh.keyStateOf(config) }));
   route(ADMIN.keyStatus, async () => ({

@@ -340,6 +340,7 @@ export class Engine {
     const isAwaitingInputs = nowMs - this.#addedMs < INPUTS_MS_MAX && this.#peers().length > 0;
     const isCutOff = nowMs - (this.#confirmedMs ?? Number.NEGATIVE_INFINITY) >= CUT_OFF_MS;
     this.#actor = election.isActing ? (this.#actor ?? new Actor(table, timeZone)) : undefined;
+    this.#actor?.setTimeZone(timeZone);
     try {
       if (this.#actor !== undefined)
         this.#act(

@@ -17,7 +17,6 @@ async function start(site: Site): Promise<Automations> {
   const { agreement, author, timeTrust } = cluster;
   if (agreement === undefined || author === undefined)
     return { routes: (app) => automationRoutes(app, config, undefined) };
-  const { timeZone } = decoding;
   const path = join(config.dataDir, 'automations.json');
   const { labels } = devices;
   const directory = { ...devices, locationOf: labels.locationOf };
@@ -52,7 +51,9 @@ async function start(site: Site): Promise<Automations> {
   if (restoredMs > 0) effects.outages.noteRestore(restoredMs);
   const engine = new Engine({
     gateway: config.id,
-    timeZone,
+    get timeZone() {
+      return decoding.timeZone;
+    },
     transport: agreement.transport,
     clock,
     isTimeKnown: () => !cluster.mayBeBehind,
@@ -101,7 +102,9 @@ async function start(site: Site): Promise<Automations> {
     directory,
     isDenied,
     keys: config,
-    timeZone,
+    get timeZone() {
+      return decoding.timeZone;
+    },
     clock,
   });
   return {

@@ -21,7 +21,9 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   const job = new ConsumptionJob({
     site,
     clock,
-    timeZone: decoding.timeZone,
+    get timeZone() {
+      return decoding.timeZone;
+    },
     describe: (device, metric) =>
       factsOf(metric, devices.entry(device), settings.latest(deviceKey(site, device))?.settings.get(metric)),
     calibrations: (device, metric) => settings.calibrations(deviceKey(site, device), metric),
@@ -43,6 +45,9 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
     }
   });
   settings.onChange(() => changed.arm());
+  cluster.settings.onChange(({ timeZone }) => {
+    if (timeZone !== decoding.timeZone) changed.arm();
+  });
   return {
     job: {
       name: NAME,

@@ -65,7 +65,8 @@ export class DowntimeWatch {
   }
 
   async #check(engine: AlertService['engine'], stoppedMs: number | undefined, isSameBoot: boolean): Promise<boolean> {
-    const { id: gateway, site, members, timeZone } = this.#site.config;
+    const { id: gateway, site, members } = this.#site.config;
+    const { timeZone } = this.#site.decoding;
     const { meshClock, timeTrust } = this.#site.cluster;
     const { clock, log } = this.#site.deps;
     if (engine.mirror.revision === 0) return false;

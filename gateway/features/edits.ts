@@ -59,7 +59,9 @@ class Edits implements Running {
       log: fleet.edits,
       names: fleet.names,
       store: this.#reader,
-      timeZone: site.decoding.timeZone,
+      get timeZone() {
+        return site.decoding.timeZone;
+      },
       nowMs: () => site.clock.wallMs(),
       liveDevices: () => site.devices.entries().map(({ device }) => device),
       calibrationsOf: (device) =>

@@ -11,7 +11,9 @@ export const dataExport: Feature = {
         site,
         store,
         clock,
-        timeZone: decoding.timeZone,
+        get timeZone() {
+          return decoding.timeZone;
+        },
         device: devices.entry,
         setting: (name, metric) => settings.latest(deviceKey(site, name))?.settings.get(metric),
         calibrations: (name, metric) => settings.calibrations(deviceKey(site, name), metric),

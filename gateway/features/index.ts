@@ -11,10 +11,12 @@ import { metrics } from './metrics.ts';
 import { polling } from './polling.ts';
 import { prometheus } from './prometheus.ts';
 import { sensorList } from './sensor-list.ts';
+import { siteSettings } from './settings.ts';
 import { updates } from './updates.ts';
 
 /** A gateway starts its features in this order, and stops them in reverse. */
 export const FEATURES: readonly Feature[] = [
+  siteSettings,
   metrics,
   devices,
   sensorList,

@@ -18,7 +18,7 @@ function start({ config, clock, log, cluster, broker, devices, decoding, feature
       site: config.site,
       gateway: config.id,
       siteKey: config.siteKey,
-      timeZone: decoding.timeZone,
+      timeZone: () => decoding.timeZone,
       connector: broker.connector,
       clock,
       transport: cluster.agreement?.transport,

@@ -20,7 +20,7 @@ const SKIPS = { polls: 10, shareMax: 0.25 };
 export interface Host extends Pick<LinkOptions, 'site' | 'connector' | 'clock'> {
   gateway: string;
   siteKey: string;
-  timeZone: string;
+  timeZone: () => string;
   scheduler: Scheduler;
   counts: { polls: number; failed: number; skipped: number };
   /** The present name of an account's device, which may have been renamed. */
@@ -52,6 +52,7 @@ export class PolledDevice {
   #state: PollState['state'] | undefined;
   #lastError: Pick<PollState, 'error' | 'errorMs'> = {};
   #announcedName = '';
+  #announcedZone = '';
   #skippedShare = 0;
 
   constructor(host: Host, assignment: Assignment) {
@@ -146,7 +147,7 @@ export class PolledDevice {
         log.warn({ code: 'POLL_FAILED', device: name }, error);
       } else if (this.#state !== undefined) log.info({ device: name }, 'polling works again');
       this.#state = state;
-    } else if (nameOf(name) === this.#announcedName) return;
+    } else if (nameOf(name) === this.#announcedName && this.#host.timeZone() === this.#announcedZone) return;
     this.#announce();
   }
 
@@ -156,8 +157,17 @@ export class PolledDevice {
     const outputs = this.#points.flatMap((point) => (point.writable === 'switch' ? point.name : []));
     const state = this.#state ?? 'failed';
     const source = poller.sourceOf(settings);
-    const poll: PollState = { source, everyMs, timeZone, node, revision, outputs, state, ...this.#lastError };
-    this.#announcedName = nameOf(name);
+    const poll: PollState = {
+      source,
+      everyMs,
+      timeZone: timeZone(),
+      node,
+      revision,
+      outputs,
+      state,
+      ...this.#lastError,
+    };
+    [this.#announcedName, this.#announcedZone] = [nameOf(name), timeZone()];
     this.#link.publish('availability', state === 'failed' ? 'offline' : 'online', true);
     const meta = { name: this.#announcedName, model: kind, source: 'sensor', poll };
     this.#link.publish('meta', JSON.stringify(meta), true);

@@ -10,6 +10,7 @@ import { type Membership, openMembership } from '../cluster/membership/index.ts'
 import type { GatewayConfig } from '../config.ts';
 import { openSites, type Sites } from '../devices/multi-site/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
+import { LiveSettings } from '../settings/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
 
@@ -23,6 +24,7 @@ export class ClusterParts {
   readonly meshClock: Clock;
   /** Tracks whether `meshClock` can be trusted, and when it was stepped. */
   readonly timeTrust: StepLog;
+  readonly settings: LiveSettings;
   #agreement: Consensus | undefined;
   #author: AuditAuthor | undefined;
   #sites: Sites | undefined;
@@ -40,6 +42,9 @@ export class ClusterParts {
       setTimer: (delayMs, callback, precision) => clock.setTimer(delayMs, callback, precision),
     };
     this.timeTrust = new StepLog(this.meshClock.monotonicMs, () => this.#timeDoubt());
+    const defaultZone =
+      config.timeZone ?? config.defaultTimeZone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC';
+    this.settings = new LiveSettings({ config, defaultZone, clock: this.meshClock, log: deps.log });
   }
 
   /** Without consensus, the machine's clock counts as mesh time. */
@@ -85,6 +90,7 @@ export class ClusterParts {
 
   async open(store: TimeSeriesStore, topics: TimeTopics, readings: OwnReadings): Promise<void> {
     await this.#openConsensus(store, readings);
+    await this.settings.open(this.#agreement?.coordinator);
     await this.#openClock(topics);
   }
 
@@ -100,6 +106,7 @@ export class ClusterParts {
   }
 
   async stop(): Promise<void> {
+    this.settings.stop();
     await this.#leaderTasks?.stop();
     await this.#sites?.stop();
     await this.#time?.stop();
@@ -147,6 +154,7 @@ export class ClusterParts {
       ...readings,
       store,
       suspicions,
+      settings: this.settings,
       meshClock: this.meshClock,
       timeTrust: this.timeTrust,
     });

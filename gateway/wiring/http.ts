@@ -58,7 +58,13 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
   });
   warnOfNames(app, devices.warning);
   const sources = features.with('backup').map((each) => () => each.backup());
-  adminRoutes(app, { ...admin, shared, sources, backups: cluster.leaderTasks?.backups });
+  adminRoutes(app, {
+    ...admin,
+    shared,
+    sources,
+    backups: cluster.leaderTasks?.backups,
+    timeZone: () => site.decoding.timeZone,
+  });
   storeRoutes(app, config, admin.clock);
   for (const each of features.with('routes')) each.routes(app);
   secureApp(app, tls, site.log);

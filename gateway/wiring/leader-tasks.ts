@@ -30,8 +30,8 @@ import {
   type TimeSeriesStore,
 } from '../outputs/index.ts';
 import { MapReconciler, type Suspicions } from '../pipeline/shards/index.ts';
+import type { LiveSettings } from '../settings/index.ts';
 import type { GatewayDeps } from './deps.ts';
-import { decodeOptionsOf } from './device-notes.ts';
 
 export interface LeaderTasksOptions extends GatewayDeps {
   config: GatewayConfig;
@@ -44,6 +44,7 @@ export interface LeaderTasksOptions extends GatewayDeps {
   /** The number of records dropped while a store was down. */
   missed: () => number;
   edits: EditLog;
+  settings: LiveSettings;
   meshClock: Clock;
   /** Whether mesh time is in doubt. While it is, retention does not follow mesh time. */
   timeTrust: Pick<TimeTrust, 'doubt'>;
@@ -105,7 +106,7 @@ export class LeaderTasks {
       : undefined;
     const meshDir = config.admin?.meshDir;
     if (meshDir !== undefined) {
-      const { site, timeZone } = decodeOptionsOf(config);
+      const [{ site }, timeZone] = [config, () => options.settings.current.timeZone];
       const node = { site, timeZone, gateway: config.id, host: hostname(), meshDir, write: backupCommand(meshDir) };
       this.backups = new ScheduledBackups({ ...node, group: coordinator, clock, random: random.fork('backups'), log });
     }
@@ -188,7 +189,7 @@ export class LeaderTasks {
   }
 
   #storeJobs(): Job[] {
-    const { config, agreement, store, meshClock, timeTrust } = this.#options;
+    const { config, agreement, store, meshClock, timeTrust, settings } = this.#options;
     const { jobs, site, retention } = config;
     const fenced = asFencedStore(store);
     const rollupStore = this.#rollupStore;
@@ -200,6 +201,7 @@ export class LeaderTasks {
       coordinator: agreement.coordinator,
       clock: meshClock,
       retention,
+      readRetentionDays: async (signal) => settings.view(await settings.read({ signal })).settings.retentionDays,
       isRolledUp: this.#rollsUp,
       timeTrust,
     });

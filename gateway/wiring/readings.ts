@@ -37,6 +37,7 @@ export interface ReadingsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
   meshClock: Clock;
+  timeZoneAt?: (receivedMs: number) => string;
   /** Whether mesh time is known yet. Default: always. */
   knowsTime?: () => boolean;
   buffer: DurableLog;
@@ -153,7 +154,7 @@ export class Readings {
         dedupIndex,
         tally,
         registry: this.live.sink,
-        decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
+        decoding: { ...decodeOptionsOf(config), inputs: options.inputs, timeZoneAt: options.timeZoneAt },
         declarations: options.declarations,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
         stages: features?.stages ?? [],

@@ -54,7 +54,7 @@ export class ShardParts {
   }
 
   private constructor(
-    { config, deps, readings, shared, client }: ShardPartsOptions,
+    { config, deps, cluster, readings, shared, client }: ShardPartsOptions,
     agreement: NonNullable<ClusterParts['agreement']>,
     mapFile: string,
     savedMap: ShardMap | undefined,
@@ -75,7 +75,8 @@ export class ShardParts {
       isAlone: config.members.length === 1,
       // `lattice serve` sets `machines`, and its sites always begin with one node.
       mayBootstrap: config.machines === undefined,
-      hasShardMap: () => this.service.roles.map !== undefined,
+      // The time zone is in the KV store too, and shapes points.
+      hasShardMap: () => this.service.roles.map !== undefined && cluster.settings.state === 'current',
     });
     let peers: string[] = [];
     this.service = new ShardService({

@@ -11,6 +11,7 @@ import type { FleetState } from '../devices/live-state/index.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from '../outputs/index.ts';
 import { SiteInspector } from '../pipeline/trace/index.ts';
+import type { LiveSettings } from '../settings/index.ts';
 import { BrokerSession } from './broker-session.ts';
 import { ClusterParts } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
@@ -32,8 +33,9 @@ export class Site {
   readonly log: Logger;
   /** Its wallMs() is mesh time. `deps.clock` has the machine's time. */
   readonly clock: Clock;
-  /** The site's name, time zone and trusted accounts. */
+  /** The site's name, present time zone and trusted accounts. */
   readonly decoding: DecodeOptions;
+  readonly settings: LiveSettings;
   readonly features = new Features();
   readonly authenticator: Authenticator;
   /** The store for queries: a single store, or a client for its group. */
@@ -71,7 +73,11 @@ export class Site {
     this.log = log;
     this.cluster = cluster;
     this.clock = cluster.meshClock;
-    this.decoding = decodeOptionsOf(config);
+    this.settings = cluster.settings;
+    this.decoding = decodeOptionsOf({ ...config, timeZone: this.settings.current.timeZone });
+    this.settings.onChange(() => {
+      this.decoding.timeZone = this.settings.current.timeZone;
+    });
     this.startedMs = clock.monotonicMs();
     this.fixedShards = shardsOwnedBy(config.id, config.members);
     this.authenticator = new Authenticator({ ...config, clock });
@@ -106,6 +112,7 @@ export class Site {
       config,
       deps,
       meshClock: this.clock,
+      timeZoneAt: this.settings.timeZoneAt,
       stores: this.#outputs,
       asked: asked.length,
       reader: this.store,

@@ -11,14 +11,14 @@ import type { HttpSettings } from './index.ts';
 const LIMITS = { timeoutMs: 10_000, redirectsMax: 3, bodyBytesMax: READING_LIMITS.payloadBytesMax };
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 
-export function httpConnection(clock: Clock, timeZone = 'UTC'): Connection<HttpSettings> {
+export function httpConnection(clock: Clock, timeZone = () => 'UTC'): Connection<HttpSettings> {
   return {
     async read(settings) {
       const request = new AbortController();
       const late = (): void => request.abort(failure(`No complete response within ${LIMITS.timeoutMs / 1_000} s`));
       const timer = clock.setTimer(LIMITS.timeoutMs, late);
       try {
-        return pollOf(await bodyOf(await get(settings, request.signal)), clock.wallMs(), timeZone);
+        return pollOf(await bodyOf(await get(settings, request.signal)), clock.wallMs(), timeZone());
       } catch (error) {
         throw error instanceof LatticeError ? error : failure(`The request failed: ${fetchFaultOf(error)}`);
       } finally {

@@ -12,6 +12,8 @@ export interface DecodeOptions {
   /** The default site, for topics without one. */
   site: string;
   timeZone: string;
+  /** Replaces `timeZone` where the zone can change. */
+  timeZoneAt?: ((receivedMs: number) => string) | undefined;
   /** The current time, if it may be later than the receive time. */
   nowMs?: number | undefined;
   inputs?: InputDecoder | undefined;
@@ -38,7 +40,8 @@ export function decodeMessage(message: InputMessage, options: DecodeOptions): De
 
 function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
   const { topic, payload, receivedMs } = message;
-  const context = { timeZone: options.timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0) };
+  const timeZone = options.timeZoneAt?.(receivedMs) ?? options.timeZone;
+  const context = { timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0) };
   try {
     const own = parseMeshTopic(topic);
     if (own?.kind === 'state') return decodeState(own, payload, context);

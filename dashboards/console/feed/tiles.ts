@@ -5,6 +5,7 @@ import type { DeviceTable } from '../model/devices.ts';
 import { trendMetricOf } from '../model/metric-order.ts';
 import type { DeviceDay, TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
+import type { SettingsFeed } from './settings.ts';
 import type { StoreReader } from './store.ts';
 
 /** Midnight in every time zone falls on a quarter of an hour. */
@@ -16,6 +17,7 @@ export interface TileSources {
   devices: DeviceTable;
   store: Pick<StoreReader, 'extremes'>;
   gateways: Pick<GatewayClient, 'read'>;
+  settings?: Pick<SettingsFeed, 'current' | 'refresh'>;
   clock: Clock;
 }
 
@@ -43,8 +45,10 @@ export class Tiles {
   }
 
   async #addDays(byMetric: Map<string | undefined, TileData[]>, nowMs: number): Promise<void> {
-    const { site, store, gateways } = this.#sources;
-    this.#timeZone ??= (await gateways.read(AUTOMATIONS.view)).timeZone;
+    const { site, store, gateways, settings } = this.#sources;
+    await settings?.refresh();
+    // A gateway of release 0.3.0 has no settings, and names its zone only with the automations.
+    this.#timeZone = settings?.current?.timeZone ?? this.#timeZone ?? (await gateways.read(AUTOMATIONS.view)).timeZone;
     const today = periodsOf('1d', this.#timeZone).at(nowMs);
     const fromMs = Math.min(today.fromMs, bucketStart(nowMs - TREND_MS, BUCKET_MS));
     for (const [metric, tiles] of byMetric) {

@@ -49,15 +49,19 @@ export interface Round {
 /** The work of the acting gateway: steps every output, and says what to send. A new one sends each switch its state again. */
 export class Actor {
   readonly #table: Table;
-  readonly #timeZone: string;
+  #timeZone: string;
   readonly #relays = new Map<string, { relay: Relay; command: string }>();
   /** The outputs whose version was raised since this gateway was cut off. */
   readonly #claimed = new Set<string>();
-  readonly #schedules = new WeakMap<Rule, Schedule>();
+  #schedules = new WeakMap<Rule, Schedule>();
 
   constructor(table: Table, timeZone: string) {
     this.#table = table;
     this.#timeZone = timeZone;
+  }
+
+  setTimeZone(timeZone: string): void {
+    if (timeZone !== this.#timeZone) [this.#timeZone, this.#schedules] = [timeZone, new WeakMap()];
   }
 
   /** The switches that have not taken their last command. */

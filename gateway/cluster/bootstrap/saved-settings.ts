@@ -6,7 +6,13 @@ import { type Coordinator, type Followed, follow } from '../coordination/index.t
 import type { ConsensusOptions } from './types.ts';
 
 /** Alerts, automations and the shard map are not listed, because they have files of their own. */
-const PREFIXES = ['lattice/gateways/', 'lattice/labels/devices/', 'lattice/boards/v1/boards/', 'lattice/backups'];
+const PREFIXES = [
+  'lattice/gateways/',
+  'lattice/labels/devices/',
+  'lattice/boards/v1/boards/',
+  'lattice/backups',
+  'lattice/site/',
+];
 
 type Copies = Map<string, Awaited<ReturnType<Coordinator['range']>>>;
 

@@ -23,7 +23,7 @@ export interface ScheduledBackupsOptions {
   site: string;
   gateway: string;
   host: string;
-  timeZone: string;
+  timeZone: () => string;
   meshDir: string;
   group: Pick<Coordinator, 'get' | 'range' | 'watch' | 'transaction'>;
   write: WriteBackup;
@@ -88,13 +88,23 @@ export class ScheduledBackups {
       const { schedule = old?.schedule ?? 'daily', keep = old?.keep ?? 7 } = change;
       const folder =
         change.folder === undefined && old ? undefined : normalize(change.folder ?? join(meshDir, 'backups'));
-      const place = folder && { folder, gateway, host, timeZone, ...(await checkFolder(folder, meshDir)) };
+      const place = folder && { folder, gateway, host, timeZone: timeZone(), ...(await checkFolder(folder, meshDir)) };
       const next = { id: randomDigits(random, 1, 36), ...old, ...place, schedule, keep, failures: 0 } as Backups;
       const laterMs = schedule === 'off' ? 0 : this.#nextMs(next);
       const isCovered = !place && old?.last && !old.error && old.dueMs > clock.wallMs();
       return { ...next, dueMs: isCovered ? laterMs : Math.floor(clock.wallMs()) };
     });
     return this.view();
+  }
+
+  /** Moves the schedule to the site's new time zone. A backup that is due stays due. */
+  async setTimeZone(timeZone: string): Promise<void> {
+    const { backups } = await this.view();
+    if (backups === undefined || backups.timeZone === timeZone) return;
+    await this.#update((old = backups) => {
+      const isWaiting = old.schedule !== 'off' && old.dueMs > this.#options.clock.wallMs();
+      return { ...old, timeZone, dueMs: isWaiting ? this.#nextMs({ ...old, timeZone }) : old.dueMs };
+    });
   }
 
   #problemOf({ schedule, error, dueMs, last, gateway, host }: Backups, withError: boolean): string | undefined {

@@ -20,7 +20,13 @@ const MESH_TIME_POLL_MS = 200;
 export interface StoreMaintenanceOptions extends QueryRollupsOptions {
   /** The TSDB, or each replica of a replicated one. */
   members: readonly RollupMember[];
+  /** Of the rollups. */
   retention: RetentionConfig;
+  /**
+   * The retention of raw readings. It must reject unless a quorum confirms it. An embedded store's expiry advances only with these
+   * jobs' requests, so a store that was offline deletes nothing more before it has the present retention.
+   */
+  readRetentionDays(signal: AbortSignal): Promise<number | 'forever' | undefined>;
   /** False when the rollup job is off. */
   isRolledUp: boolean;
   timeTrust: Pick<TimeTrust, 'doubt'>;
@@ -65,9 +71,8 @@ export class StoreMaintenance {
 
   retentionJob(schedule: string): Job {
     return this.#job('retention', schedule, async (context) => {
-      const { retention, coordinator, database, clock, isRolledUp } = this.#options;
-      const { visits, notes, isComplete } = await this.#visitAll(context);
-      const keepMs = this.#keepMs;
+      const { coordinator, database, clock, isRolledUp } = this.#options;
+      const { visits, notes, isComplete, keepMs } = await this.#visitAll(context);
       const currentMs = Math.max(...visits.map(({ readings }) => readings?.keepMs ?? 0));
       if (currentMs === 0) return 'the database has no default retention policy';
       if (this.#isTimeDoubtful) return 'waiting, because the time is doubtful';
@@ -76,10 +81,12 @@ export class StoreMaintenance {
         const nowMs = clock.wallMs();
         await new QueryRollups(this.#options, context).run([nowMs - currentMs, nowMs - expiresMs + EXPIRING_MS]);
       }
-      if (keepMs === undefined) {
+      if (keepMs === undefined || keepMs === FOR_EVER) {
         const kept = currentMs === FOR_EVER ? 'readings are kept for ever' : 'the store has a retention of its own';
         return [kept, ...notes].join('; ');
       }
+      // Rolling up can take long, and an operator may have taken the change back meanwhile.
+      if (keepMs !== (await this.#keepMs(context))) return 'the retention changed during this run';
       let isChanged = false;
       for (const { member, readings } of visits) {
         if (readings === undefined) continue;
@@ -87,7 +94,7 @@ export class StoreMaintenance {
         if (await settlePolicy(member, policy, [readings], context.signal)) isChanged = true;
       }
       if (isChanged && isComplete) await saveDurations(coordinator, [secondsOf(keepMs)], context);
-      const kept = `readings are kept for ${retention.readingsDays} days${isChanged ? ' from now on' : ''}`;
+      const kept = `readings are kept for ${keepMs / DAY_MS} days${isChanged ? ' from now on' : ''}`;
       return [kept, ...notes].join('; ');
     });
   }
@@ -96,9 +103,9 @@ export class StoreMaintenance {
     return this.#options.timeTrust.doubt() !== undefined;
   }
 
-  get #keepMs(): number | undefined {
-    const { readingsDays } = this.#options.retention;
-    return readingsDays === undefined ? undefined : readingsDays * DAY_MS;
+  async #keepMs({ signal }: JobContext): Promise<number | undefined> {
+    const days = await this.#options.readRetentionDays(signal);
+    return days === 'forever' ? FOR_EVER : days && days * DAY_MS;
   }
 
   #job(name: string, schedule: string, work: Job['run']): Job {
@@ -123,15 +130,19 @@ export class StoreMaintenance {
    * Updates the retention policies and requests rollups at each store replica. An offline one catches up later and does not fail
    * the run.
    */
-  async #visitAll(context: JobContext): Promise<{ visits: Visit[]; notes: string[]; isComplete: boolean }> {
+  async #visitAll(
+    context: JobContext,
+  ): Promise<{ visits: Visit[]; notes: string[]; isComplete: boolean; keepMs: number | undefined }> {
     const { members, coordinator } = this.#options;
-    const ownS = await claimDuration(coordinator, this.#keepMs, context);
-    const results = await Promise.allSettled(members.map((member) => this.#visit(member, ownS, context)));
+    const keepMs = await this.#keepMs(context);
+    const limitMs = keepMs === FOR_EVER ? undefined : keepMs;
+    const ownS = await claimDuration(coordinator, limitMs, context);
+    const results = await Promise.allSettled(members.map((member) => this.#visit(member, keepMs, ownS, context)));
     const visits = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
     const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
     for (const error of errors) if (visits.length === 0 || codeOf(error) !== 'STORE_UNREACHABLE') throw error;
     const isComplete = errors.length === 0;
-    if (isComplete && this.#keepMs === undefined && ownS.length > 0) await saveDurations(coordinator, [], context);
+    if (isComplete && limitMs === undefined && ownS.length > 0) await saveDurations(coordinator, [], context);
     const outcomes = visits.flatMap(({ outcome }) => outcome ?? []);
     const notes = errors.map(messageOf);
     const kept = sum(outcomes, 'kept');
@@ -142,21 +153,26 @@ export class StoreMaintenance {
     if (this.#isTimeDoubtful || outcomes.some(({ isTimeTrusted }) => !isTimeTrusted)) {
       notes.push('the time is doubtful or has jumped, so retention does not follow it yet');
     }
-    return { visits, notes, isComplete };
+    return { visits, notes, isComplete, keepMs };
   }
 
   /**
    * Asks one store to roll up and expire its data. A longer retention is applied first, so that nothing more expires under the
    * old one.
    */
-  async #visit(member: RollupMember, ownS: readonly number[], { signal }: JobContext): Promise<Visit> {
+  async #visit(
+    member: RollupMember,
+    wantedMs: number | undefined,
+    ownS: readonly number[],
+    { signal }: JobContext,
+  ): Promise<Visit> {
     const { database, retention, clock, isRolledUp } = this.#options;
     const policies = await readPolicies(member, database, signal);
     const settle = (name: string, keepMs: number) => settlePolicy(member, { database, name, keepMs }, policies, signal);
     if (isRolledUp) for (const { name } of LEVELS) await settle(name, keepMsOf(retention)[name]);
     let readings = policies.find(({ isDefault }) => isDefault);
     if (readings !== undefined) {
-      const keepMs = this.#keepMs ?? (ownS.includes(secondsOf(readings.keepMs)) ? FOR_EVER : 0);
+      const keepMs = wantedMs ?? (ownS.includes(secondsOf(readings.keepMs)) ? FOR_EVER : 0);
       if (keepMs > readings.keepMs && (await settle(readings.name, keepMs))) readings = { ...readings, keepMs };
     }
     const request = () => ({

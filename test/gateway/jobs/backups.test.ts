@@ -23,7 +23,7 @@ async function bench() {
       site: 'home',
       gateway,
       host: 'pi',
-      timeZone: 'Europe/Berlin',
+      timeZone: () => 'Europe/Berlin',
       meshDir,
       group,
       clock,

@@ -17,7 +17,7 @@ it('has a timer only while a device is to be polled, and reports settings that i
     transport: undefined,
     isBrokerUp: () => false,
     nameOf: (name) => name,
-    timeZone: 'UTC',
+    timeZone: () => 'UTC',
     latestOf: () => ({ values: {} }),
     log: pino({ level: 'silent' }),
   });

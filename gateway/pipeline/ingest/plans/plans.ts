@@ -68,7 +68,7 @@ const UNTIMED = TIME_QUALITIES.indexOf('none');
  * only on its device's row and declarations, since settings are fixed for the process and admitted field names stay admitted.
  */
 export class Plans {
-  readonly #timeZone: string;
+  readonly #timeZoneAt: (receivedMs: number) => string;
   /** Topics by hash. If two topics collide, the second gets no plans and always uses the general decoder. */
   readonly #topics = new Map<number, Topic>();
   readonly #templates: Templates;
@@ -77,7 +77,7 @@ export class Plans {
   #lastTime: ReadTime | undefined;
 
   constructor(decoding: DecodeOptions) {
-    this.#timeZone = decoding.timeZone;
+    this.#timeZoneAt = decoding.timeZoneAt ?? (() => decoding.timeZone);
     this.#templates = new Templates(decoding, PLAN_LIMITS.templatesMax);
   }
 
@@ -221,7 +221,7 @@ export class Plans {
     const last = this.#lastTime;
     const text = last !== undefined && scanner.hasText(timeSlot, last.text) ? last.text : scanner.text(timeSlot);
     if (text === last?.text && receivedMs === last.receivedMs && timeOf === last.timeOf) return last;
-    const context = { timeZone: this.#timeZone, receivedMs, nowMs: receivedMs };
+    const context = { timeZone: this.#timeZoneAt(receivedMs), receivedMs, nowMs: receivedMs };
     const { tsMs, issues } = sampleTime(timeOf?.(text, receivedMs), context);
     this.#lastTime = { text, receivedMs, timeOf, tsMs, issues };
     return this.#lastTime;

@@ -1,0 +1,50 @@
+// The sentences that `lattice site` and the Settings page share. Unlike the operations, this file reaches the browser whole.
+import type { Expiring, NodeUsage, Override, SettingName, SettingsView } from './settings.ts';
+
+export const SETTING_LABELS: Record<SettingName, string> = {
+  timeZone: 'Time zone',
+  retentionDays: 'Retention',
+  publicUrl: 'Public URL',
+  trustedProxies: 'Trusted proxies',
+};
+
+export const OUTDATED = 'Too few nodes are online to confirm these settings, so they may be outdated.';
+
+const counted = (count: number, unit: string): string =>
+  `${count.toLocaleString('en')} ${unit}${count === 1 ? '' : 's'}`;
+
+export function valueText(value: string | number | string[] | undefined): string {
+  return typeof value === 'number' ? counted(value, 'day') : [value].flat().join(', ') || 'none';
+}
+
+export function retentionText({ settings }: SettingsView, nodes: readonly NodeUsage[]): string {
+  const days = settings.retentionDays ?? nodes.find((node) => node.storeRetentionDays)?.storeRetentionDays;
+  return days === undefined ? "the store's own" : valueText(days);
+}
+
+export function overrideText({ name, value, key, node }: Override): string {
+  const where = key.endsWith('readingsDays') ? `${key}, or lattice up --keep-days` : key;
+  return `${SETTING_LABELS[name]} is fixed at ${valueText(value)} by settings.yaml on ${node} (${where}). To change it here, remove it there and restart that node.`;
+}
+
+export function expiringText({ beforeMs, values, devices = 0, hasRollups }: Expiring, timeZone: string): string {
+  const before = new Date(beforeMs).toLocaleString('en-GB', { timeZone, dateStyle: 'long', timeStyle: 'short' });
+  const amount =
+    values === undefined
+      ? 'the store could not count them'
+      : values === 0
+        ? 'there are none yet'
+        : `${counted(values, 'value')} of ${counted(devices, 'device')}`;
+  const kept = hasRollups ? 'Minute and hour summaries of numbers are kept.' : 'No summaries are kept.';
+  return `This permanently deletes the readings and alert history from before ${before} (${amount}), and later ones as they reach that age. ${kept}`;
+}
+
+export function forecastText({ hasStore, growthBytesPerDay, fullInDays: days }: NodeUsage): string {
+  if (!hasStore) return 'no forecast, as readings are stored elsewhere';
+  if (growthBytesPerDay === undefined) return "no forecast without three days of the store's history";
+  if (days === undefined) return 'readings are not taking more space';
+  if (days < 1) return 'full within a day';
+  if (days > 3_650) return 'room for more than 10 years';
+  const [length, unit] = days < 60 ? [1, 'day'] : days < 730 ? [30.44, 'month'] : [365.25, 'year'];
+  return `full in about ${counted(Math.round(days / length), unit)}`;
+}

@@ -1,0 +1,119 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import { isTimeZone } from '../protocol/index.ts';
+
+/** A proxy may or may not strip the public URL's path, so it must not begin like one of the console's own. */
+const CONSOLE_PATH =
+  /^\/(api|login|logout|health|wall|boards|devices|explore|topics|alerts|automations|cluster|settings|account|invite)(\/|$)/;
+
+const publicUrl = z
+  .string()
+  .max(200)
+  .superRefine((text, context) => {
+    const url = /^https?:\/\/[^\s@?#]+$/i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
+    if (url === undefined || !/^[\w.:[\]-]+(\/[\w.~-]+)*\/?$/.test(url.host + url.pathname))
+      context.addIssue('must be an address such as https://farm.example/lattice, without a login, ? or #');
+    else if (CONSOLE_PATH.test(url.pathname))
+      context.addIssue('has a path that the console uses itself; choose another, such as /lattice');
+  })
+  .overwrite((text) => (URL.canParse(text) ? new URL(text).href.replace(/\/$/, '') : text));
+
+const address = z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()]);
+const proxy = z
+  .string()
+  .refine((text) => address.safeParse(text).success, 'must be an IP address, or a range such as 172.17.0.0/16')
+  .refine((text) => !text.endsWith('/0'), 'must not include every address');
+
+// A bare offset such as +01:00 is refused, because it would miss daylight saving time.
+const timeZone = z
+  .string()
+  .refine((name) => /^[a-z]/i.test(name) && isTimeZone(name), 'must be a name such as Europe/Berlin');
+
+const DAYS = 'must be from 1 to 36500 days, or forever';
+const retentionDays = z.union([z.number().min(1, DAYS).max(36_500, DAYS), z.literal('forever')], DAYS);
+
+/** The values that an operator can save. Every reader can see them, so none may be a secret. */
+export const savedSettingsSchema = z
+  .object({ timeZone, retentionDays, publicUrl, trustedProxies: z.array(proxy).max(32) })
+  .partial();
+export type SavedSettings = z.output<typeof savedSettingsSchema>;
+export type SettingName = keyof SavedSettings;
+
+/** The values in force. Without `retentionDays`, the store's own retention applies. `publicUrl` has no trailing slash. */
+const settingsSchema = savedSettingsSchema.extend({ timeZone: z.string(), trustedProxies: z.array(z.string()) });
+export type SiteSettings = z.output<typeof settingsSchema>;
+
+/** A value in one gateway's configuration, under `key`. It wins over the saved one. */
+export const overrideSchema = z.object({
+  name: z.enum(['timeZone', 'retentionDays']),
+  value: z.union([z.string(), z.number()]),
+  key: z.string(),
+  node: z.string(),
+});
+export type Override = z.output<typeof overrideSchema>;
+
+const viewSchema = z.object({
+  state: z.enum(['unloaded', 'saved', 'current']).describe('`unloaded`: only defaults. `saved`: possibly outdated.'),
+  settings: settingsSchema,
+  saved: savedSettingsSchema,
+  overrides: z.array(overrideSchema),
+});
+export type SettingsView = z.output<typeof viewSchema>;
+
+const changeSchema = z.strictObject({
+  timeZone: timeZone.nullish(),
+  retentionDays: retentionDays.nullish(),
+  publicUrl: publicUrl.nullish(),
+  trustedProxies: savedSettingsSchema.shape.trustedProxies.nullish(),
+  confirm: z.boolean().optional().describe('Required for a shorter retention, which deletes readings.'),
+});
+export type SettingsChange = z.output<typeof changeSchema>;
+
+const expiringSchema = z.object({
+  beforeMs: z.number(),
+  values: z.number().optional().describe('Absent if the store could not count them.'),
+  devices: z.number().optional(),
+  hasRollups: z.boolean(),
+});
+export type Expiring = z.output<typeof expiringSchema>;
+
+const nodeSchema = z.object({
+  node: z.string(),
+  version: z.string(),
+  usedBytes: z.number(),
+  freeBytes: z.number(),
+  hasStore: z.boolean().describe('Whether the embedded store runs on this node.'),
+  growthBytesPerDay: z.number().optional(),
+  fullInDays: z.number().optional(),
+  storeRetentionDays: z.union([z.number(), z.literal('forever')]).optional(),
+});
+export type NodeUsage = z.output<typeof nodeSchema>;
+
+export const SETTINGS = {
+  get: operation('GET /settings', "The site's time zone, retention, public URL and trusted proxies.", {
+    console: true,
+    scope: 'open',
+    query: z.strictObject({ local: z.stringbool().optional().describe("Read this gateway's copy, without a quorum.") }),
+    response: viewSchema,
+  }),
+  set: operation('POST /settings', 'Change the named settings; null restores a default.', {
+    access: 'admin',
+    console: true,
+    audit: 'site.set',
+    isSelfAudited: true,
+    body: changeSchema,
+    response: viewSchema,
+  }),
+  preview: operation('POST /settings/preview', 'Check a change, and count the readings that it would delete.', {
+    console: true,
+    isIdempotent: true,
+    timeoutMs: 90_000,
+    body: changeSchema,
+    response: z.object({ expiring: expiringSchema.optional() }),
+  }),
+  node: operation('GET /settings/node', "This node's version and disk use, with a forecast.", {
+    console: true,
+    scope: 'refuse',
+    response: nodeSchema,
+  }),
+};

@@ -1,0 +1,3 @@
+export { changeSettings, checkChange } from './change.ts';
+export { LiveSettings } from './live-settings.ts';
+export { countBefore, growthPerDay } from './storage.ts';

@@ -1,0 +1,94 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Logger } from 'pino';
+import type { SettingsView, SiteSettings } from '../../core/operations/settings.ts';
+import { type Clock, waitAtMost } from '../../core/time/index.ts';
+import { type Coordinator, follow, type KeyValue, type ReadOptions } from '../cluster/coordination/index.ts';
+import { inForce, KEYS, overridesOf, PREFIX, recordOf, type SettingsConfig, type SettingsRecord } from './record.ts';
+
+const COPY_WAIT_MS = 1_000;
+
+export interface LiveSettingsOptions {
+  config: SettingsConfig;
+  defaultZone: string;
+  /** Its wallMs() is mesh time. */
+  clock: Clock;
+  log?: Logger;
+}
+
+/** A gateway's copy of the site's settings. Read `current` at each use; to delete data, use `read` instead. */
+export class LiveSettings {
+  /** While it is `unloaded`, `current` has only the configuration and the defaults. */
+  state: SettingsView['state'] = 'unloaded';
+  current: SiteSettings;
+  record: SettingsRecord;
+  readonly #options: LiveSettingsOptions;
+  readonly #listeners: ((before: SiteSettings) => void)[] = [];
+  readonly #stopped = new AbortController();
+  #group: Coordinator | undefined;
+
+  constructor(options: LiveSettingsOptions) {
+    this.#options = options;
+    this.record = recordOf([], options.config);
+    this.current = this.view().settings;
+  }
+
+  /** Resolves once this gateway's saved copy, if it has one, is in force. Without consensus, only the configuration applies. */
+  async open(group: Coordinator | undefined): Promise<void> {
+    if (group === undefined) return this.#apply([], 'current');
+    this.#group = group;
+    const { config, clock } = this.#options;
+    const { signal } = this.#stopped;
+    const [key, own] = [KEYS.overrides(config.id), JSON.stringify(overridesOf(config))];
+    void follow({ ...this.#options, group }, { prefix: PREFIX }, signal, {
+      unloaded: 'wait',
+      saved: ({ records }) => this.#apply([...records.values()], 'saved'),
+      current: async ({ records, isReload }) => {
+        this.#apply([...records.values()], 'current');
+        if (isReload && (records.get(key)?.value ?? '[]') !== own) await group.put(key, own, { signal });
+      },
+    });
+    // `follow` has begun the same read, so it has applied the copy when this one ends.
+    await waitAtMost(
+      clock,
+      COPY_WAIT_MS,
+      this.read({ consistency: 'serializable', signal }).catch(() => {}),
+    );
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  onChange(listener: (before: SiteSettings) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** The zone for a message, so that decoding it again after a change gives the same point. */
+  readonly timeZoneAt = (receivedMs: number): string => {
+    const { config, defaultZone, clock } = this.#options;
+    // A change that is dated in the future was made under a wrong clock, and is in force already.
+    for (const { timeZone, untilMs } of this.record.formerZones)
+      if (receivedMs < untilMs && untilMs <= clock.wallMs()) return config.timeZone ?? timeZone ?? defaultZone;
+    return this.current.timeZone;
+  };
+
+  /** Includes every acknowledged change, and so rejects without a quorum. Call it after `open`. */
+  async read(options?: ReadOptions): Promise<SettingsRecord> {
+    const found = await this.#group?.range({ prefix: PREFIX }, options);
+    return recordOf(found?.keyValues ?? [], this.#options.config);
+  }
+
+  /** Describes the result of `read`, or else this gateway's copy. */
+  view(read?: SettingsRecord): SettingsView {
+    const record = read ?? this.record;
+    const settings = inForce(record, this.#options.config, this.#options.defaultZone);
+    return { state: read ? 'current' : this.state, settings, saved: record.saved, overrides: record.overrides };
+  }
+
+  #apply(keyValues: KeyValue[], state: SettingsView['state']): void {
+    const before = this.current;
+    [this.record, this.state] = [recordOf(keyValues, this.#options.config), state];
+    this.current = this.view().settings;
+    if (!isDeepStrictEqual(before, this.current)) for (const listener of this.#listeners) listener(before);
+  }
+}

@@ -1,0 +1,91 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import {
+  type Override,
+  overrideSchema,
+  type SavedSettings,
+  type SiteSettings,
+  savedSettingsSchema,
+} from '../../core/operations/settings.ts';
+import type { KeyValue } from '../cluster/coordination/index.ts';
+
+export const PREFIX = 'lattice/site/';
+export const KEYS = {
+  /** One key for each setting, so that a change leaves alone those that only a later release knows. */
+  value: (name: string) => `${PREFIX}values/${name}`,
+  overrides: (gateway: string) => `${PREFIX}overrides/${gateway}`,
+  formerZones: `${PREFIX}former-zones`,
+  /** Written with every change, so that one that was checked against older settings fails and is tried again. */
+  head: `${PREFIX}head`,
+};
+
+const formerZonesSchema = z.array(savedSettingsSchema.pick({ timeZone: true }).extend({ untilMs: z.number() }));
+
+export interface SettingsConfig {
+  id: string;
+  members: readonly string[];
+  machines?: Record<string, string> | undefined;
+  timeZone?: string | undefined;
+  retention: { readingsDays?: number | undefined; storeHours?: number | undefined };
+}
+
+export interface SettingsRecord {
+  saved: SavedSettings;
+  /** The settings whose saved values are invalid, and therefore not in `saved`. */
+  unreadable: string[];
+  /** Those of every gateway. */
+  overrides: Override[];
+  /** Oldest first. */
+  formerZones: z.output<typeof formerZonesSchema>;
+  headRevision: number;
+}
+
+export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig): SettingsRecord {
+  const find = (key: string) => keyValues.find((each) => each.key === key);
+  const parse = <T>(key: string, schema: z.ZodType<T>) => tryParseJson(find(key)?.value ?? '', schema);
+  const values = Object.entries(savedSettingsSchema.shape)
+    .filter(([name]) => find(KEYS.value(name)))
+    .map(([name, schema]) => [name, parse<unknown>(KEYS.value(name), schema)] as const);
+  const others = config.members.filter((id) => id !== config.id);
+  return {
+    saved: Object.fromEntries(values.filter(([, value]) => value !== undefined)),
+    unreadable: values.flatMap(([name, value]) => (value === undefined ? name : [])),
+    overrides: [
+      ...overridesOf(config),
+      ...others.flatMap((id) => parse(KEYS.overrides(id), overrideSchema.array()) ?? []),
+    ],
+    formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
+    headRevision: find(KEYS.head)?.modRevision ?? 0,
+  };
+}
+
+export function overridesOf({
+  id,
+  machines,
+  timeZone,
+  retention: { readingsDays, storeHours },
+}: SettingsConfig): Override[] {
+  const named = (name: Override['name'], key: string, value: Override['value'] | undefined): Override[] =>
+    value === undefined ? [] : [{ name, value, key, node: machines?.[id] ?? id }];
+  return [
+    ...named('timeZone', 'gateway.timeZone', timeZone),
+    ...named('retentionDays', 'gateway.retention.readingsDays', readingsDays),
+    ...named('retentionDays', 'store.retention.durationHours', storeHours && storeHours / 24),
+  ];
+}
+
+export function inForce(
+  { saved, overrides }: SettingsRecord,
+  config: SettingsConfig,
+  defaultZone: string,
+): SiteSettings {
+  // Any gateway may lead, and must not delete by the saved retention what another's settings.yaml keeps.
+  const named = overrides.flatMap(({ name, value }) => (name === 'retentionDays' ? Number(value) : []));
+  const days = typeof saved.retentionDays === 'number' ? Math.max(saved.retentionDays, ...named) : saved.retentionDays;
+  return {
+    ...saved,
+    timeZone: config.timeZone ?? saved.timeZone ?? defaultZone,
+    retentionDays: config.retention.readingsDays ?? (config.retention.storeHours === undefined ? days : undefined),
+    trustedProxies: saved.trustedProxies ?? [],
+  };
+}
