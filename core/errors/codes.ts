@@ -466,6 +466,12 @@ export const ERROR_CODES = {
     remedy: 'Choose another name, or add `--replace`.',
   },
   ALERT_RULE_UNKNOWN: { what: 'The alert rule does not exist.', remedy: 'List rules with `lattice alert list`.' },
+  ALERT_NOT_FIRING: { what: 'There is no firing alert to acknowledge.', remedy: 'See `lattice alert list`.' },
+  ALERT_CONTACT_UNKNOWN: { what: 'The contact does not exist.', remedy: 'See `lattice alert contact list`.' },
+  ALERT_CONTACT_CONFLICT: {
+    what: 'The contact exists already, is in use, or exceeds the limit.',
+    remedy: 'Change a contact with `--replace`. Before removing one, take it out of its rules.',
+  },
 
   // automations
   AUTOMATION_INVALID: { what: 'The automation is invalid.', remedy: 'See `lattice automation add --help`.' },

@@ -45,6 +45,7 @@ export function exitCodeOf(error: unknown): number {
     case 'ENCRYPTION_KEY_WRONG':
     case 'ACCOUNT_EXISTS':
     case 'ALERT_RULE_EXISTS':
+    case 'ALERT_CONTACT_CONFLICT':
     case 'AUTOMATION_CONFLICT':
       return EXIT.refused;
     case 'FLASH_UNFINISHED':
