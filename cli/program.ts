@@ -43,6 +43,7 @@ import { addShadowCommands } from './commands/shadow/command.ts';
 import { addShardsCommands } from './commands/shards/command.ts';
 import { addShimCommand } from './commands/shim.ts';
 import { addSimCommand } from './commands/sim/command.ts';
+import { addSiteCommands } from './commands/site/command.ts';
 import { addStatusCommand } from './commands/status/command.ts';
 import { addStoreCommands } from './commands/store/command.ts';
 import { addSubCommand } from './commands/sub/command.ts';
@@ -119,6 +120,7 @@ export function createProgram(entry: string): Command {
   addDetectCommand(program);
 
   program.commandsGroup('Administration:');
+  addSiteCommands(program);
   addNodeCommands(program);
   addTokenCommands(program);
   addConfigCommands(program);

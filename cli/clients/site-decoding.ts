@@ -2,23 +2,34 @@ import { join } from 'node:path';
 import { loadConfig, parseConfig } from '../../core/config/index.ts';
 import { createInputs, type InputRule, type InputsConfig, withRules } from '../../core/inputs/index.ts';
 import { readSettings, SITE } from '../../core/local-mesh/index.ts';
+import { SETTINGS } from '../../core/operations/settings.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { gatewayConfigSchema } from '../../gateway/config.ts';
 import { decodeOptionsOf } from '../../gateway/wiring/device-notes.ts';
+import { callSite } from './gateway-api.ts';
+
+const TIMEOUT_MS = 10_000;
 
 const schema = gatewayConfigSchema
   .pick({ site: true, accounts: true, inputs: true, timeZone: true, trustedAccounts: true })
   .loose();
 
-/** How gateways decode messages, by their configuration file or else the data folder's settings. Throws CONFIG_INVALID. */
-export function siteDecoding(
+/** How gateways decode messages: by their configuration file, or the data folder and the running site. Throws CONFIG_INVALID. */
+export async function siteDecoding(
   dataDir: string,
   configFile?: string,
   added: InputRule[] = [],
-): DecodeOptions & { inputsConfig: InputsConfig } {
+): Promise<DecodeOptions & { inputsConfig: InputsConfig }> {
   const config = configFile === undefined ? configOf(dataDir) : loadConfig(configFile, schema);
+  if (configFile === undefined)
+    config.timeZone = (await liveTimeZone(dataDir).catch(() => undefined)) ?? config.timeZone;
   const inputsConfig = withRules(config.inputs, added);
   return { ...decodeOptionsOf(config), inputs: createInputs(inputsConfig), inputsConfig };
+}
+
+async function liveTimeZone(data: string): Promise<string> {
+  return (await callSite({ data }, SETTINGS.get, { query: { local: 'true' }, timeoutMs: TIMEOUT_MS })).settings
+    .timeZone;
 }
 
 function configOf(dataDir: string): ReturnType<typeof schema.parse> {

@@ -8,18 +8,25 @@ export const SETTING_LABELS: Record<SettingName, string> = {
   trustedProxies: 'Trusted proxies',
 };
 
-export const OUTDATED = 'Too few nodes are online to confirm these settings, so they may be outdated.';
+const OUTDATED = 'Too few nodes are online to confirm these settings, so they may be outdated.';
 
 const counted = (count: number, unit: string): string =>
   `${count.toLocaleString('en')} ${unit}${count === 1 ? '' : 's'}`;
 
-export function valueText(value: string | number | string[] | undefined): string {
+function valueText(value: string | number | string[] | undefined): string {
   return typeof value === 'number' ? counted(value, 'day') : [value].flat().join(', ') || 'none';
 }
 
-export function retentionText({ settings }: SettingsView, nodes: readonly NodeUsage[]): string {
-  const days = settings.retentionDays ?? nodes.find((node) => node.storeRetentionDays)?.storeRetentionDays;
-  return days === undefined ? "the store's own" : valueText(days);
+export function settingRows({ settings }: SettingsView, nodes: readonly NodeUsage[]): [label: string, value: string][] {
+  const ofStore = nodes.find((node) => node.storeRetentionDays)?.storeRetentionDays ?? "the store's own";
+  const shown = { ...settings, retentionDays: settings.retentionDays ?? ofStore };
+  return Object.entries(SETTING_LABELS).map(([name, label]) => [label, valueText(shown[name as SettingName])]);
+}
+
+export function notesOf({ state, saved, overrides }: SettingsView): string[] {
+  const then = ({ name }: Override) =>
+    saved[name] ? ` The saved value, ${valueText(saved[name])}, then applies.` : '';
+  return [...overrides.map((each) => overrideText(each) + then(each)), ...(state === 'current' ? [] : [OUTDATED])];
 }
 
 export function overrideText({ name, value, key, node }: Override): string {
@@ -27,8 +34,8 @@ export function overrideText({ name, value, key, node }: Override): string {
   return `${SETTING_LABELS[name]} is fixed at ${valueText(value)} by settings.yaml on ${node} (${where}). To change it here, remove it there and restart that node.`;
 }
 
-export function expiringText({ beforeMs, values, devices = 0, hasRollups }: Expiring, timeZone: string): string {
-  const before = new Date(beforeMs).toLocaleString('en-GB', { timeZone, dateStyle: 'long', timeStyle: 'short' });
+export function expiringText({ beforeMs, values, devices = 0, hasRollups, timeZone }: Expiring): string {
+  const before = new Intl.DateTimeFormat('en-GB', { timeZone, dateStyle: 'long', timeStyle: 'short' }).format(beforeMs);
   const amount =
     values === undefined
       ? 'the store could not count them'
@@ -36,7 +43,7 @@ export function expiringText({ beforeMs, values, devices = 0, hasRollups }: Expi
         ? 'there are none yet'
         : `${counted(values, 'value')} of ${counted(devices, 'device')}`;
   const kept = hasRollups ? 'Minute and hour summaries of numbers are kept.' : 'No summaries are kept.';
-  return `This permanently deletes the readings and alert history from before ${before} (${amount}), and later ones as they reach that age. ${kept}`;
+  return `This permanently deletes the readings from before ${before} (${amount}) and the alert history of that time. Later ones are deleted as they reach that age. ${kept}`;
 }
 
 export function forecastText({ hasStore, growthBytesPerDay, fullInDays: days }: NodeUsage): string {

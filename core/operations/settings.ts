@@ -71,6 +71,7 @@ export type SettingsChange = z.output<typeof changeSchema>;
 
 const expiringSchema = z.object({
   beforeMs: z.number(),
+  timeZone: z.string(),
   values: z.number().optional().describe('Absent if the store could not count them.'),
   devices: z.number().optional(),
   hasRollups: z.boolean(),

@@ -17,6 +17,7 @@ export function adminAccess(config: GatewayConfig) {
     if (!required(config.admin, 'admin').localOnly || (isLocal && request.delegation?.isLocal !== false)) return;
     throw new LatticeError('REFUSED_FOR_SAFETY', `${id} has admin.localOnly set; run this command on its machine.`);
   };
-  const describe = (hasLeader = false) => describeSite(config, required(config.admin, 'admin'), hasLeader);
+  const describe = (hasLeader = false, timeZone = config.timeZone) =>
+    describeSite({ ...config, timeZone }, required(config.admin, 'admin'), hasLeader);
   return { required, assertAdmin, describe, accountSite: () => ({ ...config, brokers: describe().brokers }) };
 }

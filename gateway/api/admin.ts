@@ -41,11 +41,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
 
   backupRoutes(route, api);
   route(SITE.describe, async () =>
-    admin.describeSite(
-      { ...config, timeZone: api.timeZone?.() },
-      required(config.admin, 'admin'),
-      agreement === undefined || (await agreement.status()).leader !== undefined,
-    ),
+    describe(agreement === undefined || (await agreement.status()).leader !== undefined, api.timeZone?.()),
   );
   route(ADMIN.publicKeys, async () => ({ ...(await keys.publicKeys()), keyState: mesh.keyStateOf(config) }));
   route(ADMIN.keyStatus, async () => ({

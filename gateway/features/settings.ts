@@ -79,7 +79,8 @@ function serve(route: Route, site: Site): void {
     const beforeMs = Math.round(clock.wallMs() - days * DAY_MS);
     // A store that is too large to count is the one that most needs a shorter retention.
     const counts = await countBefore(store, beforeMs).catch(() => ({}));
-    return { expiring: { beforeMs, ...counts, hasRollups: config.jobs.rollups !== 'off' } };
+    const { timeZone } = settings.current;
+    return { expiring: { beforeMs, timeZone, ...counts, hasRollups: config.jobs.rollups !== 'off' } };
   });
   route(SETTINGS.node, () => usageOf(site));
 }

@@ -39,6 +39,7 @@ beforeAll(async () => {
   for (const line of [
     'device remove stolen --yes',
     'user add ada',
+    'site set --time-zone Asia/Tokyo --retention 2y --yes',
     'kv put plan summer',
     'alert add warm --when temperature>30',
     'shadow set kitchen intervalMs 1000',
@@ -82,10 +83,11 @@ it('restores readings, retention policies, the KV store, users and shadows', asy
 
 it('restores settings, retained messages, artifacts and the audit log', async () => {
   expect(JSON.parse(readFileSync(join(mesh.dataDir, 'settings.yaml'), 'utf8'))).toEqual(SETTINGS);
+  expect((await json('site show')).settings).toMatchObject({ timeZone: 'Asia/Tokyo', retentionDays: 732 });
   expect(await json('sub garden/mode --count 1')).toMatchObject({ payload: 'eco' });
   expect(await json('artifact verify fw')).toMatchObject({ isSigned: true, isWhole: true });
   expect(await json('audit verify')).toMatchObject({ ok: true });
-  expect(await shell.output(`audit list --data ${mesh.dataDir}`)).toMatch(/device\.remove.*site\.backup/s);
+  expect(await shell.output(`audit list --data ${mesh.dataDir}`)).toMatch(/device\.remove.*site\.set.*site\.backup/s);
 });
 
 it('accepts old passwords, refuses revoked ones, and is healthy', async () => {

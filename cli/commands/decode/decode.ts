@@ -27,7 +27,7 @@ export async function decode(topic: string, text: string, options: DecodeCommand
   const account = given && options.config === undefined ? await ownName(options, given, true) : given;
   const message = { topic, payload, account, receivedMs: Math.round(systemClock.wallMs()) };
   const added = options.config === undefined ? await addedRules(options.data).catch(() => []) : [];
-  const result = explainMessage(message, siteDecoding(options.data, options.config, added));
+  const result = explainMessage(message, await siteDecoding(options.data, options.config, added));
   printResult(options.json, result, explanationText);
   return result.outcome === 'accepted' ? EXIT.ok : EXIT.failed;
 }

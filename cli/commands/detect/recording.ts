@@ -37,7 +37,7 @@ export async function* recordedReadings(
   const isMessage = (line: string): boolean =>
     /^\s*(\[?\{|mesh\/v1\/|\$readings\/|[a-z][\w-]*\/[^,;\t]+ (\{|-?[\d.]+\s*$))/i.test(line);
   const head = await headOf(file, SAMPLE_LINES, isMessage);
-  const decoding = siteDecoding(options.data);
+  const decoding = await siteDecoding(options.data);
   if (head.some(isMessage) || head.filter((line) => line.trim() !== '').length < 2) {
     const { timeZone = decoding.timeZone } = options;
     if (!isTimeZone(timeZone)) throw file.report.error(`unknown time zone "${timeZone}"`);

@@ -41,7 +41,7 @@ export async function storeImport(options: ImportOptions, path: string): Promise
   const format = options.format ?? (await formatOf(file));
   const scaler = new TimestampScaler(report, options.precision);
   const devices = new Set<string>();
-  const { timeZone, site: ownSite } = siteDecoding(options.data);
+  const { timeZone, site: ownSite } = await siteDecoding(options.data);
   const site = deviceId(options.site ?? ownSite);
   const series = new InfluxMapping(options, site, report);
   const kinds = new ImportKinds(options.kind ?? [], report);

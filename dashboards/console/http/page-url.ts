@@ -6,7 +6,7 @@ export const isPagePath = (path: string): boolean =>
 
 /** Programs get 404 for an unknown path, by which `lattice login` recognizes a console. The pages of 0.3.0 still answer any client. */
 export const servesPage = (path: string, accept = ''): boolean =>
-  /^\/((boards|devices|cluster)(\/.*)?|explore|topics|alerts|automations)?$/.test(path) ||
+  /^\/((boards|devices|cluster)(\/.*)?|explore|topics|alerts|automations|settings)?$/.test(path) ||
   (isPagePath(path) && accept.includes('text/html'));
 
 /** The redirect target after login: this URL without its token, or `/`. Never another site. */

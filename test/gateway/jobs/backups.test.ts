@@ -64,6 +64,14 @@ async function bench() {
   return { clock, meshDir, folder, disk, start, run, files };
 }
 
+it("follows the site's time zone, without putting off a backup that is due", async () => {
+  const { clock, folder, start } = await bench();
+  const own = start('g1');
+  await own.change({ folder });
+  await start('g2').setTimeZone('Asia/Tokyo');
+  expect((await own.view()).backups).toMatchObject({ gateway: 'g1', timeZone: 'Asia/Tokyo', dueMs: clock.wallMs() });
+});
+
 it('backs up on the chosen gateway, and rotates only its own files after a success', async () => {
   const { folder, disk, start, run, files } = await bench();
   const [own, other] = [start('g1'), start('g2')];

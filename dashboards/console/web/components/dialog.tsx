@@ -27,7 +27,7 @@ export function Dialog({ title, onClose, children }: DialogProps) {
   );
 }
 
-/** A form or a confirmation. It closes when `onSubmit` resolves, and shows the error when it rejects. */
+/** A form or a confirmation. It closes when `onSubmit` resolves, unless with 'stay open', and shows the error when it rejects. */
 export function FormDialog(
   props: DialogProps & { submitLabel: string; isDanger?: boolean; onSubmit: () => Promise<unknown> },
 ) {
@@ -35,8 +35,7 @@ export function FormDialog(
   const submit = (event: Event): void => {
     event.preventDefault();
     action.run(async () => {
-      await props.onSubmit();
-      props.onClose();
+      if ((await props.onSubmit()) !== 'stay open') props.onClose();
     });
   };
   return (

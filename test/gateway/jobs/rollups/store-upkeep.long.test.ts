@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ownLogin } from '../../../../core/auth/index.ts';
 import { jobKey } from '../../../../gateway/jobs/scheduler/record.ts';
 import { readPolicies } from '../../../../gateway/outputs/index.ts';
@@ -60,6 +60,26 @@ describe('the retention of readings', () => {
       failure: [],
     });
     expect(await retention()).toBe('readings are kept for ever');
+    expect(await keptDays()).toBe(FOR_EVER);
+  });
+
+  it('stands still until it is confirmed, and is lengthened before more expires', async () => {
+    bench = await RollupBench.start();
+    await importAt(30 * DAY - 10 * MINUTE);
+    await retention({ readingsDays: 30 });
+    bench.clock.advance(50 * MINUTE);
+    const rollUp = vi.spyOn(bench.members[0]!, 'rollUp');
+    for (const job of [rollups, retention])
+      await expect(job({ readRetentionDays: () => Promise.reject(new Error('no quorum')) })).rejects.toThrow('quorum');
+    expect(rollUp).not.toHaveBeenCalled();
+    expect(await retention({ readRetentionDays: async () => 'forever' })).toBe('readings are kept for ever');
+    expect([await keptDays(), await rawCount()]).toEqual([FOR_EVER, 20]);
+  });
+
+  it('is not shortened if the change is taken back during the run', async () => {
+    bench = await RollupBench.start();
+    const days = [3, 300];
+    await retention({ readRetentionDays: async () => days.shift() });
     expect(await keptDays()).toBe(FOR_EVER);
   });
 

@@ -1,0 +1,33 @@
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
+
+export function addSiteCommands(program: Command): void {
+  const site = program
+    .command('site')
+    .description("show and change the site's time zone, retention and public URL")
+    .details('\nExamples:\n  $ lattice site show\n  $ lattice site set --time-zone Europe/Berlin');
+  meshOptions(site.command('show'))
+    .description("show the settings, and each node's version and disk use")
+    .details('\nExamples:\n  $ lattice site show\n  $ lattice site show --json')
+    .run(async (options) => (await load()).showSite(options));
+  meshOptions(site.command('set'))
+    .description('change settings on every node, without a restart')
+    .option('--time-zone <name>', 'zone of schedules, daily totals and local timestamps, such as Europe/Berlin')
+    .option('--retention <time>', 'how long raw readings are kept, such as 90d, 12w, 2y or forever')
+    .option('--public-url <url>', 'address at which people open the console')
+    .option('--trusted-proxy <address...>', 'IP addresses or ranges of reverse proxies; replaces the list')
+    .option('--dry-run', 'check the change and show what it would delete', false)
+    .option('--yes', 'confirm a shorter retention', false)
+    .details(`
+The value \`default\` removes a setting. A value in settings.yaml wins, and cannot be changed here (exit code 2).
+A shorter retention shows what it will delete, and asks; without confirmation, nothing changes (exit code 4).
+
+Examples:
+  $ lattice site set --time-zone Europe/Berlin
+  $ lattice site set --retention 2y --dry-run
+  $ lattice site set --public-url https://farm.example/lattice --trusted-proxy 192.168.1.5
+  $ lattice site set --public-url default`)
+    .run(async (options) => (await load()).setSite(options));
+}
+
+const load = () => import('./site.ts');

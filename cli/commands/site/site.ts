@@ -1,0 +1,75 @@
+import { resolve } from 'node:path';
+import { bytes, printResult, table } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import * as text from '../../../core/operations/settings.text.ts';
+import { type NodeUsage, SETTINGS, type SettingsView } from '../../../core/operations/settings.ts';
+import { confirm, type EditOptions } from '../../clients/edits.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+
+const NODE_TIMEOUT_MS = 10_000;
+/** A year has 366 days, so that one with a leap day is kept whole. */
+const DAYS_PER_UNIT = { d: 1, w: 7, y: 366 };
+
+type SetOptions = EditOptions & { timeZone?: string; retention?: string; publicUrl?: string; trustedProxy?: string[] };
+
+export async function showSite(options: { data: string; json: boolean }): Promise<number> {
+  const endpoints = loadEndpoints(resolve(options.data));
+  const view = await callGateways(endpoints, SETTINGS.get);
+  const results = await Promise.all(
+    endpoints.gateways.map((at) =>
+      callGateways(endpoints, SETTINGS.node, { at, timeoutMs: NODE_TIMEOUT_MS }).catch(() => at.id),
+    ),
+  );
+  const nodes = results.filter((each) => typeof each !== 'string');
+  const unavailable = results.filter((each) => typeof each === 'string');
+  const rows = [
+    ...nodes.map((one) => [one.node, one.version, bytes(one.usedBytes), bytes(one.freeBytes), text.forecastText(one)]),
+    ...unavailable.map((id) => [id, '-', '-', '-', 'unavailable']),
+  ];
+  const disks = table(['NODE', 'VERSION', 'DISK USED', 'FREE', 'FORECAST'], rows);
+  return printResult(options.json, { ...view, nodes, unavailable }, `${viewText(view, nodes)}\n\n${disks}`);
+}
+
+export async function setSite(options: SetOptions): Promise<number> {
+  const parsed = <T>(given: string | undefined, parse: (given: string) => T) =>
+    given === undefined ? undefined : given === 'default' ? null : parse(given);
+  const change = {
+    timeZone: parsed(options.timeZone, String),
+    retentionDays: parsed(options.retention, daysOf),
+    publicUrl: parsed(options.publicUrl, String),
+    trustedProxies: parsed(options.trustedProxy?.join(), (list) => list.split(',')),
+  };
+  if (Object.values(change).every((value) => value === undefined))
+    throw new LatticeError('USAGE', 'Give --time-zone, --retention, --public-url or --trusted-proxy.');
+  const { expiring } = await callSite(options, SETTINGS.preview, { body: change });
+  const warning = expiring && text.expiringText(expiring);
+  if (options.dryRun) return printResult(options.json, { expiring }, warning ?? 'This change deletes nothing.');
+  if (warning !== undefined) {
+    process.stderr.write(`${warning}\n`);
+    await confirm('Continue?', options.yes);
+  }
+  const view = await callSite(options, SETTINGS.set, { body: { ...change, confirm: expiring !== undefined } });
+  const node = await callSite(options, SETTINGS.node, { timeoutMs: NODE_TIMEOUT_MS }).catch(() => undefined);
+  // The store still reports a retention that has just been removed.
+  return printResult(
+    options.json,
+    { ...view, expiring },
+    viewText(view, node && change.retentionDays !== null ? [node] : []),
+  );
+}
+
+function daysOf(given: string): number | 'forever' {
+  if (given === 'forever') return given;
+  const [, count, unit] = /^(\d+)([dwy])$/.exec(given) ?? [];
+  if (unit !== undefined) return Number(count) * DAYS_PER_UNIT[unit as keyof typeof DAYS_PER_UNIT];
+  throw new LatticeError('USAGE', '--retention needs days, weeks or years, such as 90d, 12w or 2y; or forever.');
+}
+
+function viewText(view: SettingsView, nodes: NodeUsage[]): string {
+  return [
+    ...text.settingRows(view, nodes).map(([label, value]) => label.padEnd(17) + value),
+    ...text.notesOf(view),
+  ].join('\n');
+}

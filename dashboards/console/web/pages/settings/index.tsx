@@ -1,0 +1,62 @@
+import { useState } from 'preact/hooks';
+import { forecastText, notesOf, settingRows } from '../../../../../core/operations/settings.text.ts';
+import { type NodeUsage, SETTINGS } from '../../../../../core/operations/settings.ts';
+import { Card, ErrorMessage, Facts, Loaded, Page, Table } from '../../components/index.ts';
+import { bytes } from '../../format.ts';
+import { useGateway, useResource } from '../../hooks.ts';
+import { useOverview } from '../../live.ts';
+import { useIsOperator, useIsScoped } from '../../session.ts';
+import { Backups } from '../cluster/backups.tsx';
+import { eachGateway } from '../cluster/each-gateway.ts';
+import { SettingsForm } from './form.tsx';
+
+const REFRESH_MS = 15_000;
+const COLUMNS = [
+  { label: 'Node', cell: (row: NodeUsage) => row.node },
+  { label: 'Version', cell: (row: NodeUsage) => row.version },
+  { label: 'Disk used', cell: (row: NodeUsage) => bytes(row.usedBytes) },
+  { label: 'Free', cell: (row: NodeUsage) => bytes(row.freeBytes) },
+  { label: 'At the recent rate', cell: forecastText },
+];
+
+export function SettingsPage() {
+  const [isOperator, isScoped] = [useIsOperator(), useIsScoped()];
+  const [isEditing, setIsEditing] = useState(false);
+  const view = useGateway(SETTINGS.get, {}, REFRESH_MS);
+  const gateways = useOverview()?.gateways;
+  const usage = useResource(
+    isScoped ? undefined : gateways?.map(({ id }) => id).join(),
+    (signal) => eachGateway(gateways ?? [], SETTINGS.node, { signal }),
+    REFRESH_MS,
+  );
+  const nodes = usage.data?.results.map(({ result }) => result) ?? [];
+  const button = isOperator && (
+    <button type="button" class="quiet" onClick={() => setIsEditing(true)}>
+      Change settings
+    </button>
+  );
+  return (
+    <Page title="Settings">
+      <Card title="Site" actions={button}>
+        <Loaded resource={view}>
+          {(data) => (
+            <div class="card-body site-settings">
+              <Facts items={settingRows(data, nodes)} />
+              {notesOf(data).map((note) => (
+                <p key={note}>{note}</p>
+              ))}
+              {isEditing && <SettingsForm view={data} onSaved={view.reload} onClose={() => setIsEditing(false)} />}
+            </div>
+          )}
+        </Loaded>
+      </Card>
+      {!isScoped && <Backups />}
+      {!isScoped && (
+        <Card title="Disk and version">
+          <ErrorMessage error={usage.data?.error} />
+          <Table label="Nodes" columns={COLUMNS} rows={nodes} rowKey={({ node }) => node} />
+        </Card>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,132 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { createSigningKey } from '../../../core/auth/index.ts';
+import { notesOf } from '../../../core/operations/settings.text.ts';
+import { SETTINGS, type SettingsChange } from '../../../core/operations/settings.ts';
+import { decodeMessage } from '../../../core/protocol/index.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { VirtualClock } from '../../../core/time/index.ts';
+import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
+import { changeSettings, LiveSettings } from '../../../gateway/settings/index.ts';
+import { KEYS, type SettingsConfig } from '../../../gateway/settings/record.ts';
+import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
+
+const NOON_MS = Date.UTC(2026, 0, 1, 12);
+const until = (check: () => unknown) => vi.waitFor(check, { interval: 1, timeout: 15_000 });
+
+async function site() {
+  const clock = new VirtualClock(NOON_MS);
+  const store = new MemoryStore(clock);
+  const group = new MemoryCoordinator(store);
+  const log = { group, clock, author: { name: 'gateway', key: createSigningKey() } };
+  await beginAuditLog(log);
+  const start = async (id: string, yaml: Partial<SettingsConfig> = {}, hasQuorum = true) => {
+    const config = { id, members: ['a', 'b'], retention: {}, ...yaml };
+    const settings = new LiveSettings({ config, defaultZone: 'UTC', clock });
+    onTestFinished(() => settings.stop());
+    const own = new MemoryCoordinator(store);
+    own.range = (range, options) =>
+      hasQuorum || options?.consistency === 'serializable'
+        ? group.range(range)
+        : Promise.reject(new Error('no quorum'));
+    await settings.open(own);
+    return settings;
+  };
+  const a = await start('a');
+  const set = (change: SettingsChange, at = clock) =>
+    changeSettings({ ...log, clock: at, settings: a }, change, { by: 'ada' });
+  return { a, clock, group, start, set };
+}
+
+it('follows a model on every gateway, and never shortens the retention unconfirmed', async () => {
+  const { start, set } = await site();
+  const b = await start('b');
+  const random = seededRandom(54);
+  const pick = <const T>(...values: T[]) => values[Math.floor(random.next() * values.length)] as T;
+  const model: SettingsChange = {};
+  const days = (value: unknown) => (typeof value === 'number' ? value : Number.POSITIVE_INFINITY);
+  for (let step = 0; step < 60; step++) {
+    const change = { timeZone: pick(null, 'Asia/Tokyo', 'Europe/Berlin'), retentionDays: pick(null, 7, 90, 'forever') };
+    const confirm = pick(true, false);
+    const outcome = await set({ ...change, confirm }).then(
+      () => 'saved',
+      ({ code }) => code,
+    );
+    expect(outcome).toBe(
+      confirm || days(change.retentionDays) >= days(model.retentionDays) ? 'saved' : 'REFUSED_FOR_SAFETY',
+    );
+    if (outcome === 'saved') Object.assign(model, change);
+    const expected = {
+      timeZone: model.timeZone ?? 'UTC',
+      retentionDays: model.retentionDays ?? undefined,
+      trustedProxies: [],
+    };
+    await until(() => expect(b.current).toEqual(expected));
+  }
+});
+
+it('starts from its copy without a quorum, but confirms no retention', async () => {
+  const { start, set } = await site();
+  expect((await start('b', {}, false)).state).toBe('unloaded');
+  await set({ timeZone: 'Asia/Tokyo', retentionDays: 7, confirm: true });
+  const b = await start('b', {}, false);
+  expect(b.view()).toMatchObject({ state: 'saved', settings: { timeZone: 'Asia/Tokyo' } });
+  await expect(b.read()).rejects.toThrow('no quorum');
+});
+
+it("yields to another node's settings.yaml until the key or the node is removed", async () => {
+  const { a, start, set } = await site();
+  await set({ retentionDays: 7, confirm: true });
+  await start('b', { retention: { readingsDays: 365 } });
+  await until(() => expect(a.current.retentionDays).toBe(365));
+  expect(notesOf(a.view()).join()).toMatch(/fixed at 365 days by settings.yaml on b.*saved value, 7 days/);
+  await expect(set({ retentionDays: 'forever' })).rejects.toThrow('settings.yaml on b');
+  expect((await start('a', { members: ['a'] })).view().overrides).toEqual([]);
+  await set({ retentionDays: 365 });
+  await start('b');
+  await until(() => expect(a.view()).toMatchObject({ overrides: [], settings: { retentionDays: 365 } }));
+});
+
+it('ignores a damaged value, and keeps the others', async () => {
+  const { a, group, set } = await site();
+  await set({ timeZone: 'Asia/Tokyo' });
+  await group.put(KEYS.value('retentionDays'), '0');
+  await group.put(KEYS.value('trustedProxies'), '["10.0.0.0/0"]');
+  await until(() => expect(a.record.unreadable).toHaveLength(2));
+  expect(a.current).toEqual({ timeZone: 'Asia/Tokyo', trustedProxies: [] });
+  await set({ retentionDays: null, trustedProxies: null });
+  expect((await a.read()).unreadable).toEqual([]);
+});
+
+it('reads a local time in the zone of its receipt, also after a change under a fast clock', async () => {
+  const { a, set } = await site();
+  const payload = Buffer.from('{"ts":"2026-01-01T12:00:00","t":1}');
+  const timeAt = (receivedMs: number) =>
+    decodeMessage(
+      { topic: 'mesh/v1/home/d/state', payload, receivedMs, account: 'd' },
+      { site: 'home', timeZone: 'UTC', timeZoneAt: a.timeZoneAt },
+    )[0]?.reading?.tsMs;
+  await set({ timeZone: 'Europe/Berlin' });
+  await until(() => expect([timeAt(NOON_MS - 1), timeAt(NOON_MS)]).toEqual([NOON_MS, NOON_MS - 3_600_000]));
+  await set({ timeZone: 'Asia/Tokyo' }, new VirtualClock(Date.UTC(2030, 0)));
+  await until(() => expect(a.timeZoneAt(NOON_MS)).toBe('Asia/Tokyo'));
+});
+
+it.each([
+  ...[
+    'farm.example',
+    'ftp://x',
+    'https://a:b@x',
+    'https://x/?',
+    'https://x/a"b',
+    'https://x"y',
+    'https://x//y',
+    'https://x/api',
+  ].map((publicUrl) => ({ publicUrl })),
+  { trustedProxies: ['proxy.example'] },
+  { trustedProxies: ['::/0'] },
+  { timeZone: 'Berlin' },
+  { timeZone: '+01:00' },
+  { retentionDays: 0 },
+])('refuses %j', (change) => {
+  expect(SETTINGS.set.body.safeParse(change).success).toBe(false);
+});
