@@ -16,6 +16,12 @@ export function withGrants(command: Command): Command {
     .option('--deny <filter>', 'forbid both, whatever else allows them (repeatable)', collect);
 }
 
+export function withScope(command: Command): Command {
+  return command
+    .option('--location <name>', 'limit staff or a reader to the devices in this location (repeatable)', collect)
+    .option('--device <pattern>', 'or to devices with this name, in which * is any text (repeatable)', collect);
+}
+
 export function defineAcl(parent: Command, example: string): Command {
   const prefix = `  $ lattice ${parent.name()} acl ${example}`;
   const help = `Changes apply to open connections. In a filter, %u is the username and %c the client id.

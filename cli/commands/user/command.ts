@@ -1,8 +1,10 @@
 import { Option } from 'commander';
 import { meshOptions } from '../../../core/command/options.ts';
-import { defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
+import { defineAcl, withGrants, withScope, yesOption } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import type { Audited } from '../device/lock-out.ts';
+
+const ROLES = ['reader', 'staff', 'operator', 'client'];
 
 function withPassword(command: Command): Command {
   return command
@@ -16,24 +18,32 @@ function withPassword(command: Command): Command {
 
 export function addUserCommands(program: Command, audited: Audited): void {
   const user = program.command('user').description('manage user and integration accounts');
-  withPassword(withGrants(meshOptions(user.command('add <name>'))))
+  withPassword(withGrants(withScope(meshOptions(user.command('add <name>')))))
     .description('create a user')
     .details(`
 A reader (read-only) or operator (full access) can use MQTT, the console, the store and the gateway API.
+Staff are readers who can also switch, and acknowledge and silence alerts.
 A client can use only MQTT, and only the topics granted to it.
 
 Examples:
   $ lattice user add grafana
+  $ lattice user add grower --role staff --location Greenhouse --device 'weather-*'
   $ lattice user add node-red --role operator --password-stdin < password.txt
   $ lattice user add display --subscribe 'tele/+/SENSOR'`)
-    .addOption(
-      new Option('--role <role>', 'reader by default, or client with --subscribe').choices([
-        'reader',
-        'operator',
-        'client',
-      ]),
-    )
+    .addOption(new Option('--role <role>', 'reader by default, or client with --subscribe').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited));
+  withScope(meshOptions(user.command('set <name>')))
+    .description("change a user's role, or the devices that the user sees")
+    .details(`
+--location and --device replace the earlier ones. The change also applies to open connections.
+
+Examples:
+  $ lattice user set grower --role reader
+  $ lattice user set grower --location Greenhouse --location 'Cold room'
+  $ lattice user set grower --all-devices`)
+    .addOption(new Option('--all-devices', 'remove the limit').conflicts(['location', 'device']))
+    .addOption(new Option('--role <role>', 'the new role').choices(ROLES))
+    .run(async (options, name) => (await import('./users.ts')).userSet(name, options, audited));
   meshOptions(user.command('import <password-file>'))
     .description("import users from Mosquitto's password and ACL files")
     .details(`
@@ -55,7 +65,7 @@ Examples:
     .details('\nPrompts for the password, or reads it from standard input.\n\nExample:\n  $ lattice user hash')
     .run(async () => (await import('./users.ts')).userHash());
   meshOptions(user.command('list'))
-    .description('list users and their roles')
+    .description('list users, their roles and the devices that they see')
     .details('\nExample:\n  $ lattice user list')
     .run(async (options) => (await import('./users.ts')).userList(options));
   withPassword(meshOptions(user.command('passwd <name>')))

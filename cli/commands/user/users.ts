@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { type Account, type Grants, generatePassword, hashPassword } from '../../../core/auth/index.ts';
+import { type Account, type Grants, generatePassword, hashPassword, scopeText } from '../../../core/auth/index.ts';
 import { table } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
@@ -14,27 +14,56 @@ import { updateSavedPasswords } from '../../clients/saved-passwords.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from '../device/acl.ts';
 import { isDevice } from '../device/list.ts';
 import type { Audited } from '../device/lock-out.ts';
+import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope.ts';
 
 interface PasswordOptions extends AccountOptions {
   password?: string | undefined;
   passwordStdin: boolean;
 }
 
-type User = Pick<Account, 'username' | 'role'>;
+type User = Pick<Account, 'username' | 'role' | 'scope'>;
 
 export function userAdd(
   username: string,
-  options: PasswordOptions & Partial<Pick<User, 'role'> & Grants>,
+  options: PasswordOptions & ScopeOptions & Partial<Pick<User, 'role'> & Grants>,
   audited: Audited,
 ): Promise<number> {
   const acl = validGrants(options);
+  const scope = scopeOf(options);
   // With --subscribe the default role is `client`, since a `reader` can subscribe to everything anyway.
   const { role = acl.subscribe.length > 0 ? 'client' : 'reader' } = options;
   return AccountAdmin.run(options, async (admin) => {
     admin.assertAvailable(username);
     if (await isDevice(admin, username))
       throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
-    return setPassword(admin, 'user.add', { username, role, acl }, options, audited);
+    await warnOfLocations(admin.endpoints, scope);
+    return setPassword(admin, 'user.add', { username, role, acl, ...(scope && { scope }) }, options, audited);
+  });
+}
+
+export function userSet(
+  username: string,
+  options: AccountOptions & ScopeOptions & Partial<Pick<User, 'role'>> & { allDevices?: boolean },
+  audited: Audited,
+): Promise<number> {
+  const given = scopeOf(options);
+  if (!(given || options.role || options.allDevices))
+    throw new LatticeError('USAGE', 'Give --role, --location, --device or --all-devices.');
+  return AccountAdmin.run(options, async (admin) => {
+    const before = admin.directory.users.get(userOf(admin, username).username) as Account;
+    const [role, passwordHash] = [options.role ?? before.role, before.passwordHash];
+    const scope = options.allDevices ? undefined : (given ?? before.scope);
+    if (username === admin.endpoints.username)
+      throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}.`);
+    if (admin.directory.records.get(username)?.['sso'])
+      throw new LatticeError('USAGE', `The groups of ${username} decide this at each login; see \`lattice sso\`.`);
+    if (scope && !given && role !== 'staff' && role !== 'reader')
+      throw new LatticeError('USAGE', `The role ${role} cannot be limited to ${scopeText(scope)}. Add --all-devices.`);
+    await warnOfLocations(admin.endpoints, given);
+    await audited(options.data, { act: 'user.set', details: { username, role, scope: scopeText(scope) } }, () =>
+      admin.write(username, { role, scope, passwordHash, isRemoved: false }),
+    );
+    return { json: { username, role, scope }, text: `Changed the user ${username} (${accessText({ role, scope })}).` };
   });
 }
 
@@ -50,9 +79,10 @@ export function userAcl(username: string, options: AclOptions, audited: Audited)
 
 export function userList(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async ({ directory }) => {
-    const users = [...directory.users.values()].map(({ username, role }) => ({ username, role }));
+    const users = [...directory.users.values()].map(({ username, role, scope }) => ({ username, role, scope }));
     users.sort((a, b) => a.username.localeCompare(b.username));
-    return { json: users, text: table(['USER', 'ROLE'], users.map(Object.values)) };
+    const rows = users.map((user) => [user.username, accessText(user)]);
+    return { json: users, text: table(['USER', 'ROLE'], rows) };
   });
 }
 
@@ -76,7 +106,7 @@ export function userRemove(
   });
 }
 
-function userOf({ directory }: AccountAdmin, username: string): User {
+function userOf({ directory }: AccountAdmin, username: string): Omit<User, 'scope'> {
   // Validates only unknown names, since an imported user's name may contain any character.
   if (!directory.users.has(username)) assertName(username);
   const role = directory.users.get(username)?.role;
@@ -91,15 +121,19 @@ async function setPassword(
   options: PasswordOptions,
   audited: Audited,
 ): Promise<{ json: unknown; text: string }> {
-  const { username, role } = user;
+  const { username, role, scope } = user;
   const chosen = options.passwordStdin ? await readPassword() : options.password;
   const password = validPassword(chosen ?? generatePassword());
   const passwordHash = await hashPassword(password);
-  await audited(options.data, { act, details: { ...user, ...(acl && auditedGrants(acl)) } }, async () => {
-    const { updatedMs } = await admin.write(username, { role, passwordHash, isRemoved: false, ...(acl && { acl }) });
+  const details = { username, role, ...(scope && { scope: scopeText(scope) }), ...(acl && auditedGrants(acl)) };
+  const change = { role, passwordHash, isRemoved: false, ...(acl && { acl }), ...(scope && { scope }) };
+  await audited(options.data, { act, details }, async () => {
+    const { updatedMs } = await admin.write(username, change);
     await updateSavedPasswords(resolve(options.data), username, { password, passwordHash, updatedMs });
   });
-  const text = acl ? `Added the user ${username} (${role}).${grantLines(acl)}` : `Changed the password of ${username}.`;
+  const text = acl
+    ? `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`
+    : `Changed the password of ${username}.`;
   return chosen === undefined
     ? { json: { ...user, password }, text: `${text}\nPassword: ${password}` }
     : { json: user, text };

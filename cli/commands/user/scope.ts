@@ -1,0 +1,37 @@
+import { type Scope, scopeSchema, scopeText, visibility } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { nearNames } from '../../../core/history/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+
+export interface ScopeOptions {
+  location?: string[] | undefined;
+  device?: string[] | undefined;
+}
+
+/** Undefined if neither option was given. Throws USAGE. */
+export function scopeOf({ location, device }: ScopeOptions): Scope | undefined {
+  if (location === undefined && device === undefined) return undefined;
+  const { data, error } = scopeSchema.safeParse({ locations: location, devices: device });
+  const issue = error?.issues[0];
+  if (issue) throw new LatticeError('USAGE', `--${String(issue.path[0]).slice(0, -1)} ${issue.message}.`);
+  return data;
+}
+
+/** Such as `staff, devices in Greenhouse`. */
+export function accessText({ role, scope }: { role: string; scope?: Scope | undefined }): string {
+  return scope ? `${role}, ${scopeText(scope)}` : role;
+}
+
+/** Warns of each location that no device has, since it may be misspelled. Says nothing without a gateway. */
+export async function warnOfLocations(endpoints: Endpoints, scope: Scope | undefined): Promise<void> {
+  if (!scope?.locations.length) return;
+  const facts = (await callGateways(endpoints, DEVICES.scopeFacts).catch(() => undefined))?.facts;
+  for (const location of scope.locations) {
+    const sees = visibility({ locations: [location], devices: [] }, facts);
+    if (facts === undefined || facts.locations.some(([device]) => sees(device))) continue;
+    const near = nearNames(location, [...new Set(facts.locations.map(([, each]) => each))], false);
+    process.stderr.write(`Warning: No device has the location ${location}; \`lattice device set\` sets one.${near}\n`);
+  }
+}
