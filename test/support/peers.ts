@@ -25,6 +25,7 @@ const PEERS = {
   openssl: 'openssl',
   tcpdump: 'tcpdump',
   keepalived: 'keepalived',
+  nginx: 'nginx',
   chromium: 'chromium',
   '/usr/lib/libreoffice/program/libsclo.so': 'libreoffice-calc-nogui',
   chronyd: 'chrony',

@@ -9,10 +9,11 @@ export interface Browser {
 }
 
 /** Debian's Chromium with a fresh profile. */
-export async function launchBrowser(): Promise<Browser> {
+export async function launchBrowser({ ignoreHTTPSErrors = false } = {}): Promise<Browser> {
   const dir = mkdtempSync(join(tmpdir(), 'lattice-chromium-'));
   const context = await chromium.launchPersistentContext(dir, {
     executablePath: '/usr/bin/chromium',
+    ignoreHTTPSErrors,
     headless: true,
     viewport: { width: 1280, height: 800 },
     args: [
