@@ -61,6 +61,7 @@ export {
   scopeText,
   visibility,
 } from './scope.ts';
+export { FACTS_ACCOUNT, type ScopeView, scopeViewOf } from './scope-view.ts';
 export {
   createSigningKey,
   isSignedBy,

@@ -24,6 +24,7 @@ export const GATEWAY = {
   }),
   metrics: operation('GET /metrics', 'Prometheus metrics.', { responseType: 'text/plain' }),
   readingMetrics: operation('GET /metrics/readings', "The site's latest values, for Prometheus.", {
+    scope: 'filter',
     responseType: 'text/plain; version=0.0.4; charset=utf-8',
     query: z.strictObject({
       maxAgeS: z.coerce

@@ -210,6 +210,21 @@ function availability(
   };
 }
 
+/**
+ * Returns a function that finds the site's device behind a discovery or entity state topic. An id that ends like a hash is
+ * ambiguous, so it must be that of a `known` name, or the hash must confirm a name with at most one dot.
+ */
+export function entityDeviceFinder(site: string, known: readonly string[]): (topic: string) => string | undefined {
+  const byId = new Map(known.map((device) => [objectId(site, device), device]));
+  return (topic) => {
+    const id = /^homeassistant\/\w+\/(lattice_[\w-]+)\/(?:state|(?:\w+\/)?config)$/.exec(topic)?.[1];
+    if (id === undefined) return undefined;
+    const plain = id.slice(`lattice_${site}_`.length).replace(/_[0-9a-f]{8}$/, '');
+    const dotted = [...plain.matchAll(/_/g)].map(({ index }) => `${plain.slice(0, index)}.${plain.slice(index + 1)}`);
+    return byId.get(id) ?? [plain, ...dotted].find((device) => objectId(site, device) === id);
+  };
+}
+
 /** Home Assistant's object ids are letters, digits, dash and underscore. */
 function objectId(site: string, device: string): string {
   const plain = `lattice_${site}_${device}`.replace(/[^A-Za-z0-9_-]/g, '_');

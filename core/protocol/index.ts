@@ -134,6 +134,7 @@ export {
   discoveryFilters,
   discoveryMessages,
   discoveryTopicLike,
+  entityDeviceFinder,
   entityStateTopic,
   HOME_ASSISTANT_STATUS_TOPIC,
 } from './home-assistant.ts';

@@ -9,7 +9,7 @@ import {
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Output } from '../../core/gateway-client/index.ts';
-import { BrokerConnector } from '../../core/net/mqtt/index.ts';
+import { BrokerConnector, type BrokerConnectorOptions } from '../../core/net/mqtt/index.ts';
 import type { TlsConfig } from '../../core/tls/index.ts';
 import type { ADMIN } from './operations.ts';
 
@@ -20,7 +20,7 @@ export interface AccountSite {
   siteKey: string;
   tls?: TlsConfig | undefined;
   accounts: ConfiguredAccount[];
-  brokers: readonly { host: string; port: number }[];
+  brokers: BrokerConnectorOptions['brokers'];
 }
 
 /** Lists the accounts as the brokers have them, since the gateway's own copy can lag behind a change. */

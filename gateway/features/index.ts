@@ -10,6 +10,7 @@ import { inputs } from './inputs.ts';
 import { metrics } from './metrics.ts';
 import { polling } from './polling.ts';
 import { prometheus } from './prometheus.ts';
+import { scopeFacts } from './scope-facts.ts';
 import { sensorList } from './sensor-list.ts';
 import { siteSettings } from './settings.ts';
 import { updates } from './updates.ts';
@@ -25,6 +26,7 @@ export const FEATURES: readonly Feature[] = [
   alerts,
   boards,
   prometheus,
+  scopeFacts,
   dataExport,
   consumption,
   edits,

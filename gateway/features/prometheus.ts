@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
+import type { Sees } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
@@ -16,20 +17,21 @@ const SCRAPES_MAX = 16;
 export const prometheus: Feature = { name: 'prometheus', start: (site) => ({ routes: (app) => serve(app, site) }) };
 
 function serve(app: FastifyInstance, { config: { site }, clock, state, devices: { live, labels } }: Site): void {
-  function* devices(response: { destroyed: boolean }) {
+  function* devices(response: { destroyed: boolean }, sees: Sees | undefined) {
     for (const [device] of [...state.devices.lastSeen(site)]) {
       if (response.destroyed) return;
+      if (sees?.(device) === false) continue;
       const entry = state.devices.latest(site, device, live(device));
       if (entry !== undefined) yield { ...entry, ...labels.labelOf(device) };
     }
   }
   const scrapes = quotasOf(app).of('scrapes', SCRAPES_MAX);
-  router(app)(GATEWAY.readingMetrics, async ({ query: { maxAgeS }, user }, _request, reply) => {
+  router(app)(GATEWAY.readingMetrics, async ({ query: { maxAgeS }, user, sees }, _request, reply) => {
     if (!scrapes.takeUntilClosed(reply.raw, user))
       throw new LatticeError('QUOTA_EXCEEDED', `${SCRAPES_MAX} scrapes are running already.`);
     const { readingsPage } = await import('../api/prometheus/page.ts');
     await waitAtMost(clock, LABELS_TIMEOUT_MS, labels.load());
-    const source = { devices: devices(reply.raw), nowMs: clock.wallMs(), maxAgeMs: maxAgeS && maxAgeS * 1_000 };
-    return Readable.from(await readingsPage(source), { objectMode: false });
+    const source = { devices: devices(reply.raw, sees), nowMs: clock.wallMs(), maxAgeMs: maxAgeS && maxAgeS * 1_000 };
+    return Readable.from(await readingsPage({ ...source, sees }), { objectMode: false });
   });
 }

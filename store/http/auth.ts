@@ -17,7 +17,7 @@ const RIGHTS: Record<Role, readonly Right[]> = {
   store: ['read', 'write'],
   console: ['read'],
   reader: ['read'],
-  staff: [],
+  staff: ['read'],
   device: [],
   client: [],
 };
@@ -49,7 +49,7 @@ export function passOnLogin(socket: object, authorization: string, result: Login
 
 /**
  * Authenticates by the Authorization header or the `u` and `p` parameters. On failure, sends 401 (or 429 with Retry-After when
- * throttled) and returns undefined.
+ * throttled) and returns undefined. A user with a scope gets 403, unless the route has a rule for scopes.
  */
 export async function authenticate(
   authenticator: Authenticator,
@@ -71,7 +71,12 @@ export async function authenticate(
         ? earlier.result
         : await authenticator.login({ address: request.ip, socket: request.socket, username, password });
     if (result.outcome === 'known' && RIGHTS[result.identity.role].length > 0) {
-      if (credentials !== undefined && authorization !== undefined) {
+      const { scope } = result.identity;
+      if (scope !== undefined && request.routeOptions.config.scope !== 'filter') {
+        sendError(reply, 403, 'your account is limited to some devices, and this route covers all of them');
+        return undefined;
+      }
+      if (credentials !== undefined && authorization !== undefined && scope === undefined) {
         proven.set(request.socket, { authorization, identity: result.identity });
       }
       return result.identity;

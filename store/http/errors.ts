@@ -22,6 +22,8 @@ export function statusOf(error: unknown): number {
     case 'QUERY_UNSUPPORTED':
     case 'QUERY_LIMIT':
       return 400;
+    case 'OUT_OF_SCOPE':
+      return 403;
     case 'STORE_NOT_FOUND':
       return 404;
     case 'STORE_BUSY':

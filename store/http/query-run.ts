@@ -1,4 +1,5 @@
 import type { FastifyReply } from 'fastify';
+import { type Scope, scopeViewOf } from '../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
   executeStatement,
@@ -9,6 +10,7 @@ import {
   rowBytes,
   type Statement,
   type StatementResult,
+  scopeFilter,
   yieldTurn,
 } from '../influxql/index.ts';
 import type { StoreAppDeps } from './deps.ts';
@@ -22,6 +24,7 @@ const PIECE_BYTES = 256 * 1024;
 
 export interface QueryRequest extends Pick<QueryContext, 'database' | 'policy' | 'running' | 'query' | 'pause'> {
   encoder: Encoder;
+  scope?: Scope | undefined;
   /** Query only the local store, not its group. */
   isOwn: boolean;
   /** Return a partial result if some data is unreachable. */
@@ -79,8 +82,8 @@ export class QueryRun {
   }
 
   async #execute(statementId: number, statement: Statement, commit: () => void): Promise<StatementResult> {
-    const { clock, engine, limits, authenticator, shared } = this.#deps;
-    const { database, policy, running, query, pause, isOwn, allowsParts } = this.#request;
+    const { clock, engine, limits, authenticator, shared, site } = this.#deps;
+    const { database, policy, running, query, pause, isOwn, allowsParts, scope } = this.#request;
     let hasSent = false;
     const context: QueryContext = {
       engine,
@@ -93,6 +96,7 @@ export class QueryRun {
       running,
       query,
       accounts: [...authenticator.directory.users.values()],
+      narrow: scope && scopeFilter(statement, site, scopeViewOf(authenticator.directory, scope)),
       output: {
         begin() {
           if (hasSent) throw new LatticeError('STORE_MEMBER_AWAY', 'a store failed during the query; run it again');

@@ -50,6 +50,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
       }
       const asked = {
         database,
+        scope: identity.scope,
         policy: parameters.get('rp') || undefined,
         isOwn: parameters.get('own') === 'true',
         allowsParts: parameters.get('partial') === 'true',
@@ -69,10 +70,11 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
       running.end(query);
     }
   };
-  app.get('/query', answer);
+  const config = { scope: 'filter' } as const;
+  app.get('/query', { config }, answer);
   // Limits the memory for POST bodies, which are read before authentication since they may hold the credentials.
   const room = new BodyBudget(quotasOf(app).of('queries', FORMS_BYTES_MAX));
-  app.post('/query', { bodyLimit: FORM_BYTES_MAX, onRequest: room.hook(FORM_BYTES_MAX) }, answer);
+  app.post('/query', { config, bodyLimit: FORM_BYTES_MAX, onRequest: room.hook(FORM_BYTES_MAX) }, answer);
 }
 
 function encoderFor(request: FastifyRequest, parameters: URLSearchParams): Encoder {

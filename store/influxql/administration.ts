@@ -31,7 +31,7 @@ export function showUsers({ accounts }: QueryContext): StatementResult {
 export function showGrants(username: string, { accounts, engine }: QueryContext): StatementResult {
   const account = accounts.find((one) => one.username === username);
   if (account === undefined) throw new LatticeError('QUERY_SYNTAX', 'user not found');
-  const databases = account.role === 'reader' ? engine.databases() : [];
+  const databases = account.role === 'reader' || account.role === 'staff' ? engine.databases() : [];
   const rows = databases.map(({ name }) => [name, 'READ']);
   return { series: [{ columns: ['database', 'privilege'], values: rows, isTimed: false }] };
 }

@@ -1,6 +1,6 @@
 import type { Account } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Database, Engine, RetentionPolicy } from '../engine/index.ts';
+import type { Database, Engine, Measurement, RetentionPolicy } from '../engine/index.ts';
 import type { StatementResult } from './result.ts';
 import type { RunningQueries, RunningQuery } from './running-queries.ts';
 
@@ -23,6 +23,8 @@ export interface QueryContext {
   running: RunningQueries;
   query: RunningQuery;
   accounts: readonly Pick<Account, 'username' | 'role'>[];
+  /** For a user with a scope: the visible part of a measurement, if any. */
+  narrow?: ((measurement: Measurement) => Measurement[]) | undefined;
   /** Receives rows as they are produced. Without it, a SELECT returns all its rows at once. */
   output?: StatementOutput;
 }

@@ -10,7 +10,7 @@ import type { ResultSeries, ResultValue, StatementResult } from './result.ts';
 import { bindCondition, FieldReader } from './select/index.ts';
 import { checkTagOperators, measurementFilter, refuseSystemNames, tagValuesWhere } from './show-conditions.ts';
 import { seriesWithPoints } from './show-series.ts';
-import { type Found, matching, tagKeysIn } from './sources.ts';
+import { type Found, matching, tagKeysIn, visible } from './sources.ts';
 
 type Show = Extract<Statement, { type: `show${'Measurements' | 'Series' | 'TagKeys' | 'TagValues' | 'FieldKeys'}` }>;
 
@@ -139,7 +139,7 @@ function measurementsFor(
 ): Measurement[] {
   const base = databaseOf(context, statement.database);
   const all = only === undefined ? base.policies : [only];
-  if (statement.sources.length === 0) return all.flatMap((policy) => policy.measurements());
+  if (statement.sources.length === 0) return all.flatMap((policy) => visible(context, policy.measurements()));
   return statement.sources.flatMap((source) => {
     const database = source.database === undefined ? base : databaseOf(context, source.database);
     const policies =
@@ -148,7 +148,7 @@ function measurementsFor(
           ? database.policies
           : all
         : [policyOf(context, database, source.policy)];
-    return policies.flatMap((policy) => matching(policy, source.match));
+    return policies.flatMap((policy) => visible(context, matching(policy, source.match)));
   });
 }
 

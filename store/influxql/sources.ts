@@ -12,7 +12,12 @@ export interface Found {
 
 /** The measurements that match a source, sorted by name. Throws STORE_NOT_FOUND for a missing database or policy. */
 export function measurementsOf(context: QueryContext, source: MeasurementSource): Measurement[] {
-  return matching(policyOf(context, databaseOf(context, source.database), source.policy), source.match);
+  const policy = policyOf(context, databaseOf(context, source.database), source.policy);
+  return visible(context, matching(policy, source.match));
+}
+
+export function visible({ narrow }: QueryContext, measurements: Measurement[]): Measurement[] {
+  return narrow === undefined ? measurements : measurements.flatMap(narrow);
 }
 
 export function matching(policy: RetentionPolicy, match: string | RE2JS): Measurement[] {

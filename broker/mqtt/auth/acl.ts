@@ -156,6 +156,7 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
       return { publish: [], subscribe: [EVERYTHING, exact(SYSTEM), accounts] };
     case 'store':
       return { publish: [], subscribe: [...accountFilters(site), BROKERS_TOPIC].map(exact) };
+    case 'staff':
     case 'reader':
       return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [EVERYTHING, exact(SYSTEM)] };
     case 'operator': {
@@ -163,7 +164,6 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
       const keyUse = isAdmin(identity) ? [exact(keyUseFilter(site))] : [];
       return { publish, subscribe: publish.concat(keyUse, exact(SYSTEM), exact(FEED_RESPONSE_TOPIC)) };
     }
-    case 'staff':
     case 'client': {
       const isOpen = identity === ANONYMOUS && rules.every(({ allow }) => allow === undefined);
       if (!isOpen) return { publish: [], subscribe: [] };

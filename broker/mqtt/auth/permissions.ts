@@ -4,6 +4,7 @@ import {
   type Identity,
   NO_GRANTS,
   ROLES,
+  scopeViewOf,
   viewerOf,
 } from '../../../core/auth/index.ts';
 import {
@@ -18,6 +19,7 @@ import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
 import { isOfflineFilter } from '../shared-subscriptions/index.ts';
 import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
+import { ScopedTopics } from './scoped-topics.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
 /**
@@ -29,8 +31,11 @@ const UNCACHED_BUILDS = 3;
 export interface AccessPolicy {
   site: string;
   acl: readonly AclRule[];
-  directory: Pick<AccountDirectory, 'records' | 'version'>;
+  directory: Pick<AccountDirectory, 'records' | 'version'> & Partial<Pick<AccountDirectory, 'users'>>;
 }
+
+/** A scope only narrows the ACL. */
+type ScopedAcl = Acl & { scope?: ScopedTopics };
 
 /** One client's permissions, kept current as its account changes. */
 export class Permissions {
@@ -40,11 +45,12 @@ export class Permissions {
   /** For a console connection: the logged-in user, whose ACL also applies. */
   readonly #viewer: Permissions | undefined;
   #builds = 0;
-  #built: { acl: Acl; version: number } | undefined;
+  #built: { acl: ScopedAcl; version: number } | undefined;
 
   constructor(policy: AccessPolicy, identity: Identity, clientId: string) {
     this.#policy = policy;
-    this.#identity = identity;
+    // Staff switch through a gateway, which checks and audits it. Here they are readers, also for the configured rules.
+    this.#identity = identity.role === 'staff' ? { ...identity, role: 'reader' } : identity;
     this.#clientId = clientId;
     const viewer = identity.role === 'console' ? viewerOf(clientId) : undefined;
     this.#viewer = viewer && new Permissions(policy, viewer, '');
@@ -65,30 +71,45 @@ export class Permissions {
     return this.#identity.role === 'device' || this.isLenient;
   }
 
+  /** Whether `mayRead` needs the payload on any topic. */
+  get isScoped(): boolean {
+    return this.#scope() !== undefined || this.#viewer?.isScoped === true;
+  }
+
   mayPublish(topic: string): boolean {
-    return allows(this.#acl().publish, topic);
+    const { publish, scope } = this.#acl();
+    return allows(publish, topic) && scope?.covers(topic) !== false;
   }
 
   /** Whether an empty message is allowed. Home Assistant, often a reader, sends one when its user deletes a device. */
   mayClear(topic: string): boolean {
     if (this.#identity.role !== 'reader' || !OWN_DISCOVERY_TOPIC.test(topic)) return this.mayPublish(topic);
-    return !this.#acl().publish.deny.some((entry) => entry.matches(topic));
+    const { publish, scope } = this.#acl();
+    return !publish.deny.some((entry) => entry.matches(topic)) && scope?.covers(topic) !== false;
   }
 
   /** Whether a message may be delivered, whichever subscription matched it. Without `payload`: whether some on the topic may. */
   mayRead(topic: string, payload?: Buffer | string): boolean {
-    const { subscribe } = this.#acl();
+    const { subscribe, scope } = this.#acl();
+    if (scope?.covers(topic, payload) === false) return false;
     const isAllowed = isStreamTopic(topic) ? allowsStream(subscribe, topic, payload) : allows(subscribe, topic);
     return isAllowed && (this.#viewer?.mayRead(topic, payload) ?? true);
   }
 
+  /** Why the user's scope rules out a subscription, if it does. */
+  scopeRefusalOf(filter: string): string | undefined {
+    const reason = this.#scope()?.refusalOf(filter);
+    return reason && `The account is limited to some devices, and ${reason}: "${filter}".`;
+  }
+
   /** A filter is granted if it can match a readable topic. */
   maySubscribe(filter: string): boolean {
+    if (this.scopeRefusalOf(filter) !== undefined) return false;
     if (filter.startsWith('$shard/')) return this.#mayUseShard(filter);
     if (filter.startsWith('$share/')) return this.#mayShare(filter);
     if (filter.startsWith('$feed/')) return false;
     if (this.isLenient) return true;
-    if (!/[+#]/.test(filter)) return this.mayRead(filter);
+    if (!/[+#]/.test(filter) && !this.isScoped) return this.mayRead(filter);
     const { allow, deny } = this.#acl().subscribe;
     if (deny.some((entry) => filterCovers(entry.filter, filter))) return false;
     if (isStreamTopic(filter) && Object.values(streamSources(filter)).some((each) => this.maySubscribe(each)))
@@ -119,13 +140,22 @@ export class Permissions {
     return isCovered(inner) || sources.every(isCovered) || isUnrestricted({ allow: share, deny: subscribe.deny });
   }
 
-  #acl(): Acl {
+  /** The directory comes first, since a stored session outlives the scope that it logged in with. */
+  #scope(): ScopedTopics | undefined {
+    const { site, directory } = this.#policy;
+    const { scope } = directory.users?.get(this.#identity.username) ?? this.#identity;
+    return scope && new ScopedTopics(site, scopeViewOf(directory, scope));
+  }
+
+  #acl(): ScopedAcl {
     const { version } = this;
     if (this.#built?.version === version) return this.#built.acl;
     const { site, acl: rules, directory } = this.#policy;
     const identity = this.#identity;
     const grants = directory.records.get(identity.username)?.acl ?? NO_GRANTS;
-    const acl = buildAcl({ site, rules, identity, clientId: this.#clientId, grants });
+    const acl: ScopedAcl = buildAcl({ site, rules, identity, clientId: this.#clientId, grants });
+    const scope = this.#scope();
+    if (scope !== undefined) acl.scope = scope;
     if (++this.#builds > UNCACHED_BUILDS) this.#built = { version, acl };
     return acl;
   }

@@ -155,7 +155,9 @@ export class ConnectHandler {
         `The broker has reached its limit of ${sessionsMax} persistent sessions (limits.sessionsMax).`,
       );
     }
-    const roleMax = ['operator', 'reader', 'client'].includes(role) ? sessionsPerAccountMax : sessionsPerMachineMax;
+    const roleMax = ['operator', 'staff', 'reader', 'client'].includes(role)
+      ? sessionsPerAccountMax
+      : sessionsPerMachineMax;
     const max = Math.min(roleMax, Math.max(1, Math.floor(sessionsMax * ACCOUNT_SHARE_MAX)));
     if (sessions.size + this.#creating.size < max) return;
     let count = 0;

@@ -249,7 +249,15 @@ export class MessageRouter {
       const sender = this.#senders.get(subscriber) as SessionSender | undefined;
       return sender === undefined
         ? []
-        : [{ sender, qos, topic, sharded, takesCopy: !sharded && !isStreamTopic(topic) }];
+        : [
+            {
+              sender,
+              qos,
+              topic,
+              sharded,
+              takesCopy: !sharded && !isStreamTopic(topic) && !subscriber.permissions?.isScoped,
+            },
+          ];
     });
   }
 

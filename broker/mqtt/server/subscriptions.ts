@@ -216,8 +216,10 @@ export class Subscriptions {
     if (filter.startsWith('$share/') && parseShareFilter(filter) === undefined) {
       return { filter, code: 'TOPIC_INVALID', reason: 'Expected $share/GROUP/FILTER.' };
     }
-    if (!permissions?.maySubscribe(filter))
-      return { filter, code: 'TOPIC_FORBIDDEN', reason: `The account may not subscribe to "${filter}".` };
+    if (!permissions?.maySubscribe(filter)) {
+      const reason = permissions?.scopeRefusalOf(filter) ?? `The account may not subscribe to "${filter}".`;
+      return { filter, code: 'TOPIC_FORBIDDEN', reason };
+    }
     const max = this.#options.config.limits.subscriptionsPerClientMax;
     if (this.#willHave(sender, filter)) return undefined;
     const code = 'SUBSCRIPTIONS_EXHAUSTED';

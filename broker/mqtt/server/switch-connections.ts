@@ -145,7 +145,7 @@ export class SwitchConnections {
 
   /** The switches whose commands a client receives. A user who subscribes to `#` is only watching. */
   #switchesOf({ sender, permissions, identity }: Connection): ListedSwitch[] {
-    if (sender === undefined || ['gateway', 'console', 'reader'].includes(identity?.role ?? '')) return [];
+    if (sender === undefined || ['gateway', 'console', 'staff', 'reader'].includes(identity?.role ?? '')) return [];
     const filters = [...sender.session.subscriptions.keys()].filter(
       (filter) => permissions?.isDevice || filter !== '#',
     );

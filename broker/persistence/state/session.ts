@@ -44,6 +44,7 @@ export class Session {
     | {
         mayRead(topic: string, payload?: Buffer | string): boolean;
         maySubscribe(filter: string): boolean;
+        readonly isScoped?: boolean;
       }
     | undefined;
   #nextMessageId = 1;

@@ -1,3 +1,4 @@
+import type { Sees } from '../../../core/auth/index.ts';
 import { nextTurn } from '../../../core/collections/index.ts';
 import { type DeviceLabel, guessedKindOf, isRising, statedKindOf } from '../../../core/protocol/index.ts';
 import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
@@ -8,6 +9,7 @@ export interface PageSource {
   /** Read lazily, a few devices in each turn of the event loop. */
   devices: Iterable<DeviceEntry & DeviceLabel & { freshness: Freshness | undefined }>;
   nowMs: number;
+  sees?: Sees | undefined;
   /** Replaces the limit on a value's age that follows from its reporting interval. */
   maxAgeMs?: number | undefined;
 }
@@ -24,7 +26,7 @@ const INFO = gauge('info', "The device's display name, manufacturer and model");
  * The latest values in Prometheus' text format 0.0.4, in chunks. prom-client would build the page in one turn of the event loop.
  * Samples have no timestamp, so that Prometheus marks a series as stale as soon as it is left out.
  */
-export async function readingsPage({ devices, nowMs, maxAgeMs }: PageSource): Promise<Buffer[]> {
+export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSource): Promise<Buffer[]> {
   const families = new Map<string, Family>();
   const page = new Map<string, { chunks: Buffer[]; text: string }>();
   let series = 0;
@@ -46,6 +48,7 @@ export async function readingsPage({ devices, nowMs, maxAgeMs }: PageSource): Pr
     // A state may be sent only when it changes, so it lasts as long as the device's slowest number would.
     const limits = Object.keys(metrics).map((metric) => ageLimitOf(freshness, metric)[0]);
     for (const [metric, value] of Object.entries(metrics)) {
+      if (sees?.(device, metric) === false) continue;
       const [limitMs, seenMs = lastSeenMs] =
         typeof value === 'number' ? ageLimitOf(freshness, metric) : [Math.max(...limits)];
       if (value === null || seenMs === undefined || nowMs - seenMs > (maxAgeMs ?? limitMs)) continue;

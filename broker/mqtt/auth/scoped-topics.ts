@@ -1,0 +1,67 @@
+import { filtersOverlap, type ScopeView } from '../../../core/auth/index.ts';
+import {
+  BROKERS_TOPIC,
+  entityDeviceFinder,
+  HOME_ASSISTANT_STATUS_TOPIC,
+  isStreamTopic,
+  MESH_ROOT,
+  originalTopic,
+  parseMeshTopic,
+  streamTopic,
+  TOPIC_KINDS,
+} from '../../../core/protocol/index.ts';
+
+const OPEN = [BROKERS_TOPIC, HOME_ASSISTANT_STATUS_TOPIC];
+/** The kinds that are about one device only. Brokers and gateways use the others, whose payloads may name any device. */
+const KINDS = TOPIC_KINDS.filter((kind) =>
+  /^(state|backfill|decoded|availability|meta|gap|alert|removed|shadow\/.+)$/.test(kind),
+);
+const finders = new WeakMap<ScopeView, (topic: string) => string | undefined>();
+
+/** The topics within a user's scope. A message is delivered whole or not at all, and any topic not listed here is outside. */
+export class ScopedTopics {
+  readonly #site: string;
+  readonly #view: ScopeView | undefined;
+
+  constructor(site: string, view: ScopeView | undefined) {
+    this.#site = site;
+    this.#view = view;
+  }
+
+  /** Without `payload`: whether some messages on the topic are within the scope. */
+  covers(topic: string, payload?: Buffer | string): boolean {
+    const [view, source] = [this.#view, this.#sourceOf(topic, payload)];
+    if (view === undefined || source === undefined) return OPEN.includes(topic);
+    // A device's own messages have no computed metrics, except for those of a virtual device.
+    const isLeaked = (metric: string): boolean => source.isComputed || payload?.includes(`"${metric}"`) === true;
+    return view.sees(source.device) && !view.hiddenMetrics(source.device).some(isLeaked);
+  }
+
+  /** Why a subscription is refused, if it is. One for a hidden device is granted, and delivers once the device is in the scope. */
+  refusalOf(filter: string): string | undefined {
+    if (filter.startsWith('$share/')) return 'its group would lose the messages of the others';
+    const source = this.#sourceOf(filter);
+    if (source?.isComputed && this.#view?.hiddenMetrics(source.device).length)
+      return 'this topic includes a formula that reads another';
+    const ofDevices = KINDS.map((kind) => `${MESH_ROOT}/${this.#site}/+/${kind}`);
+    const filtered = [...OPEN, ...ofDevices, streamTopic(this.#site), 'homeassistant/#'];
+    return filtered.some((each) => filtersOverlap(each, filter)) ? undefined : 'this topic may be about any device';
+  }
+
+  /** The present name of the topic's device, and whether its messages include the results of formulas. */
+  #sourceOf(topic: string, payload?: Buffer | string): { device: string; isComputed: boolean } | undefined {
+    const view = this.#view;
+    if (view === undefined) return undefined;
+    const mesh = parseMeshTopic(topic);
+    if (mesh?.site === this.#site && KINDS.includes(mesh.kind))
+      return { device: view.nameOf(mesh.device), isComputed: mesh.kind === 'decoded' || mesh.kind === 'alert' };
+    if (isStreamTopic(topic)) {
+      // The own name decides, since the name in a queued message's topic may have passed to another device.
+      const [, site, name = ''] = (originalTopic(topic, payload) ?? topic).split('/');
+      return site === this.#site ? { device: payload ? view.nameOf(name) : name, isComputed: true } : undefined;
+    }
+    if (!finders.has(view)) finders.set(view, entityDeviceFinder(this.#site, view.located));
+    const device = finders.get(view)?.(topic);
+    return device === undefined ? undefined : { device, isComputed: true };
+  }
+}

@@ -1,0 +1,45 @@
+import type { AccountDirectory } from './account-directory.ts';
+import type { AccountRecord } from './account-record.ts';
+import { type Scope, type Sees, scopeFactsSchema, visibility } from './scope.ts';
+
+/**
+ * Brokers and stores know no locations, formulas or renames. Gateways put these facts in the record of a removed account, so that
+ * they are signed, replicated and cached like the scopes themselves. No real account's name begins with `$`.
+ */
+export const FACTS_ACCOUNT = '$scope-facts';
+
+export interface ScopeView {
+  sees: Sees;
+  /** The present name for the name in a device's topics. */
+  nameOf(own: string): string;
+  /** The computed metrics of a device that read a hidden one. */
+  hiddenMetrics(device: string): readonly string[];
+  /** The visible devices that have a location. */
+  located: readonly string[];
+}
+
+const views = new WeakMap<Scope, { record: AccountRecord; view: ScopeView | undefined }>();
+
+/** What a scope shows according to the gateways' record. Undefined without a valid one. */
+export function scopeViewOf({ records }: Pick<AccountDirectory, 'records'>, scope: Scope): ScopeView | undefined {
+  const record = records.get(FACTS_ACCOUNT);
+  if (record === undefined) return undefined;
+  if (views.get(scope)?.record !== record) views.set(scope, { record, view: buildView(record, scope) });
+  return views.get(scope)?.view;
+}
+
+function buildView(record: AccountRecord, scope: Scope): ScopeView | undefined {
+  const facts = scopeFactsSchema.safeParse(record['facts']).data;
+  if (facts === undefined) return undefined;
+  const sees = visibility(scope, facts);
+  const names = new Map(facts.renamed);
+  const hidden = new Map<string, string[]>();
+  for (const [device, metric] of facts.formulas)
+    if (sees(device) && !sees(device, metric)) hidden.set(device, [...(hidden.get(device) ?? []), metric]);
+  return {
+    sees,
+    nameOf: (own) => names.get(own) ?? own,
+    hiddenMetrics: (device) => hidden.get(device) ?? [],
+    located: facts.locations.flatMap(([device]) => (sees(device) ? device : [])),
+  };
+}

@@ -1,0 +1,78 @@
+import type { ScopeView } from '../../core/auth/index.ts';
+import { getOrCreate } from '../../core/collections/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { MEASUREMENTS, ROLLUP_PARTS, rawFieldOf, rollupField } from '../../core/protocol/index.ts';
+import type { Measurement, Series } from '../engine/index.ts';
+import type { Expr, Statement } from './ast.ts';
+import { refsOf } from './expression.ts';
+
+/** The measurements in which each series is about the one device in its tags. */
+const BY_DEVICE: string[] = [MEASUREMENTS.reading, MEASUREMENTS.consumption, MEASUREMENTS.gap, MEASUREMENTS.label];
+const STATEMENTS = /^(select|show(Databases|Policies|Measurements|Series|TagKeys|TagValues))$/;
+
+/**
+ * Returns a function that narrows measurements to the series that a user with a scope may read in this statement.
+ * Throws OUT_OF_SCOPE for a statement that cannot be narrowed.
+ */
+export function scopeFilter(
+  statement: Statement,
+  site: string,
+  view: ScopeView | undefined,
+): (measurement: Measurement) => Measurement[] {
+  if (view === undefined) refuse('no gateway has reported yet which these are');
+  const names = new Set(namesIn(statement));
+  const isRead = (metric: string): boolean =>
+    [metric, rawFieldOf(metric)].some(
+      (field) => names.has(field) || ROLLUP_PARTS.some((part) => names.has(rollupField(field, part))),
+    );
+  const narrow = (measurement: Measurement): Measurement => {
+    const omitted = new Set<string>();
+    const series = measurement.series().filter(({ tags }) => {
+      const device = tags.get('device');
+      if (device === undefined || tags.get('site') !== site || !view.sees(device, tags.get('metric'))) return false;
+      const hidden = measurement.name === MEASUREMENTS.reading ? view.hiddenMetrics(device).find(isRead) : undefined;
+      if (hidden) omitted.add(`${device} is omitted: its ${hidden} is computed from a device outside your scope`);
+      return !hidden;
+    });
+    return withSeries(measurement, series, [...omitted]);
+  };
+  // The planner tells measurements apart by identity.
+  const narrowed = new Map<Measurement, Measurement>();
+  return (each) => (BY_DEVICE.includes(each.name) ? [getOrCreate(narrowed, each, () => narrow(each))] : []);
+}
+
+/** A query reaches points only through `series()`, on this store and on the others of a group. */
+function withSeries(measurement: Measurement, series: readonly Series[], notes: string[]): Measurement {
+  // A damage report may name any series.
+  const warnings: Measurement['warnings'] = (...asked) =>
+    measurement.warnings?.(...asked).length ? [...notes, 'the store is damaged, so points may be missing'] : notes;
+  return new Proxy(measurement, {
+    get(target, key) {
+      const value = key === 'series' ? () => series : key === 'warnings' ? warnings : Reflect.get(target, key);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+}
+
+/** Every field or tag that the statement reads. All devices share one list of fields, so it must name them. */
+function namesIn(statement: Statement): string[] {
+  if (!STATEMENTS.test(statement.type)) refuse('this statement covers all of them');
+  if (!('sources' in statement)) return [];
+  const selected = statement.type === 'select' ? statement.fields.map(({ expr }) => expr) : [];
+  if (selected.some(hasWildcard)) refuse('a wildcard would list the fields of all; name the fields');
+  const inner = statement.sources.flatMap((source) => {
+    if (source.type === 'subquery') return namesIn(source.statement);
+    if (typeof source.match !== 'string' || BY_DEVICE.includes(source.match)) return [];
+    return refuse(`only these measurements can be filtered by device: ${BY_DEVICE.join(', ')}`);
+  });
+  return [...selected, statement.where].flatMap((expr) => refsOf(expr).map(({ name }) => name)).concat(inner);
+}
+
+function hasWildcard(expr: Expr): boolean {
+  if (expr.type === 'binary') return hasWildcard(expr.left) || hasWildcard(expr.right);
+  return expr.type === 'call' ? expr.args.some(hasWildcard) : expr.type === 'wildcard' || expr.type === 'regex';
+}
+
+function refuse(reason: string): never {
+  throw new LatticeError('OUT_OF_SCOPE', `your account is limited to some devices, and ${reason}`);
+}
