@@ -121,7 +121,7 @@ const KINDS: Record<TopicKind, Topic> = {
   'shadow/set/rejected': REJECTED,
 };
 
-const OTHERS: Record<string, Topic> = {
+export const OTHERS: Record<string, Topic> = {
   [BROKERS_TOPIC]: [
     'broker',
     'The brokers of the site, for failover. Sent on subscription and on change.',

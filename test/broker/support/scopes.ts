@@ -1,0 +1,30 @@
+import { changedRecord, FACTS_ACCOUNT, hashPassword, type Scope, type ScopeFacts } from '../../../core/auth/index.ts';
+import { accountWriter } from './accounts.ts';
+
+export const STAFF = { username: 'sam', password: 'tomatoes and basil' };
+export const GREENHOUSE: Scope = { locations: ['Greenhouse'], devices: ['hub.*', 'pump_*'] };
+/** `vault` is hidden, and so is the `gain` of `mixed`. */
+export const FACTS: ScopeFacts = {
+  locations: [
+    ['bench', 'Greenhouse'],
+    ['mixed', 'Greenhouse'],
+    ['vault', 'Office'],
+  ],
+  formulas: [['mixed', 'gain', [['vault', 'temperature']]]],
+  renamed: [],
+};
+let passwordHash: Promise<string> | undefined;
+
+/** Writes the scope of the user STAFF, and the facts as a gateway would. */
+export async function scopeWriter(port: number) {
+  const write = await accountWriter(port);
+  passwordHash ??= hashPassword(STAFF.password);
+  const login = { role: 'staff', passwordHash: await passwordHash, isRemoved: false, updatedMs: 0 } as const;
+  return {
+    setFacts: (facts: unknown) => write(FACTS_ACCOUNT, { role: 'client', isRemoved: true, facts }),
+    setScope(scope: Scope | undefined) {
+      const { updatedMs: _, ...record } = changedRecord(STAFF.username, undefined, { ...login, scope });
+      return write(STAFF.username, record);
+    },
+  };
+}
