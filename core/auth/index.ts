@@ -47,7 +47,14 @@ export {
 export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
 export { type AccountChange, changedRecord } from './limited-accounts.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';
-export { derivedPassword, equalSecrets, generatePassword, hashPassword, verifyPassword } from './passwords.ts';
+export {
+  derivedPassword,
+  equalSecrets,
+  generatePassword,
+  hashPassword,
+  validPassword,
+  verifyPassword,
+} from './passwords.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
 export {
   admitsScope,
@@ -62,6 +69,7 @@ export {
   visibility,
 } from './scope.ts';
 export { FACTS_ACCOUNT, type ScopeView, scopeViewOf } from './scope-view.ts';
+export { mergeSessions, type SessionEntry, sessionListSchema } from './session-list.ts';
 export {
   createSigningKey,
   isSignedBy,

@@ -1,4 +1,5 @@
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { LatticeError } from '../errors/index.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
 
 /** RFC 7914 parameters: 16 MiB and about 50 ms on a desktop; feasible on a Pi. */
@@ -6,6 +7,12 @@ const SCRYPT = { N: 16_384, r: 8, p: 1, keyBytes: 32 } as const;
 
 export function generatePassword(): string {
   return randomBytes(16).toString('base64url');
+}
+
+/** Throws USAGE. */
+export function validPassword(password: string): string {
+  if (password.length >= 8 && password.length <= 256 && !/\p{Cc}/u.test(password)) return password;
+  throw new LatticeError('USAGE', 'A password is one line of 8 to 256 characters.');
 }
 
 /** Returns `scrypt$salt$key`, both base64url. */

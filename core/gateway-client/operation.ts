@@ -14,7 +14,7 @@ interface Details {
   /** How the operation treats a user who is limited to some devices. Default: it refuses. */
   scope?: ScopeRule;
   /**
-   * The console may forward this operation for a user. Never set it where site keys, backups, user accounts or membership are
+   * The console may forward this operation for a user. Never set it where site keys, backups, password hashes or membership are
    * involved.
    */
   console?: true;

@@ -14,6 +14,7 @@ import { METRIC_SETTINGS } from './metrics.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
+import { USERS } from './users.ts';
 
 // All operations. Commands import only their own area's file, so that they do not build every schema.
 const AREAS = [
@@ -28,6 +29,7 @@ const AREAS = [
   ALERTS,
   AUTOMATIONS,
   BOARDS,
+  USERS,
   ARTIFACTS,
   ROLLOUTS,
   BACKUPS,

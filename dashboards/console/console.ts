@@ -19,6 +19,7 @@ import { followImported } from './feed/imported.ts';
 import { followLastReadings } from './feed/last-readings.ts';
 import { Poller } from './feed/poller.ts';
 import { DeviceRoster } from './feed/roster.ts';
+import { SessionLists } from './feed/session-lists.ts';
 import { SettingsFeed } from './feed/settings.ts';
 import { StoreReader } from './feed/store.ts';
 import { Tiles } from './feed/tiles.ts';
@@ -99,10 +100,12 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const brokers = config.brokers.map(({ host, port }) => `mqtt://${host.includes(':') ? `[${host}]` : host}:${port}`);
   const accounts = followAccounts({ ...config, dataDir: config.dataDir, directory, brokers, clock, log });
   const secret = config.credentials?.sessionKey ?? config.siteKey ?? config.accessToken;
-  const sessions = new Sessions({ secret, clock, users: directory.users, accessToken: config.accessToken });
-  const login = new Login({ authenticator, sessions, accessToken: config.accessToken });
   const gateways = new GatewayClient({ gateways: config.gateways, keys: config, password });
   const settings = new SettingsFeed(gateways, clock);
+  const lists = new SessionLists({ gateways, dataDir: config.dataDir, clock, log });
+  await lists.start();
+  const sessions = new Sessions(lists, { secret, clock, users: directory.users, accessToken: config.accessToken });
+  const login = new Login({ authenticator, sessions, accessToken: config.accessToken, clock });
   const roster = new DeviceRoster({ directory, gateways, devices: model.devices, clock });
   const topics = new TopicWatches({ brokers, tls, password, gateways, clock });
   directory.onChange((username) => topics.endFor(username));
@@ -155,6 +158,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   try {
     await app.listen({ host: listen.host, port: listen.port });
   } catch (error) {
+    await lists.stop();
     throw listenError(error, listen.host, listen.port);
   }
   accounts.start();
@@ -170,7 +174,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
       demand.stop();
       topics.stop();
       streams.stop();
-      await Promise.all([feed.stop(), accounts.stop(), app.close()]);
+      await Promise.all([feed.stop(), accounts.stop(), lists.stop(), app.close()]);
     },
   };
 }

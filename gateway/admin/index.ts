@@ -1,6 +1,8 @@
 export { changeAccount, listAccounts, listKeyUse } from './accounts.ts';
 export { Boards } from './boards.ts';
+export { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 export { adminConfigSchema } from './config.ts';
+export { storeSessions } from './console-sessions.ts';
 export { describeSite } from './describe.ts';
 export { issueDeviceCertificate } from './device-certificates.ts';
 export { kindGrants } from './device-kinds.ts';
@@ -9,6 +11,7 @@ export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { httpSettings } from './http-settings.ts';
 export { SiteInputs } from './inputs.ts';
+export { invitations } from './invitations.ts';
 export { summarizeKeys } from './key-status.ts';
 export { LabelMirror } from './label-mirror.ts';
 export { tagOf, writeLabelPoints } from './label-points.ts';

@@ -14,6 +14,7 @@ import { scopeFacts } from './scope-facts.ts';
 import { sensorList } from './sensor-list.ts';
 import { siteSettings } from './settings.ts';
 import { updates } from './updates.ts';
+import { users } from './users.ts';
 
 /** A gateway starts its features in this order, and stops them in reverse. */
 export const FEATURES: readonly Feature[] = [
@@ -25,6 +26,7 @@ export const FEATURES: readonly Feature[] = [
   updates,
   alerts,
   boards,
+  users,
   prometheus,
   scopeFacts,
   dataExport,

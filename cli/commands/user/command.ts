@@ -44,6 +44,19 @@ Examples:
     .addOption(new Option('--all-devices', 'remove the limit').conflicts(['location', 'device']))
     .addOption(new Option('--role <role>', 'the new role').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userSet(name, options, audited));
+  withScope(meshOptions(user.command('invite <name>')))
+    .description('print a link with which a person chooses a password')
+    .details(`
+The link works once, within 7 days. Inviting the same name again replaces it.
+
+Examples:
+  $ lattice user invite grower --role staff --location Greenhouse
+  $ lattice user invite grower --withdraw`)
+    .addOption(
+      new Option('--role <role>', "the user's role").choices(['reader', 'staff', 'operator']).default('reader'),
+    )
+    .addOption(new Option('--withdraw', 'revoke the link').conflicts(['role', 'location', 'device']))
+    .run(async (options, name) => (await import('./invite.ts')).userInvite(name, options));
   meshOptions(user.command('import <password-file>'))
     .description("import users from Mosquitto's password and ACL files")
     .details(`

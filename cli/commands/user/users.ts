@@ -1,5 +1,12 @@
 import { resolve } from 'node:path';
-import { type Account, type Grants, generatePassword, hashPassword, scopeText } from '../../../core/auth/index.ts';
+import {
+  type Account,
+  type Grants,
+  generatePassword,
+  hashPassword,
+  scopeText,
+  validPassword,
+} from '../../../core/auth/index.ts';
 import { table } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
@@ -142,9 +149,4 @@ async function setPassword(
 export async function userHash(): Promise<number> {
   process.stdout.write(`${await hashPassword(validPassword(await readPassword()))}\n`);
   return EXIT.ok;
-}
-
-function validPassword(password: string): string {
-  if (password.length >= 8 && password.length <= 256 && !/\p{Cc}/u.test(password)) return password;
-  throw new LatticeError('USAGE', 'A password is one line of 8 to 256 characters.');
 }

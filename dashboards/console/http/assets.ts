@@ -27,6 +27,7 @@ export function loadAssets(): Map<string, Asset> {
   return new Map([
     ['/index.html', assetOf(read('index.html'), 'text/html; charset=utf-8')],
     ['/login.html', assetOf(read('login.html'), 'text/html; charset=utf-8')],
+    ['/invite.html', assetOf(read('invite.html'), 'text/html; charset=utf-8')],
     ['/icon.svg', assetOf(read('icon.svg'), 'image/svg+xml')],
     ['/style.css', assetOf([uplot, ...sheets.map(read)].join('\n'), 'text/css; charset=utf-8')],
   ]);

@@ -1,15 +1,17 @@
-import type { FastifyRequest } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import {
   type Authenticator,
   type Delegation,
   equalSecrets,
   LOGIN_LINK_USER,
   parseBasicAuth,
+  sameAccess,
 } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { Sessions } from './sessions.ts';
 
-export type User = Pick<Delegation, 'username' | 'role'>;
+export type User = Pick<Delegation, 'username' | 'role' | 'scope'>;
 
 declare module 'fastify' {
   interface FastifyRequest {
@@ -23,7 +25,8 @@ export function delegationOf({ user, entry }: FastifyRequest): Delegation {
 }
 
 /** The roles that may log in to the console; device and gateway accounts may not. */
-const ROLES: readonly string[] = ['operator', 'reader', 'console'];
+const ROLES: readonly string[] = ['operator', 'staff', 'reader', 'console'];
+const RECORD_WAIT_MS = 5_000;
 
 const BUILT_IN_ROLES = new Map([
   [LOGIN_LINK_USER, 'operator'],
@@ -39,22 +42,57 @@ export class LoginThrottled extends LatticeError {
   }
 }
 
+type Options = { authenticator: Authenticator; sessions: Sessions; accessToken: string; clock: Clock };
+
 /** Authenticates by session cookie, login link token, or username and password. */
 export class Login {
-  readonly #options: { authenticator: Authenticator; sessions: Sessions; accessToken: string };
+  readonly #options: Options;
+  readonly #awaitingRecord = new Set<() => void>();
 
-  constructor(options: { authenticator: Authenticator; sessions: Sessions; accessToken: string }) {
+  constructor(options: Options) {
     this.#options = options;
+    options.authenticator.directory.onChange(() => {
+      for (const check of this.#awaitingRecord) check();
+    });
+  }
+
+  /** Sets a new session's cookie. With the `updatedMs` of an account record just written, it first waits for that record. */
+  async open(request: FastifyRequest, reply: FastifyReply, username: string, { isLong = false, updatedMs = 0 } = {}) {
+    const { sessions, authenticator, clock } = this.#options;
+    const hasRecord = (): boolean => authenticator.directory.updatedMs(username) >= updatedMs;
+    if (!hasRecord()) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const check = () => hasRecord() && resolve();
+      this.#awaitingRecord.add(check);
+      await waitAtMost(clock, RECORD_WAIT_MS, promise);
+      this.#awaitingRecord.delete(check);
+    }
+    reply.header(
+      'set-cookie',
+      await sessions.open(username, request.entry.isSecure, isLong, request.headers['user-agent']),
+    );
+  }
+
+  /** Lets this response finish although it changes the password. */
+  keepConnection({ socket }: FastifyRequest): void {
+    this.#options.authenticator.openLogins.release(socket);
   }
 
   /** Undefined without a session or HTTP Basic credentials. Throws as `withPassword` does. */
-  async userOf(request: FastifyRequest): Promise<User | undefined> {
+  async userOf(request: FastifyRequest, { raw }: FastifyReply): Promise<User | undefined> {
     const { sessions, authenticator } = this.#options;
     const { cookie } = request.headers;
-    const ofSession = (): User | undefined => this.#named(sessions.usernameOf(cookie));
-    const user = ofSession();
+    const user = this.#named((await sessions.load(cookie))?.username);
     if (user !== undefined) {
-      authenticator.openLogins.add(request.socket, user.username, () => ofSession()?.role === user.role);
+      const isValid = (): boolean => sameAccess(this.#named(sessions.find(cookie)?.username), user);
+      // A proxy reuses its connection for other users, whose requests must not end with this session.
+      authenticator.openLogins.add(request.socket, user.username, () => raw.writableFinished || isValid());
+      // Streams and downloads end with their session. A request that ends its own session still gets its response.
+      if (!raw.destroyed && !/^\/(logout|api\/account\/)/.test(request.url))
+        raw.once(
+          'close',
+          sessions.lists.watch(user.username, () => isValid() || raw.destroy()),
+        );
       return user;
     }
     const basic = parseBasicAuth(request.headers.authorization);
@@ -64,8 +102,11 @@ export class Login {
   /** The role is looked up for each request, so a session does not outlive a demotion. */
   #named(username: string | undefined): User | undefined {
     if (username === undefined || !this.#options.authenticator.directory.isComplete) return undefined;
-    const role = this.#options.authenticator.directory.users.get(username)?.role ?? BUILT_IN_ROLES.get(username);
-    return role === 'operator' || role === 'reader' ? { username, role } : undefined;
+    const { role = BUILT_IN_ROLES.get(username), scope } =
+      this.#options.authenticator.directory.users.get(username) ?? {};
+    return role === 'operator' || role === 'staff' || role === 'reader'
+      ? { username, role, ...(scope && { scope }) }
+      : undefined;
   }
 
   /** Returns the username. Throws AUTH_FAILED or LoginThrottled. */

@@ -15,6 +15,7 @@ import type { Trends } from '../feed/trends.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import { type ApiFault, DEVICE_SORTS, type DeviceList, type DeviceView, type MeshSnapshot } from '../model/types.ts';
+import { accountRoutes } from './account.ts';
 import { type Asset, loadAssets, loadScript } from './assets.ts';
 import { admitLink } from './boards.ts';
 import { checked } from './checked.ts';
@@ -31,8 +32,16 @@ const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
 
-/** The login page, the empty page of a board's link, their assets and the health check need no login. */
-const OPEN_PATHS: readonly string[] = ['/health', '/login', '/style.css', '/icon.svg', WALL_PATH, '/wall.js'];
+/** The login and invitation pages, the empty page of a board's link, their assets and the health check need no login. */
+const OPEN_PATHS: readonly string[] = [
+  '/health',
+  '/login',
+  '/invite',
+  '/style.css',
+  '/icon.svg',
+  WALL_PATH,
+  '/wall.js',
+];
 
 export const listQuery = z.object({
   query: z.string().max(100).default(''),
@@ -45,7 +54,11 @@ export const listQuery = z.object({
 });
 const deviceName = z.string().refine(isMeshName, 'not a valid device name');
 export const streamQuery = listQuery.extend({ device: deviceName.optional() });
-export const loginForm = z.object({ username: z.string().max(64), password: z.string().max(256) });
+export const loginForm = z.object({
+  username: z.string().max(64),
+  password: z.string().max(256),
+  stay: z.string().optional(),
+});
 
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   COORDINATION_UNAVAILABLE: 503,
@@ -115,10 +128,10 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
       if (!login.isToken(token.data.token)) {
         throw new LatticeError('AUTH_FAILED', 'This login link is invalid or has expired.');
       }
-      const cookie = sessions.open(LOGIN_LINK_USER, request.entry.isSecure);
-      return reply.header('set-cookie', cookie).redirect(pageUrlOf(request.url), 303);
+      await login.open(request, reply, LOGIN_LINK_USER);
+      return reply.redirect(pageUrlOf(request.url), 303);
     }
-    request.user = await login.userOf(request);
+    request.user = await login.userOf(request, reply);
     if (request.user === undefined) throw new LatticeError('AUTH_REQUIRED', 'Log in first.');
     // Every change needs a CSRF token except logout, which is a plain HTML form.
     const needsToken = isChange && pathOf(request) !== '/logout';
@@ -156,10 +169,12 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.post('/login', async (request, reply) => {
     const form = checked(loginForm, request.body);
     const username = await login.withPassword(request, form.username, form.password);
-    const cookie = sessions.open(username, request.entry.isSecure);
-    return reply.header('set-cookie', cookie).redirect(nextPageOf(request), 303);
+    await login.open(request, reply, username, { isLong: form.stay !== undefined });
+    return reply.redirect(nextPageOf(request), 303);
   });
-  app.post('/logout', async (_request, reply) => reply.header('set-cookie', sessions.close()).redirect('/login', 303));
+  app.post('/logout', async ({ headers }, reply) =>
+    reply.header('set-cookie', await sessions.close(headers.cookie)).redirect('/login', 303),
+  );
   for (const route of ['/', '/*'])
     app.get(route, async (request, reply) =>
       servesPage(pathOf(request), request.headers.accept)
@@ -187,6 +202,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     await demand.use();
     return model.clockOffsets.snapshot(clock.wallMs());
   });
+  void app.register(accountRoutes(options, (assets.get('/invite.html') as Asset).body));
   void app.register(historyRoutes(options));
   app.get('/api/stream', async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);

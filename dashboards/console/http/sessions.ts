@@ -1,83 +1,149 @@
-import { createHmac } from 'node:crypto';
+import { createHmac, randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { type Account, derivedPassword, equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
+import {
+  type Account,
+  derivedPassword,
+  equalSecrets,
+  LOGIN_LINK_USER,
+  type SessionEntry,
+} from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { SessionLists } from '../feed/session-lists.ts';
 
-const SESSION_MS = 12 * 3_600_000;
+const SHORT_MS = 12 * 3_600_000;
+const lifetimeMs = (isLong: boolean): number => (isLong ? 180 * 86_400_000 : SHORT_MS);
 
 /** Cookie name prefix for TLS sessions. They need their own name, as browsers let no HTTP response replace a Secure cookie. */
 const SECURE_PREFIX = '__Host-';
 
-const sessionSchema = z.object({ username: z.string(), expiresMs: z.number(), credential: z.string().optional() });
+/** The defaults are for the cookies of 0.3.0. */
+const cookieSchema = z.object({
+  username: z.string(),
+  expiresMs: z.number(),
+  credential: z.string().optional(),
+  isLong: z.boolean().default(false),
+  order: z.number().default(0),
+  browser: z.string().default('Browser'),
+});
 
-/** Stateless sessions in a signed cookie, so that they survive a console restart. */
+export type Session = { username: string; mac: string; entry: SessionEntry };
+type Options = { secret: string; clock: Clock; users: ReadonlyMap<string, Account>; accessToken?: string };
+
+/** A session is a signed cookie, which every node can check, and an entry in its user's list, by which it can be ended. */
 export class Sessions {
   readonly cookieName: string;
+  readonly lists: SessionLists;
   readonly #key: string;
-  readonly #clock: Clock;
-  readonly #users: ReadonlyMap<string, Account>;
-  readonly #accessToken: string | undefined;
+  readonly #options: Options;
 
-  constructor(options: { secret: string; clock: Clock; users: ReadonlyMap<string, Account>; accessToken?: string }) {
-    this.#accessToken = options.accessToken;
-    this.#users = options.users;
+  constructor(lists: SessionLists, options: Options) {
+    this.lists = lists;
+    this.#options = options;
     this.#key = derivedPassword(options.secret, 'console', 'session-key');
     // Cookies ignore ports, so two meshes on one machine need different cookie names.
     this.cookieName = `lattice_${derivedPassword(options.secret, 'console', 'cookie-name').slice(0, 8)}`;
-    this.#clock = options.clock;
   }
 
   /** Returns the Set-Cookie header for a new session. */
-  open(username: string, isTls = false): string {
-    const expiresMs = this.#clock.wallMs() + SESSION_MS;
-    const body = Buffer.from(
-      JSON.stringify({ username, expiresMs, credential: this.#credentialOf(username) }),
-    ).toString('base64url');
-    return this.#setCookie(`${body}.${this.#sign(body)}`, SESSION_MS / 1_000, isTls);
+  async open(username: string, isSecure = false, isLong = false, userAgent = ''): Promise<string> {
+    const nowMs = Math.round(this.#options.clock.wallMs());
+    const order = Math.max(nowMs, (this.lists.of(username)[0]?.order ?? 0) + 1);
+    const [expiresMs, credential] = [nowMs + lifetimeMs(isLong), this.#credentialOf(username)];
+    const fields = { username, expiresMs, credential, isLong, order, browser: browserOf(userAgent) };
+    const body = Buffer.from(JSON.stringify({ ...fields, nonce: randomBytes(8).toString('hex') })).toString(
+      'base64url',
+    );
+    const cookie = this.#setCookie(`${body}.${this.#sign(body)}`, lifetimeMs(isLong) / 1_000, isSecure);
+    await this.lists.change(
+      username,
+      this.#signed(cookie).map(({ entry }) => entry),
+    );
+    return cookie;
   }
 
-  /** The Set-Cookie headers that end a session. */
-  close(): string[] {
-    return [false, true].map((isTls) => this.#setCookie('', 0, isTls));
+  /** Ends the request's sessions, and returns the Set-Cookie headers that clear them. */
+  async close(cookieHeader: string | undefined): Promise<string[]> {
+    for (const { username, entry } of this.#signed(cookieHeader)) await this.end(username, [entry]);
+    return [false, true].map((isSecure) => this.#setCookie('', 0, isSecure));
   }
 
-  /** Undefined without a valid session cookie. */
-  usernameOf(cookieHeader: string | undefined): string | undefined {
-    return this.#find(cookieHeader)?.username;
+  /** Returns false if the other nodes learn of it only later, when there is a quorum. */
+  async end(username: string, entries: SessionEntry[]): Promise<boolean> {
+    await this.lists.change(
+      username,
+      entries.map((entry) => ({ ...entry, isEnded: true })),
+    );
+    return this.lists.flush(username);
   }
 
-  #find(cookieHeader: string | undefined): { username: string; mac: string } | undefined {
-    for (const part of (cookieHeader ?? '').split(';')) {
-      const [name, value] = part.trim().split('=', 2);
-      if (name?.replace(SECURE_PREFIX, '') !== this.cookieName || value === undefined) continue;
-      const [body, mac] = value.split('.', 2);
-      if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) continue;
-      const session = sessionSchema.parse(JSON.parse(Buffer.from(body, 'base64url').toString('utf8')));
-      if (session.credential !== this.#credentialOf(session.username)) continue;
-      const leftMs = session.expiresMs - this.#clock.wallMs();
-      // Rejects sessions opened while the clock was far ahead, which would last too long.
-      if (leftMs > 0 && leftMs <= 2 * SESSION_MS) return { username: session.username, mac };
+  /** Like `find`, after catching up with the other nodes. */
+  async load(cookieHeader: string | undefined): Promise<Session | undefined> {
+    for (const { username, entry } of this.#signed(cookieHeader)) {
+      await this.lists.refresh(username);
+      // A recent login may not have arrived from its node yet. An older cookie needs its entry, so a lost list does not revive it.
+      const isRecent = this.#options.clock.wallMs() - entry.openedMs < SHORT_MS;
+      if (isRecent && !this.lists.of(username).some(({ id }) => id === entry.id))
+        await this.lists.change(username, [entry]);
     }
-    return undefined;
+    return this.find(cookieHeader);
+  }
+
+  find(cookieHeader: string | undefined): Session | undefined {
+    return this.#signed(cookieHeader).find(({ username, entry }) =>
+      this.of(username).some(({ id }) => id === entry.id),
+    );
+  }
+
+  /** The user's valid sessions, newest first. */
+  of(username: string): SessionEntry[] {
+    const [current, nowMs] = [this.#credentialOf(username), this.#options.clock.wallMs()];
+    return this.lists.of(username).filter(({ isEnded, credential, openedMs, isLong }) => {
+      // Rejects sessions opened while the clock was far ahead, which would last too long.
+      const isInTime = nowMs >= openedMs - SHORT_MS && nowMs < openedMs + lifetimeMs(isLong);
+      return !isEnded && isInTime && current.startsWith(credential);
+    });
+  }
+
+  #signed(cookieHeader: string | undefined): Session[] {
+    return (cookieHeader ?? '').split(';').flatMap((part) => {
+      const [name, value] = part.trim().split('=', 2);
+      if (name?.replace(SECURE_PREFIX, '') !== this.cookieName || value === undefined) return [];
+      const [body, mac] = value.split('.', 2);
+      if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) return [];
+      const json = Buffer.from(body, 'base64url').toString('utf8');
+      const { username, expiresMs, credential, ...rest } = cookieSchema.parse(JSON.parse(json));
+      if (credential !== this.#credentialOf(username)) return [];
+      const [id, openedMs] = [this.#sign(`id ${mac}`).slice(0, 16), expiresMs - lifetimeMs(rest.isLong)];
+      return { username, mac, entry: { ...rest, id, openedMs, credential: credential.slice(0, 8), isEnded: false } };
+    });
   }
 
   /** The CSRF token, tied to the user and, except with HTTP Basic, to the session. */
   csrfToken(username: string, cookieHeader: string | undefined): string {
-    return this.#sign(`csrf ${this.#credentialOf(username)} ${this.#find(cookieHeader)?.mac ?? ''} ${username}`);
+    return this.#sign(`csrf ${this.#credentialOf(username)} ${this.find(cookieHeader)?.mac ?? ''} ${username}`);
   }
 
   /** Ties a session to the user's password or the login link, so that changing it or removing the user ends the session. */
   #credentialOf(username: string): string {
-    const token = username === LOGIN_LINK_USER ? this.#accessToken : undefined;
-    return this.#sign(`credential ${this.#users.get(username)?.passwordHash ?? token ?? ''}`);
+    const token = username === LOGIN_LINK_USER ? this.#options.accessToken : undefined;
+    return this.#sign(`credential ${this.#options.users.get(username)?.passwordHash ?? token ?? ''}`);
   }
 
   #sign(body: string): string {
     return createHmac('sha256', this.#key).update(body).digest('base64url');
   }
 
-  #setCookie(value: string, maxAgeS: number, isTls: boolean): string {
-    const cookie = `${this.cookieName}=${value}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${maxAgeS}`;
-    return isTls ? `${SECURE_PREFIX}${cookie}; Secure` : cookie;
+  /** SameSite is Lax, so that a link in a notification opens its page. Changes need the CSRF token and the console's Origin. */
+  #setCookie(value: string, maxAgeS: number, isSecure: boolean): string {
+    const cookie = `${this.cookieName}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${maxAgeS}`;
+    return isSecure ? `${SECURE_PREFIX}${cookie}; Secure` : cookie;
   }
+}
+
+/** Such as "Firefox on Android". Browsers also name those they descend from, so the order matters. */
+function browserOf(userAgent: string): string {
+  const text = userAgent.replace('Edg', 'Edge').replace('CriOS', 'Chrome').replace('FxiOS', 'Firefox');
+  const first = (...names: string[]) => names.find((name) => text.includes(name));
+  const system = first('iPhone', 'iPad', 'Android', 'Windows', 'Mac', 'Linux');
+  return (first('Edge', 'Firefox', 'Chrome', 'Safari') ?? 'Program') + (system ? ` on ${system}` : '');
 }

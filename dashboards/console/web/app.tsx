@@ -6,6 +6,7 @@ import { withBase } from './base.ts';
 import { Card, Empty, ErrorMessage, Page } from './components/index.ts';
 import { count } from './format.ts';
 import { startLive, useIsDisconnected, useOverview } from './live.ts';
+import { AccountPage } from './pages/account/index.tsx';
 import { AlertsPage } from './pages/alerts/index.tsx';
 import { AutomationsPage } from './pages/automations/index.tsx';
 import { BoardsPage } from './pages/boards/index.tsx';
@@ -14,6 +15,7 @@ import { DevicesPage } from './pages/devices/index.tsx';
 import { ExplorePage } from './pages/explore/index.tsx';
 import { HomePage } from './pages/home/index.tsx';
 import { OVERVIEW_URL } from './pages/overview/index.tsx';
+import { SettingsPage } from './pages/settings/index.tsx';
 import { TopicsPage } from './pages/topics/index.tsx';
 import { startRouter, useUrl } from './router.ts';
 import { loadSession, useSession } from './session.ts';
@@ -28,6 +30,8 @@ const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
   { path: '/alerts', label: 'Alerts', View: AlertsPage },
   { path: '/automations', label: 'Automations', View: AutomationsPage },
   { path: '/cluster', label: 'Cluster', View: ClusterPage },
+  { path: '/settings', label: 'Settings', View: SettingsPage },
+  { path: '/account', label: 'Account', View: AccountPage },
 ];
 
 function pageOf(pathname: string): (typeof PAGES)[number] | undefined {

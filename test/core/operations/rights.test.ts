@@ -17,6 +17,16 @@ GET /time reader console
 POST /time/set operator time.set
 GET /shards reader console
 POST /shards/weights/:gateway operator console fleet.shards.weight
+GET /users admin console
+POST /users admin console user.add
+POST /users/:username admin console user.set
+POST /users/:username/password admin console user.passwd
+DELETE /users/:username admin console user.remove
+POST /invitations admin console user.invite
+DELETE /invitations/:username admin console user.uninvite
+POST /account reader console user.accept
+POST /account/password reader console user.passwd
+POST /account/sessions reader console
 GET /jobs reader console
 POST /jobs/:name/run operator console job.run
 GET /devices reader console

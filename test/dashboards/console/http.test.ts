@@ -4,7 +4,6 @@ import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { bundleScript } from '../../../dashboards/console/http/assets.ts';
 import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/origin.ts';
-import { Sessions } from '../../../dashboards/console/http/sessions.ts';
 import type { MeshDelta, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
 import { eventually } from '../../support/eventually.ts';
 import {
@@ -74,7 +73,7 @@ describe('the console over HTTP', () => {
     const right = await get(`/?token=${ACCESS_TOKEN}`);
     expect([right.status, right.headers.get('location')]).toEqual([303, '/']);
     const cookie = right.headers.get('set-cookie') ?? '';
-    expect(cookie).toMatch(/; HttpOnly; SameSite=Strict; /);
+    expect(cookie).toMatch(/; HttpOnly; SameSite=Lax; /);
     const pair = cookie.split(';')[0] as string;
     expect((await get('/api/mesh', { cookie: pair })).status).toBe(200);
     expect((await get('/api/mesh', { cookie: `${pair}x` })).status).toBe(401);
@@ -240,27 +239,6 @@ describe("the console's guards", () => {
     expect(isSameOrigin('http://localhost:1', 'localhost:1')).toBe(true);
     expect(isSameOrigin('http://localhost:2', 'localhost:1')).toBe(false);
     expect(isSameOrigin('null', 'localhost:1')).toBe(false);
-  });
-
-  it('forgets sessions after twelve hours', () => {
-    const clock = new VirtualClock();
-    const sessions = new Sessions({ secret: SITE_KEY, clock, users: new Map() });
-    const secure = sessions.open('ada', true);
-    expect(secure).toMatch(/^__Host-.*; Secure$/);
-    expect(sessions.usernameOf(secure.split(';')[0])).toBe('ada');
-    const cookie = sessions.open('ada').split(';')[0] as string;
-    expect(sessions.usernameOf(`other=1; ${cookie}`)).toBe('ada');
-    expect(new Sessions({ secret: 'another-site-key', clock, users: new Map() }).usernameOf(cookie)).toBeUndefined();
-    clock.advance(12 * 3_600_000);
-    expect(sessions.usernameOf(cookie)).toBeUndefined();
-  });
-
-  it('forgets a session that was opened while the clock was a year ahead', () => {
-    const clock = new VirtualClock();
-    const sessions = new Sessions({ secret: SITE_KEY, clock, users: new Map() });
-    const cookie = sessions.open('ada').split(';')[0] as string;
-    clock.setWallMs(clock.wallMs() - 365 * 86_400_000);
-    expect(sessions.usernameOf(cookie)).toBeUndefined();
   });
 });
 

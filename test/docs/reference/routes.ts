@@ -1,9 +1,11 @@
 import { z } from 'zod';
 import { eraseRequestSchema } from '../../../core/history/index.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
+import { USERS } from '../../../core/operations/users.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
+import { endBody, inviteForm, inviteQuery } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
 import { consumptionQuery, historyQuery, metricQuery } from '../../../dashboards/console/http/history.ts';
 import { listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
@@ -163,7 +165,28 @@ const CONSOLE: Api = {
     'GET /api/gateways': { summary: 'Gateway URLs, for `lattice login`.', response: z.array(z.string()) },
     'GET /login': { summary: 'The login page.', access: 'public', response: html },
     'POST /login': { summary: 'Set the session cookie.', access: 'public', body: { [FORM]: loginForm }, status: 303 },
-    'POST /logout': { summary: 'Clear the session cookie.', access: 'reader', status: 303 },
+    'POST /logout': { summary: 'End the session.', access: 'reader', status: 303 },
+    'GET /invite': { summary: "An invitation's form.", access: 'public', query: inviteQuery, response: html },
+    'POST /invite': {
+      summary: 'Accept an invitation and log in.',
+      access: 'public',
+      query: inviteQuery,
+      body: { [FORM]: inviteForm },
+      status: 303,
+    },
+    'GET /api/account/sessions': { summary: "The user's sessions.", response: z.array(z.object({})) },
+    'POST /api/account/sessions/end': {
+      summary: "End the user's sessions.",
+      access: 'reader',
+      body: endBody,
+      response: z.object({ isEverywhere: z.boolean() }),
+    },
+    'POST /api/account/password': {
+      summary: "Change the user's password, and set a new session cookie.",
+      access: 'reader',
+      body: USERS.changePassword.body,
+      response: USERS.changePassword.response.pick({ missed: true }),
+    },
     'GET /api/mesh': {
       summary: 'Mesh overview and matching devices.',
       query: listQuery,

@@ -6,6 +6,7 @@ import { bytes } from '../../format.ts';
 import { useGateway, useResource } from '../../hooks.ts';
 import { useOverview } from '../../live.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
+import { Users } from '../account/users.tsx';
 import { Backups } from '../cluster/backups.tsx';
 import { eachGateway } from '../cluster/each-gateway.ts';
 import { SettingsForm } from './form.tsx';
@@ -50,6 +51,7 @@ export function SettingsPage() {
           )}
         </Loaded>
       </Card>
+      {isOperator && <Users />}
       {!isScoped && <Backups />}
       {!isScoped && (
         <Card title="Disk and version">

@@ -1,0 +1,81 @@
+import { z } from 'zod';
+import { scopeSchema, sessionListSchema } from '../auth/index.ts';
+import { operation } from '../gateway-client/index.ts';
+
+const username = z.string().max(64);
+const password = z.string().max(256);
+const access = { role: z.enum(['operator', 'staff', 'reader']), scope: scopeSchema.optional() };
+const userSchema = z.object({
+  ...access,
+  username: z.string(),
+  role: z.enum([...access.role.options, 'client']),
+  isSso: z.boolean().optional(),
+  invitedUntilMs: z.number().optional().describe('Set until the invitation is accepted.'),
+});
+export type ListedUser = z.infer<typeof userSchema>;
+
+const written = z.object({
+  updatedMs: z.number(),
+  missed: z.array(z.string()).describe("Nodes whose commands still have a built-in user's old password."),
+});
+const manage = { console: true, access: 'admin', isSelfAudited: true } as const;
+const byConsole = { console: true, access: 'reader', scope: 'refuse' } as const;
+
+export const USERS = {
+  list: operation('GET /users', 'List users and open invitations.', {
+    console: true,
+    access: 'admin',
+    response: z.array(userSchema),
+  }),
+  add: operation('POST /users', 'Add a user with a generated password.', {
+    ...manage,
+    audit: 'user.add',
+    body: z.strictObject({ username, ...access }),
+    response: written.extend({ password }),
+  }),
+  set: operation('POST /users/:username', "Replace a user's role and scope.", {
+    ...manage,
+    audit: 'user.set',
+    body: z.strictObject(access),
+  }),
+  reset: operation('POST /users/:username/password', "Replace a user's password with a generated one.", {
+    ...manage,
+    audit: 'user.passwd',
+    response: written.extend({ password }),
+  }),
+  remove: operation('DELETE /users/:username', 'Remove a user.', { ...manage, audit: 'user.remove' }),
+  invite: operation('POST /invitations', "Invite a user. Only this response has the link's path on the console.", {
+    ...manage,
+    audit: 'user.invite',
+    body: z.strictObject({ username, ...access }),
+    response: z.object({ path: z.string(), expiresMs: z.number() }),
+  }),
+  withdraw: operation('DELETE /invitations/:username', 'Withdraw an invitation.', {
+    ...manage,
+    audit: 'user.uninvite',
+  }),
+  accept: operation('POST /account', 'Accept an invitation. Only the console may call it.', {
+    ...byConsole,
+    isSelfAudited: true,
+    audit: 'user.accept',
+    body: z.strictObject({ username, code: password, password }),
+    response: written,
+  }),
+  changePassword: operation('POST /account/password', "Change the caller's password.", {
+    ...manage,
+    access: 'reader',
+    scope: 'open',
+    audit: 'user.passwd',
+    body: z.strictObject({ current: password, password }),
+    response: written,
+  }),
+  mergeSessions: operation('POST /account/sessions', "Merge a user's console sessions. Only the console may call it.", {
+    ...byConsole,
+    body: z.strictObject({
+      username: z.string(),
+      sessions: sessionListSchema,
+      isLocal: z.boolean().describe("Only read this gateway's copy, without a quorum."),
+    }),
+    response: sessionListSchema,
+  }),
+};

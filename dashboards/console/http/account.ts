@@ -1,0 +1,93 @@
+import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { readResponse } from '../../../core/gateway-client/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
+import { USERS } from '../../../core/operations/users.ts';
+import type { GatewayClient } from '../feed/gateways.ts';
+import { checked } from './checked.ts';
+import { escapeHtml } from './html.ts';
+import { delegationOf, type Login, type User } from './login.ts';
+import type { Sessions } from './sessions.ts';
+
+const ACCEPTS_MAX = 8;
+const OPEN = { config: { scope: 'open' } } as const;
+
+export const inviteQuery = z.object({ username: z.string().regex(/^[\w.-]{1,64}$/), code: z.string().max(64) });
+export const inviteForm = z.object({ password: z.string().max(256), stay: z.string().optional() });
+export const endBody = z.strictObject({ id: z.string().optional().describe('Default: all but the current one.') });
+
+type Parts = { site: string; gateways: Pick<GatewayClient, 'send'>; login: Login; sessions: Sessions };
+
+/** A user's own sessions and password, and the page of an invitation. */
+export function accountRoutes({ site, gateways, login, sessions }: Parts, inviteHtml: string): FastifyPluginAsync {
+  const write = async (
+    op: typeof USERS.accept | typeof USERS.changePassword,
+    request: FastifyRequest,
+    body: object,
+  ) => {
+    const user = { ...delegationOf(request), ...(request.user ?? ({ username: 'console', role: 'reader' } as const)) };
+    const response = await gateways.send({ user, method: op.method, url: op.path, body: JSON.stringify(body) });
+    return op.response.parse(await readResponse(response));
+  };
+  const invitePage = (reply: FastifyReply, username: string, message = '') => {
+    const filled: Record<string, string> = { SITE: site, USER: username, MESSAGE: message };
+    const html = inviteHtml.replace(/\{\{(\w+)\}\}/g, (_, key: string) => escapeHtml(filled[key] ?? ''));
+    return reply.type('text/html; charset=utf-8').send(html);
+  };
+  const own = async ({ user, headers }: FastifyRequest) => {
+    const { username } = user as User;
+    await sessions.lists.flush(username);
+    return { username, all: sessions.of(username), current: sessions.find(headers.cookie)?.entry };
+  };
+
+  return async (scope) => {
+    scope.get('/api/account/sessions', OPEN, async (request) => {
+      const { all, current } = await own(request);
+      return all.map(({ id, browser, openedMs, isLong }) => ({
+        id,
+        browser,
+        openedMs,
+        isLong,
+        isCurrent: id === current?.id,
+      }));
+    });
+    scope.post('/api/account/sessions/end', OPEN, async (request) => {
+      const [{ id }, { username, all, current }] = [checked(endBody, request.body), await own(request)];
+      const ended = all.filter((each) => (id === undefined ? each.id !== current?.id : each.id === id));
+      return { isEverywhere: await sessions.end(username, ended) };
+    });
+    scope.post('/api/account/password', OPEN, async (request, reply) => {
+      const isLong = sessions.find(request.headers.cookie)?.entry.isLong ?? false;
+      login.keepConnection(request);
+      const { updatedMs, missed } = await write(
+        USERS.changePassword,
+        request,
+        checked(USERS.changePassword.body, request.body),
+      );
+      await login.open(request, reply, (request.user as User).username, { isLong, updatedMs });
+      return { missed };
+    });
+
+    // Only the form's POST uses an invitation, since chat programs fetch every link for a preview.
+    scope.get('/invite', OPEN, async ({ query }, reply) => invitePage(reply, checked(inviteQuery, query).username));
+    const accepts = quotasOf(scope).of('invitations being accepted', ACCEPTS_MAX);
+    scope.post('/invite', OPEN, async (request, reply) => {
+      const { stay, ...body } = { ...checked(inviteQuery, request.query), ...checked(inviteForm, request.body) };
+      if (!accepts.takeUntilClosed(reply.raw, request.ip))
+        throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many requests are in flight.');
+      try {
+        login.keepConnection(request);
+        const { updatedMs } = await write(USERS.accept, request, body);
+        await login.open(request, reply, body.username, { isLong: stay !== undefined, updatedMs });
+        return reply.redirect('/', 303);
+      } catch (error) {
+        if (!(error instanceof LatticeError)) throw error;
+        // Other errors can name the site's addresses, and this visitor is not logged in.
+        if (!/^(ACCOUNT_|USAGE|REFUSED_)/.test(error.code))
+          return invitePage(reply.code(503), body.username, 'Lattice cannot add users right now. Try again later.');
+        return invitePage(reply.code(400), body.username, error.message);
+      }
+    });
+  };
+}
