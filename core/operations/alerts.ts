@@ -5,6 +5,8 @@ import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/heartbeat.t
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
 const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
+const answer = { ...ofRule, staff: true, scope: 'filter' } as const;
+const filtered = { console: true, scope: 'filter' } as const;
 const heartbeat = z.object({ heartbeat: heartbeatSchema.optional() });
 
 const metricAlerts = z.object({
@@ -15,11 +17,11 @@ export type MetricAlerts = z.output<typeof metricAlerts>;
 
 export const ALERTS = {
   view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
-    console: true,
+    ...filtered,
     response: rules.alertsViewSchema,
   }),
   rules: operation('GET /alerts/rules', 'List alert rules.', {
-    console: true,
+    ...filtered,
     response: z.array(rules.alertRuleSchema),
   }),
   add: operation('POST /alerts/rules', 'Add or replace an alert rule.', {
@@ -38,20 +40,42 @@ export const ALERTS = {
     response: z.object({}),
   }),
   silence: operation('POST /alerts/rules/:name/silence', "Pause a rule's notifications.", {
-    ...ofRule,
+    ...answer,
     audit: 'alert.silence',
     body: rules.alertSilenceRequestSchema,
   }),
   unsilence: operation('DELETE /alerts/rules/:name/silence', "End a rule's silences.", {
-    ...ofRule,
+    ...answer,
     audit: 'alert.unsilence',
+    query: rules.alertUnsilenceSchema,
+  }),
+  ack: operation('POST /alerts/rules/:name/ack', "Acknowledge a rule's firing alerts.", {
+    ...answer,
+    audit: 'alert.ack',
+    body: rules.alertAckRequestSchema,
+    response: z.object({ devices: z.array(z.string()) }),
+  }),
+  addContact: operation('POST /alerts/contacts', 'Add or replace a contact.', {
+    ...change,
+    audit: 'alert.contact.add',
+    body: rules.alertContactRequestSchema,
+    response: rules.alertContactSchema,
+  }),
+  removeContact: operation('DELETE /alerts/contacts/:name', 'Remove a contact that no rule notifies.', {
+    ...ofRule,
+    audit: 'alert.contact.remove',
+    response: z.object({}),
   }),
   test: operation('POST /alerts/rules/:name/test', 'Send a test notification.', {
     ...ofRule,
     audit: 'alert.test',
     response: rules.alertTestResultSchema,
   }),
-  heartbeat: operation('GET /alerts/heartbeat', 'The heartbeat and its calls.', { console: true, response: heartbeat }),
+  heartbeat: operation('GET /alerts/heartbeat', 'The heartbeat and its calls.', {
+    console: true,
+    scope: 'refuse',
+    response: heartbeat,
+  }),
   setHeartbeat: operation('POST /alerts/heartbeat', 'Set the heartbeat URL.', {
     ...change,
     audit: 'alert.heartbeat.set',
@@ -72,18 +96,22 @@ export const ALERTS = {
     'GET /alerts/metric',
     "The rules' limits for a device's metric, in its unit, and their firings.",
     {
-      console: true,
+      ...filtered,
       query: z.strictObject({ device: z.string().max(64), metric: z.string().max(256) }),
       response: metricAlerts,
     },
   ),
-  history: operation('GET /alerts/history', 'Recent firings and recoveries, newest first.', {
-    console: true,
-    query: z.strictObject({
-      rule: z.string().optional(),
-      device: z.string().max(64).optional(),
-      limit: z.coerce.number().int().min(1).max(rules.ALERT_HISTORY_MAX).default(100),
-    }),
-    response: z.array(rules.alertEventSchema),
-  }),
+  history: operation(
+    'GET /alerts/history',
+    'Recent firings, acknowledgements, escalations and recoveries, newest first.',
+    {
+      ...filtered,
+      query: z.strictObject({
+        rule: z.string().optional(),
+        device: z.string().max(64).optional(),
+        limit: z.coerce.number().int().min(1).max(rules.ALERT_HISTORY_MAX).default(100),
+      }),
+      response: z.array(rules.alertEventSchema),
+    },
+  ),
 };

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { serviceOf, WEBHOOK_FORMATS } from '../webhooks/index.ts';
+import { ALERT_SEVERITIES, WEEKDAYS } from './alert-selection.ts';
 import { deviceLabelSchema } from './device-labels.ts';
 import { heartbeatSchema } from './heartbeat.ts';
 
@@ -64,6 +65,34 @@ const alertDestinationSchema = z.discriminatedUnion('channel', [
 ]);
 export type AlertDestination = z.infer<typeof alertDestinationSchema>;
 
+export const alertContactRequestSchema = z.strictObject({
+  name: alertNameSchema,
+  destination: alertDestinationSchema,
+  replace: z.boolean().default(false),
+});
+export type AlertContactRequest = z.input<typeof alertContactRequestSchema>;
+
+/** A contact without its secrets, with the rules that notify it. */
+export const alertContactSchema = z.object({ name: z.string(), label: z.string(), rules: z.array(z.string()) });
+export type AlertContact = z.infer<typeof alertContactSchema>;
+
+const waitMsSchema = z
+  .int()
+  .min(10_000, 'must be at least 10 s')
+  .max(30 * DAY_MS, 'must be at most 30 days');
+const policy = {
+  /** Default: `warning` for `battery low`, otherwise `critical`. */
+  severity: z.enum(ALERT_SEVERITIES).optional(),
+  contacts: z.array(alertNameSchema).max(8).optional(),
+  /** The time between reminders of an unacknowledged alert. */
+  repeatMs: waitMsSchema.optional(),
+  /** Each contact is notified when an alert has been unacknowledged for that long. */
+  escalations: z
+    .array(z.object({ afterMs: waitMsSchema, contact: alertNameSchema }))
+    .max(8)
+    .optional(),
+};
+
 export const alertRuleRequestSchema = z.strictObject({
   name: alertNameSchema,
   /** See ALERT_CONDITIONS. */
@@ -84,6 +113,7 @@ export const alertRuleRequestSchema = z.strictObject({
   locations: z.array(deviceLabelSchema.shape.location.unwrap().min(1)).max(20).optional(),
   /** How far back past the threshold the value must go to recover. The default depends on the metric. */
   hysteresis: z.number().min(0).optional(),
+  ...policy,
   destinations: z.array(alertDestinationSchema).max(8).default([]),
   replace: z.boolean().default(false),
 });
@@ -94,25 +124,54 @@ export const alertRuleChangeSchema = alertRuleRequestSchema
   .omit({ name: true, device: true, replace: true })
   .partial({ when: true })
   .extend({
-    /** Null restores the default, as it does for `until` and `hysteresis`. */
+    /** Null restores the default, as it does for `until`, `hysteresis` and `repeatMs`. */
     forMs: alertRuleRequestSchema.shape.forMs.nullable(),
     until: alertRuleRequestSchema.shape.until.nullable(),
     hysteresis: z.number().min(0).nullable().optional(),
+    repeatMs: policy.repeatMs.nullable(),
     /** By label. */
     removeDestinations: z.array(z.string()).max(8).default([]),
   });
 export type AlertRuleChange = z.input<typeof alertRuleChangeSchema>;
 
+export const alertAckRequestSchema = z.strictObject({
+  /** Default: every firing alert of the rule. */
+  device: patternSchema.optional(),
+  metric: z.string().max(256).optional(),
+  /** Only the firing of this time, so that a late request cannot acknowledge the next one. */
+  firedAtMs: z.number().optional(),
+  comment: z.string().max(200).optional(),
+});
+export type AlertAckRequest = z.input<typeof alertAckRequestSchema>;
+
+/** Beyond 200 acknowledged alerts of a rule, only the history has `by` and `comment`. */
+const alertAckSchema = z.object({ atMs: z.number(), by: z.string().optional(), comment: z.string().optional() });
+export type AlertAck = z.infer<typeof alertAckSchema>;
+
+const windowSchema = z
+  .string()
+  .overwrite((text) => text.replace(/\b\d:/g, '0$&'))
+  .regex(/^((?:[01]\d|2[0-3]):[0-5]\d)-(?!\1)(?:(?:[01]\d|2[0-3]):[0-5]\d|24:00)$/, 'must be like 06:00-06:30');
+const daysSchema = z.array(z.enum(WEEKDAYS)).min(1).max(7).optional();
+
 export const alertSilenceRequestSchema = z.strictObject({
   forMs: z
     .int()
     .min(1_000, 'must be at least 1 s')
-    .max(366 * DAY_MS, 'must be at most a year'),
+    .max(366 * DAY_MS, 'must be at most a year')
+    .optional(),
+  /** In place of `forMs`: at these times in the site's time zone, on `days` (default: all). */
+  between: windowSchema.optional(),
+  days: daysSchema,
   /** Default: every device of the rule. */
   device: patternSchema.optional(),
   reason: z.string().max(200).optional(),
 });
 export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
+
+/** With `between`, the recurring silences of that window; otherwise the one-time silences. */
+export const alertUnsilenceSchema = z.object({ between: windowSchema.optional(), device: patternSchema.optional() });
+export type AlertUnsilence = z.output<typeof alertUnsilenceSchema>;
 
 const alertSilenceSchema = z.object({
   device: z.string(),
@@ -123,6 +182,11 @@ const alertSilenceSchema = z.object({
   reason: z.string().optional(),
 });
 export type AlertSilence = z.infer<typeof alertSilenceSchema>;
+
+const recurringSilenceSchema = alertSilenceSchema
+  .omit({ sinceMs: true, untilMs: true })
+  .extend({ between: z.string(), days: daysSchema });
+export type RecurringSilence = z.infer<typeof recurringSilenceSchema>;
 
 /** A rule without its secrets. */
 export const alertRuleSchema = z.object({
@@ -141,6 +205,10 @@ export const alertRuleSchema = z.object({
   /** `label` has no secret: a webhook's format and host, or the recipients of an e-mail. */
   destinations: z.array(z.object({ channel: z.enum(['webhook', 'email']), label: z.string() })),
   silences: z.array(alertSilenceSchema),
+  recurringSilences: z.array(recurringSilenceSchema).optional(),
+  /** The site's time zone, if the rule has recurring silences. */
+  timeZone: z.string().optional(),
+  ...policy,
   createdBy: z.string(),
   createdAtMs: z.number(),
   /** Why the rule cannot fire at present, such as a metric that no device reports. */
@@ -171,6 +239,10 @@ const activeAlertSchema = z.object({
   /** The value that triggered the alert. */
   value: z.number().optional(),
   isSilenced: z.boolean(),
+  severity: policy.severity,
+  ack: alertAckSchema.optional(),
+  /** The device's label. */
+  label: z.string().optional(),
 });
 export type ActiveAlert = z.infer<typeof activeAlertSchema>;
 
@@ -187,6 +259,9 @@ export const alertEventSchema = z.object({
   count: z.number(),
   /** One line of plain text. */
   summary: z.string(),
+  /** With either of these, the event is the acknowledgement or escalation of an earlier firing. */
+  ack: alertAckSchema.optional(),
+  escalatedTo: z.array(z.string()).optional(),
   /** A silence suppressed its notification. */
   isSilenced: z.boolean(),
 });
@@ -207,6 +282,11 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true 
   unit: z.string().optional(),
   /** Reported after it ended: it lasted from `sinceMs` to `atMs`, and `value` is the peak. */
   isPast: z.boolean().optional(),
+  severity: policy.severity,
+  /** Counts the reminders of an unacknowledged alert, from 1. */
+  reminder: z.number().optional(),
+  /** The alert's page in the console, if the site has a public URL. */
+  url: z.string().optional(),
   /** The first 20 affected devices. */
   devices: z.array(z.string()),
 });
@@ -245,6 +325,7 @@ export const alertsViewSchema = z.object({
   rules: z.array(alertRuleSchema),
   /** Firing ones first, then the newest. */
   active: z.array(activeAlertSchema),
+  contacts: z.array(alertContactSchema).optional(),
   deliveries: alertDeliveriesSchema,
 });
 export type AlertsView = z.infer<typeof alertsViewSchema>;

@@ -3,6 +3,9 @@ export interface Message {
   title: string;
   text: string;
   state: 'firing' | 'resolved' | 'test';
+  severity?: 'critical' | 'warning' | 'info' | undefined;
+  /** The alert's page. `text` ends with it too. */
+  link?: string | undefined;
   /** The notification as it is published on MQTT. */
   json: object;
 }

@@ -52,6 +52,9 @@ export class BrokerOutage {
   }
 
   #reaches(rule: Rule, reportedBy: readonly Rule[]): boolean {
+    if (rule.contacts?.some((name) => !reportedBy.some(({ contacts }) => contacts?.includes(name)))) return false;
+    // A suppressed alert would never be followed up.
+    if (rule.repeatMs !== undefined || rule.escalations?.length) return false;
     try {
       const notified = reportedBy.flatMap(({ secret }) => decryptDestinations(secret, this.#keys));
       return decryptDestinations(rule.secret, this.#keys).every((own) =>

@@ -27,7 +27,7 @@ export interface DispatcherOptions {
 /** Sends queued notifications while this gateway is the leader: in order per destination, and destinations independently. */
 export class Dispatcher {
   readonly #options: DispatcherOptions;
-  /** In-flight deliveries by lane, which is one destination of a rule. */
+  /** In-flight deliveries by lane, which is a contact or one destination of a rule. */
   readonly #sending = new Map<string, Promise<void>>();
   readonly #failing = new Map<string, { attempts: number; nextMs: number }>();
 
@@ -72,7 +72,10 @@ export class Dispatcher {
       // Does not expire a notification right after a clock step, since NTP often steps the clock just as the network returns.
       const isExpired = clock.wallMs() - event.queuedMs > RETRY_FOR_MS && this.#options.trust?.doubt() !== 'stepped';
       const isFinal = (error instanceof DeliveryError && error.isFinal) || isExpired;
-      const waitMs = backoffMs(attempts, random, BACKOFF);
+      const waitMs = Math.max(
+        backoffMs(attempts, random, BACKOFF),
+        error instanceof DeliveryError ? error.retryAfterMs : 0,
+      );
       if (isFinal) this.#failing.delete(lane);
       else this.#failing.set(lane, { attempts: attempts + 1, nextMs: clock.monotonicMs() + waitMs });
       const fault = { rule, destination: targets.labelOf(target, rule), reason: messageOf(error) };
@@ -99,6 +102,8 @@ export class Dispatcher {
       if (outcome !== undefined) head[outcome]++;
       if (lastError !== undefined) head.lastError = lastError;
       const targets = event.targets.filter((each) => each !== target || outcome === 'retried');
+      // Keeps reminders from pushing the firings out of the history.
+      if (targets.length === 0 && event.notification.reminder) return [{ op: 'delete', range: { key } }];
       return [put(key, { ...event, targets })];
     };
     while (!signal.aborted) {

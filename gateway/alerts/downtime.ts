@@ -94,7 +94,8 @@ export function downtimeEvents(
   });
   const outlasted = [...rules].filter((rule) => {
     const limitMs = ['node down', 'silent'].includes(rule.condition.kind) ? rule.forMs : UNWATCHED_MS;
-    return downMs >= limitMs && !isSilenced(rule, 'site', toMs);
+    // A recurring silence does not hide an outage that happens to end in it.
+    return downMs >= limitMs && !isSilenced({ silences: rule.silences }, 'site', toMs);
   });
   const events = toEachDestination(outlasted, keys, notificationOf);
   if (events.length === 0 && downMs < HISTORY_MS_MIN) return [];

@@ -53,10 +53,12 @@ const ROUND_MS_PER_DEVICE = 0.1;
 const ANNOUNCED = { max: 1_000, perCommit: 50 };
 const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 
-export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'>, Pick<FallbackOptions, 'disk'> {
+export interface EngineOptions
+  extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl'>,
+    Pick<FallbackOptions, 'disk'> {
   site: string;
   gateway: string;
-  timeZone?: string | undefined;
+  timeZone: () => string | undefined;
   machines?: SiteView['machines'];
   storage: HeartbeatOptions['storage'];
   /** Runs from the start, and is awaited at the stop. */
@@ -99,7 +101,7 @@ export class Engine {
   readonly #fallback: Fallback;
   readonly #committer: Committer;
   readonly #writer: InboxWriter;
-  readonly #evaluator: Evaluator;
+  readonly evaluator: Evaluator;
   readonly #dispatcher: Dispatcher;
   readonly #outage: BrokerOutage;
   readonly #unconfirmed: UnconfirmedNotice;
@@ -130,7 +132,7 @@ export class Engine {
 
   constructor(options: EngineOptions) {
     const { site, gateway, agreement, stores, clock, random, log } = options;
-    const mirror = new Mirror({ group: agreement.coordinator, clock, log });
+    const mirror = new Mirror({ group: agreement.coordinator, clock, log, timeZone: options.timeZone });
     const onChange = (): void => this.#onMirrored();
     const group = new Fallback({ ...options, group: agreement.coordinator, mirror, onChange });
     const committer = new Committer(group, mirror);
@@ -138,13 +140,8 @@ export class Engine {
     this.#options = options;
     [this.mirror, this.targets, this.gateways] = [mirror, targets, [gateway]];
     [this.#fallback, this.#committer] = [group, committer];
-    this.#writer = new InboxWriter({
-      group,
-      mirror,
-      gateway,
-      bootId: randomDigits(random, 1, 16),
-      onQueued: () => this.#wake(),
-    });
+    const bootId = randomDigits(random, 1, 16);
+    this.#writer = new InboxWriter({ group, mirror, gateway, bootId, onQueued: () => this.#wake() });
     const { entryOf, labels } = options;
     const directory = { entryOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
     labels.onMoved((device) => this.watcher.moved(device));
@@ -154,7 +151,15 @@ export class Engine {
     const overflow = new Overflow({
       ...options,
       mirror,
-      announce: (event) => this.announce(event),
+      bootId,
+      commit: async (events, writes) => {
+        if (events.length > 0) return this.#commitEvents(events, writes);
+        await group.transaction({ compare: [], success: writes, failure: [] }, { signal: this.signal });
+      },
+      isGone: (name) =>
+        name === gateway ||
+        (this.isActing && clock.monotonicMs() >= this.#warmMs && !this.peers().some((peer) => peer.gateway === name)),
+      onBusy: () => this.#wake(),
       isOver: (rule, device, sinceMs) => this.watcher.isOver(rule, device, sinceMs),
     });
     this.#overflow = overflow;
@@ -170,7 +175,7 @@ export class Engine {
     });
     this.heartbeat = new Heartbeat({ ...options, mirror, peers: () => this.peers() });
     this.reports = new Reports(agreement.transport, clock);
-    this.#evaluator = new Evaluator({
+    this.evaluator = new Evaluator({
       site,
       mirror,
       committer,
@@ -243,7 +248,7 @@ export class Engine {
       this.#isReporting &&= isNeeded;
       return isNeeded;
     };
-    const needsTick = (): boolean => isInUse() || this.#overflow.rules.size > 0;
+    const hasOverflow = (): boolean => this.#overflow.isBusy;
     const fallback = this.#fallback;
     let rounds = 0;
     this.#running = [
@@ -254,10 +259,8 @@ export class Engine {
         () => this.#saveIfDue(),
       ),
       // Ticks in its own loop, because the flush loop below blocks until a write times out.
-      this.#every(INTERVAL_MS.round, needsTick, async () => {
-        this.#tick();
-        await this.#overflow.check(Math.floor(clock.wallMs()));
-      }),
+      this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
+      this.#every(INTERVAL_MS.round, hasOverflow, () => this.#overflow.check(Math.floor(clock.wallMs()))),
       this.#every(INTERVAL_MS.flush, hasUnsent, () => this.#writer.flush(signal)),
       this.#every(INTERVAL_MS.report, needsReport, async () => {
         if (needsProbe() || rounds++ % 2 === 0) await this.#report();
@@ -287,7 +290,11 @@ export class Engine {
   async stop(): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + 1_000;
-    while (!this.signal.aborted && this.#writer.unsent > 0 && clock.monotonicMs() < deadlineMs)
+    while (
+      !this.signal.aborted &&
+      (this.#writer.unsent > 0 || this.#overflow.isUnsaved) &&
+      clock.monotonicMs() < deadlineMs
+    )
       await delay(clock, INTERVAL_MS.flush);
     this.#stopped.abort();
     this.#wake();
@@ -348,12 +355,16 @@ export class Engine {
 
   async #commitAnnounced(): Promise<void> {
     const events = this.#announced.slice(0, ANNOUNCED.perCommit);
+    await this.#commitEvents(events);
+    this.#announced.splice(0, events.length);
+  }
+
+  async #commitEvents(events: NewEvent[], writes: Operation[] = []): Promise<void> {
     // A site without rules gets no `alert` measurement.
     const stores = this.mirror.rules.size === 0 ? 0 : undefined;
     const enqueue = (head: Head): Operation[] =>
-      events.flatMap((event) => this.#evaluator.enqueue(event, head, stores));
+      events.flatMap((event) => this.evaluator.enqueue(event, head, stores)).concat(writes);
     await this.#committer.commit(enqueue, this.signal);
-    this.#announced.splice(0, events.length);
   }
 
   /** Saves a changed rule at once, since a node that restarts without a quorum has only the saved rules. */
@@ -447,7 +458,7 @@ export class Engine {
       Math.max(INTERVAL_MS.fullRound, this.#seenMs.size * ROUND_MS_PER_DEVICE);
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
     const view = isFull ? await this.#siteView() : undefined;
-    await this.#evaluator.round(view, isSettled && this.reports.isSettled(), signal).catch((error: unknown) => {
+    await this.evaluator.round(view, isSettled && this.reports.isSettled(), signal).catch((error: unknown) => {
       // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.
       if (codeOf(error) === 'COORDINATION_REJECTED') this.#dispatcher.poll(signal);
       throw error;
@@ -467,7 +478,7 @@ export class Engine {
   #onStep(step: ClockStep): void {
     const { clock, seenLagMs } = this.#options;
     if (step.cause === 'suspend' || Math.abs(step.byMs) < CLOCK_STEP_MS) return;
-    this.#evaluator.clockStep = step;
+    this.evaluator.clockStep = step;
     // Pauses conditions such as `silent` until the gateways have shifted their devices' last-seen times by the clock step.
     this.#warmMs = Math.max(this.#warmMs, clock.monotonicMs() + STEP_SPREAD_MS + seenLagMs);
     this.#seenMs.clear();

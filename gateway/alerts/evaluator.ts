@@ -6,6 +6,7 @@ import type { Operation } from '../cluster/coordination/index.ts';
 import type { DeviceNames } from '../edits/index.ts';
 import type { Committer } from './committer.ts';
 import {
+  type Audience,
   endAll,
   isAboutDevices,
   type Names,
@@ -23,6 +24,7 @@ import {
 import type { Mirror, RuleState } from './mirror.ts';
 import { movedAlerts, past } from './moves.ts';
 import {
+  contactTarget,
   type EventRecord,
   eventKey,
   type Head,
@@ -36,7 +38,7 @@ import {
 /** Limit on undelivered events, which are kept even beyond the history's limit. Above it, the oldest is dropped. */
 const QUEUE_MAX = 5_000;
 /**
- * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 52 alert transitions,
+ * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 62 alert transitions,
  * a commit stays within the KV store's limit of 128 operations.
  */
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
@@ -129,7 +131,7 @@ export class Evaluator {
     const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
     for (const observation of untracked) this.#options.onUntracked(rule, observation, nowMs);
-    const events = transitions.flatMap((transition) => this.#event(rule, transition, head));
+    const events = transitions.flatMap((transition) => this.record(rule, transition, head));
     return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }
 
@@ -140,22 +142,35 @@ export class Evaluator {
     const rule = { name, id: ruleId, when: writtenWhen(when), condition: parseCondition(when), destinations: [] };
     return [
       { op: 'delete', range: { prefix: statePrefix(name) } },
-      ...endAll(alerts, nowMs()).flatMap((transition) => this.#event(rule, transition, head, reason)),
+      ...endAll(alerts, nowMs()).flatMap((transition) => this.record(rule, transition, head, reason)),
     ];
   }
 
-  #event(
-    rule: Pick<Rule, 'name' | 'id' | 'when' | 'condition' | 'destinations'>,
+  /** The write that adds a transition to the history and the delivery queue. */
+  record(
+    rule: Pick<Rule, 'name' | 'id' | 'when' | 'condition' | 'destinations'> & Audience,
     transition: Transition,
     head: Head,
     reason?: string,
   ): Operation[] {
-    const { isSilenced, isReminder, atMs } = transition;
+    const { isSilenced, isReminder, followUp, atMs } = transition;
     const members = transition.members.map(([device, { sinceMs }]) => `${device} ${sinceMs}`).sort();
-    const id = eventId(rule.id, { ...transition, atMs: isReminder ? atMs : 0, members, reason });
+    const id = eventId(rule.id, { ...transition, atMs: isReminder && !followUp ? atMs : 0, members, reason });
     const { site, directory } = this.#options;
     const notification = notificationOf(rule, transition, { id, site, reason, names: directory });
-    return this.enqueue({ notification, isSilenced, isReminder, targets: isSilenced ? [] : targetsOf(rule) }, head);
+    const escalatedMs = transition.members.reduce((most, [, alert]) => Math.max(most, alert.escalatedMs ?? 0), 0);
+    let targets = isSilenced || transition.ack ? [] : targetsOf(rule, escalatedMs);
+    if (followUp?.escalatedTo) targets = ['mqtt', ...followUp.escalatedTo.map(contactTarget)];
+    else if (followUp) {
+      // Reminders must not pile up for a destination that is down.
+      const waiting = [...this.#options.mirror.queue.values()].filter(
+        ({ notification: { rule: name, state, device, metric } }) =>
+          name === rule.name && state === 'firing' && device === notification.device && metric === notification.metric,
+      );
+      targets = targets.filter((target) => !waiting.some((event) => event.targets.includes(target)));
+      if (targets.length === 0) return [];
+    }
+    return this.enqueue({ notification, isSilenced, isReminder, targets }, head);
   }
 
   /** The write that adds an event to the history and the delivery queue; none if the history has it already. */
@@ -172,8 +187,9 @@ export class Evaluator {
     const { events, queue } = this.#options.mirror;
     const operations: Operation[] = [];
     let excess = queue.size - QUEUE_MAX;
-    for (const [key, { sequence, targets }] of events) {
-      if (sequence > head.sequence - ALERT_HISTORY_MAX || operations.length === PER_COMMIT.trimmed) break;
+    let old = events.size - ALERT_HISTORY_MAX;
+    for (const [key, { targets }] of events) {
+      if (old-- <= 0 || operations.length === PER_COMMIT.trimmed) break;
       if (targets.length > 0 && excess-- <= 0) continue;
       head.dropped += targets.length;
       operations.push({ op: 'delete', range: { key } });

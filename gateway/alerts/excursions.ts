@@ -10,6 +10,7 @@ import {
   amount,
   hysteresisOf,
   isSilenced,
+  isSilencedThroughout,
   metricLabel,
   type Rule,
   samplesIn,
@@ -67,7 +68,7 @@ interface Track {
 
 export interface ExcursionsOptions {
   site: string;
-  timeZone: string | undefined;
+  timeZone: () => string | undefined;
   mirror: Mirror;
   directory: Pick<Directory, 'entryOf' | 'locationOf' | 'labelOf'>;
   announce: (event: NewEvent) => void;
@@ -133,8 +134,9 @@ export class Excursions {
       const rule = mirror.rules.get(each.rule.name);
       return rule?.id === each.rule.id && !this.#isKnown(each) ? [{ ...each, rule }] : [];
     });
-    const isMuted = ({ rule, device, toMs }: Excursion): boolean =>
-      isSilenced(rule, device, toMs) || isSilenced(rule, device, nowMs);
+    const isMuted = ({ rule, device, fromMs, toMs }: Excursion): boolean =>
+      [toMs, nowMs].some((atMs) => isSilenced({ silences: rule.silences }, device, atMs)) ||
+      isSilencedThroughout(rule, device, fromMs + rule.forMs, toMs);
     for (const ofRule of Map.groupBy(news, (each) => `${each.rule.id} ${isMuted(each)}`).values()) {
       const byDevice = Map.groupBy(ofRule, ({ device }) => device);
       for (const part of byDevice.size > LIMITS.single ? [ofRule] : byDevice.values())
@@ -233,7 +235,7 @@ export class Excursions {
       excursions.length > 1
         ? `, the worst of ${excursions.length} times${isGroup ? ` on ${devices.length} devices` : ''}`
         : '';
-    const span = `${duration(worst.toMs - worst.fromMs)}, from ${localTime(worst.fromMs, timeZone)} to ${localTime(worst.toMs, timeZone)}`;
+    const span = `${duration(worst.toMs - worst.fromMs)}, from ${localTime(worst.fromMs, timeZone())} to ${localTime(worst.toMs, timeZone())}`;
     const notification = {
       id: eventId(rule.id, [devices, sinceMs]),
       site,

@@ -64,6 +64,13 @@ function mergeAlerts(rule: Rule, { base, local, shared }: Versions): Operation[]
       isDeepStrictEqual(other, was) ||
       (!owesRecovery(rule, device, other, local) &&
         (owesRecovery(rule, device, own, shared) || rank(own) > rank(other)));
+    // A contact to which only this side has escalated is owed the recovery.
+    if (
+      other?.phase === 'firing' &&
+      own?.sinceMs === other.sinceMs &&
+      (own.escalatedMs ?? 0) > (other.escalatedMs ?? 0)
+    )
+      merged.set(device, { ...other, escalatedMs: own.escalatedMs });
     if (!isOwn) continue;
     if (own === undefined) merged.delete(device);
     else merged.set(device, own);

@@ -4,7 +4,15 @@ import { messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { type Coordinator, follow, type KeyValue, type Operation } from '../cluster/coordination/index.ts';
 import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf } from './core/index.ts';
-import { type Bucket, type EventRecord, type Head, type InboxEntry, PREFIX } from './records.ts';
+import {
+  type Bucket,
+  type ContactRecord,
+  type EventRecord,
+  type Head,
+  type InboxEntry,
+  type OverflowRecord,
+  PREFIX,
+} from './records.ts';
 
 const CATCH_UP = { pollMs: 5, timeoutMs: 5_000 };
 const BOOKKEEPING = new RegExp(`^${PREFIX}(senders|probes)/`);
@@ -22,6 +30,7 @@ export interface MirrorOptions {
   group: Coordinator;
   clock: Clock;
   log: Logger;
+  timeZone?: Rule['timeZone'];
 }
 
 /** This gateway's copy of the alert keys, kept current by a watch. It stays readable without a quorum. */
@@ -29,6 +38,9 @@ export class Mirror {
   /** Every key as it is stored; the other maps are parsed from these. */
   readonly records = new Map<string, KeyValue>();
   readonly rules = new Map<string, Rule>();
+  readonly contacts = new Map<string, ContactRecord>();
+  /** By KV key. */
+  readonly overflows = new Map<string, OverflowRecord>();
   /** Both maps are keyed by rule name. A rule's `inbox` entries are in write order. */
   readonly states = new Map<string, RuleState>();
   readonly inbox = new Map<string, Map<string, InboxEntry>>();
@@ -44,7 +56,7 @@ export class Mirror {
   revision = 0;
   /** Counts the full loads, at each of which the revision may go back. */
   loads = 0;
-  /** Grows whenever a rule changes. */
+  /** Grows whenever a rule or a contact changes. */
   rulesVersion = 0;
   readonly #buckets = new Map<string, Bucket>();
   readonly #options: MirrorOptions;
@@ -117,7 +129,7 @@ export class Mirror {
 
   load(keyValues: readonly KeyValue[], revision: number): void {
     this.loads++;
-    this.records.clear();
+    for (const map of [this.records, this.contacts, this.overflows]) map.clear();
     for (const map of [this.rules, this.states, this.inbox, this.open, this.events, this.queue, this.#buckets])
       map.clear();
     [this.head, this.headRevision] = [NO_HEAD, 0];
@@ -129,14 +141,16 @@ export class Mirror {
   #apply(key: string, stored: KeyValue | undefined): void {
     const [kind, name = ''] = key.slice(PREFIX.length).split('/');
     assign(this.records, key, stored);
+    if (kind === 'rules' || kind === 'contacts') this.rulesVersion++;
     try {
       const value: unknown = stored && JSON.parse(stored.value);
       if (kind === 'head') [this.head, this.headRevision] = [(value as Head) ?? NO_HEAD, stored?.modRevision ?? 0];
       else if (kind === 'state') this.#applyBucket(key, name, value as Bucket | undefined);
+      else if (kind === 'contacts') assign(this.contacts, name, value as ContactRecord | undefined);
+      else if (kind === 'overflow') assign(this.overflows, key, value as OverflowRecord | undefined);
       else if (kind === 'rules') {
         const record = value as RuleRecord | undefined;
-        assign(this.rules, name, record && ruleOf(record));
-        this.rulesVersion++;
+        assign(this.rules, name, record && { ...ruleOf(record), timeZone: this.#options.timeZone });
       } else if (kind === 'inbox') {
         const entries = getOrCreate(this.inbox, name, () => new Map());
         assign(entries, key, value as InboxEntry | undefined);

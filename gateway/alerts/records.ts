@@ -1,6 +1,14 @@
 import { type AlertDeliveries, type AlertNotification, fnv1a } from '../../core/protocol/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
-import { type Alert, type Alerts, type Observation, type Rule, storedWhen } from './core/index.ts';
+import {
+  type Alert,
+  type Alerts,
+  type Audience,
+  contactsOf,
+  type Observation,
+  type Rule,
+  storedWhen,
+} from './core/index.ts';
 
 /* The keys and values in the KV store. docs/design/alerts.md has the table. */
 
@@ -11,6 +19,8 @@ export const HEARTBEAT_KEY = `${PREFIX}heartbeat`;
 const BUCKETS = 16;
 
 export const ruleKey = (name: string): string => `${PREFIX}rules/${name}`;
+export const contactKey = (name: string): string => `${PREFIX}contacts/${name}`;
+export const overflowKey = (ruleId: string, bootId: string): string => `${PREFIX}overflow/${ruleId}/${bootId}`;
 export const statePrefix = (name: string): string => `${PREFIX}state/${name}/`;
 export const inboxKey = (name: string, batch: string): string => `${PREFIX}inbox/${name}/${batch}`;
 export const senderKey = (gateway: string): string => `${PREFIX}senders/${gateway}`;
@@ -34,8 +44,21 @@ export interface InboxEntry {
   observations: Observation[];
 }
 
-/** Where a notification is delivered: `mqtt`, `store/N`, or `to/N` for the rule's Nth destination. */
-export type Target = 'mqtt' | `store/${number}` | `to/${number}`;
+export interface ContactRecord {
+  name: string;
+  label: string;
+  /** The encrypted destination. */
+  secret: string;
+}
+
+/** The notifications that a gateway owes about breaches beyond a rule's limit: a firing if `count` is above 0, and a recovery. */
+export interface OverflowRecord extends Pick<AlertNotification, 'rule' | 'when' | 'count' | 'devices' | 'sinceMs'> {
+  ruleId: string;
+  gateway: string;
+}
+
+/** Where a notification is delivered: `mqtt`, `store/N`, `contact/NAME`, or `to/N` for the rule's Nth destination. */
+export type Target = 'mqtt' | `store/${number}` | `to/${number}` | `contact/${string}`;
 
 /** An entry of the alert history. It is also in the delivery queue while `targets` is not empty. */
 export interface EventRecord {
@@ -47,8 +70,11 @@ export interface EventRecord {
   targets: Target[];
 }
 
-export function targetsOf({ destinations }: Pick<Rule, 'destinations'>): Target[] {
-  return ['mqtt', ...destinations.map((_, at): Target => `to/${at}`)];
+export const contactTarget = (name: string): Target => `contact/${name}`;
+
+export function targetsOf(rule: Pick<Rule, 'destinations'> & Audience, escalatedMs = 0): Target[] {
+  const own = rule.destinations.map((_, at): Target => `to/${at}`);
+  return ['mqtt', ...own, ...contactsOf(rule, escalatedMs).map(contactTarget)];
 }
 
 export function put(key: string, value: unknown): Operation {

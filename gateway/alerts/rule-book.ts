@@ -5,15 +5,20 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import {
   ALERT_RULES_MAX,
+  type AlertSilence,
   type AlertSilenceRequest,
+  type AlertUnsilence,
   type alertRuleChangeSchema,
   type alertRuleRequestSchema,
+  type RecurringSilence,
 } from '../../core/protocol/alert-rules.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
 import {
+  type Audience,
+  contactsOf,
   isAboutDevices,
   isInForce,
   type Machines,
@@ -29,13 +34,16 @@ import {
   writtenWhen,
 } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
-import { put, ruleKey } from './records.ts';
+import { contactKey, put, ruleKey } from './records.ts';
 
 const SILENCES_MAX = 100;
 const DESTINATIONS_MAX = 8;
 
 export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
 export type RuleChange = z.output<typeof alertRuleChangeSchema>;
+
+type Policy = Audience & Pick<RuleRecord, 'severity' | 'repeatMs'>;
+type Silence = { device: string; between?: string };
 
 export interface RuleBookOptions {
   group: Coordinator;
@@ -65,7 +73,14 @@ export class RuleBook {
       name,
       {
         act: ALERTS.add.audit,
-        details: { ...settings, ...(until && { until }), when: writtenWhen(settings.when), destinations, by },
+        details: plain({
+          ...settings,
+          ...policyOf(request),
+          until,
+          when: writtenWhen(settings.when),
+          destinations,
+          by,
+        }),
       },
       (known) => {
         if (known !== undefined && !request.replace)
@@ -84,7 +99,7 @@ export class RuleBook {
     by: string,
   ): Promise<RuleRecord> {
     const details = { ...change, destinations: describeDestinations(added), removeDestinations, by };
-    return this.#change(name, { act: ALERTS.edit.audit, details: JSON.parse(JSON.stringify(details)) }, (known) => {
+    return this.#change(name, { act: ALERTS.edit.audit, details: plain(details) }, (known) => {
       const old = ruleOf(existing(name, known));
       const labels = old.destinations.map(({ label }) => label);
       const unknown = removeDestinations.find((label) => !labels.includes(label));
@@ -110,6 +125,10 @@ export class RuleBook {
         devices = old.selector.devices,
         exclude = old.selector.exclude,
         locations = old.selector.locations,
+        severity = old.severity,
+        contacts = old.contacts,
+        repeatMs = old.repeatMs,
+        escalations = old.escalations,
       } = change;
       const request = {
         name,
@@ -121,6 +140,10 @@ export class RuleBook {
         exclude,
         locations,
         destinations,
+        severity,
+        contacts,
+        repeatMs: repeatMs ?? undefined,
+        escalations,
       };
       const record = this.#record(request, known, by);
       // The alerts of the devices that are still covered continue; the leader ends the others.
@@ -133,14 +156,15 @@ export class RuleBook {
   async moveDevice(from: string, to: string, by: string, isMerge: boolean): Promise<void> {
     const moved = (record: RuleRecord): RuleRecord => {
       const { when, selector } = ruleOf(record);
-      const silences = record.silences.flatMap((silence) =>
+      const follow = <T extends Silence>(silence: T): T[] =>
         !isMerge && matches(silence.device, from) && !matches(silence.device, to)
           ? [silence, { ...silence, device: to }]
-          : [silence],
-      );
+          : [silence];
+      const silences = record.silences.flatMap(follow);
+      const recurring = record.recurringSilences && { recurringSilences: record.recurringSilences.flatMap(follow) };
       const device = selectorText(movedSelector(selector, from, to, isMerge));
       const until = record.until && { until: movedWhen(record.until, from, to) };
-      return { ...record, ...until, when: storedWhen(movedWhen(when, from, to)), device, silences };
+      return { ...record, ...until, ...recurring, when: storedWhen(movedWhen(when, from, to)), device, silences };
     };
     const { keyValues } = await this.#options.group.range({ prefix: ruleKey('') });
     for (const { value } of keyValues) {
@@ -159,24 +183,62 @@ export class RuleBook {
     await this.#change(name, { act: ALERTS.remove.audit, details: { by } }, (known) => void existing(name, known));
   }
 
-  silence(name: string, { forMs, device = '*', reason }: AlertSilenceRequest, by: string): Promise<RuleRecord> {
+  /** `devices` replaces the request's pattern. */
+  silence(name: string, request: AlertSilenceRequest, by: string, devices?: string[]): Promise<RuleRecord> {
+    const { forMs, between, days, device = '*', reason } = request;
+    if ((forMs === undefined) === (between === undefined) || (days && !between))
+      throw new LatticeError(
+        'ALERT_RULE_INVALID',
+        'A silence needs either a duration, or times of day with optional days.',
+      );
     const nowMs = Math.floor(this.#options.clock.wallMs());
-    const silence = { device, sinceMs: nowMs, untilMs: nowMs + forMs, by, ...(reason !== undefined && { reason }) };
-    return this.#change(name, { act: ALERTS.silence.audit, details: silence }, (known) => {
+    const note = { device, by, ...(reason !== undefined && { reason }) };
+    const once = { ...note, sinceMs: nowMs, untilMs: nowMs + (forMs ?? 0) };
+    const recurring = between && { ...note, between, ...(days && { days }) };
+    const details = { ...(recurring || once), ...(devices && { devices }) };
+    return this.#change(name, { act: ALERTS.silence.audit, details }, (known) => {
       const rule = existing(name, known);
-      const { condition } = ruleOf(rule);
-      const isAboutNodes = !isAboutDevices(condition) && condition.kind !== 'automation fault';
-      const patterns = isAboutNodes ? withParts(device, this.#options.machines) : [device];
-      const others = rule.silences.filter((each) => isInForce(each, nowMs) && !patterns.includes(each.device));
-      if (others.length + patterns.length > SILENCES_MAX)
-        throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${SILENCES_MAX} silences.`);
-      return { ...rule, silences: [...others, ...patterns.map((each) => ({ ...silence, device: each }))] };
+      const patterns = devices ?? this.#patternsOf(rule, device);
+      const added = <T extends Silence>(silence: T, list: T[] = []): T[] => {
+        const others = list.filter((each) => each.between !== between || !patterns.includes(each.device));
+        if (others.length + patterns.length > SILENCES_MAX)
+          throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${SILENCES_MAX} silences.`);
+        return [...others, ...patterns.map((each) => ({ ...silence, device: each }))];
+      };
+      if (recurring) return { ...rule, recurringSilences: added<RecurringSilence>(recurring, rule.recurringSilences) };
+      const inForce = rule.silences.filter((each) => isInForce(each, nowMs));
+      return { ...rule, silences: added<AlertSilence>(once, inForce) };
     });
   }
 
-  unsilence(name: string, by: string): Promise<RuleRecord> {
-    const act = { act: ALERTS.unsilence.audit, details: { by } };
-    return this.#change(name, act, (known) => ({ ...existing(name, known), silences: [] }));
+  /** With `devices`, ends only the silences that name one of them. */
+  unsilence(name: string, which: AlertUnsilence, by: string, devices?: string[]): Promise<RuleRecord> {
+    return this.#change(name, { act: ALERTS.unsilence.audit, details: plain({ ...which, by }) }, (known) => {
+      const rule = existing(name, known);
+      const patterns = devices ?? (which.device === undefined ? undefined : this.#patternsOf(rule, which.device));
+      const isKept = ({ between, device }: Silence): boolean =>
+        between !== which.between || patterns?.includes(device) === false;
+      if (which.between !== undefined && (rule.recurringSilences ?? []).every(isKept))
+        throw new LatticeError('ALERT_RULE_INVALID', `${name} has no silence at ${which.between} that you can end.`);
+      return {
+        ...rule,
+        silences: rule.silences.filter(isKept),
+        recurringSilences: rule.recurringSilences?.filter(isKept),
+      };
+    });
+  }
+
+  #patternsOf(rule: RuleRecord, device: string): string[] {
+    const { condition } = ruleOf(rule);
+    const isAboutNodes = !isAboutDevices(condition) && condition.kind !== 'automation fault';
+    return isAboutNodes ? withParts(device, this.#options.machines) : [device];
+  }
+
+  /** Throws ALERT_CONTACT_UNKNOWN. */
+  async checkContacts(audience: Audience): Promise<void> {
+    for (const name of contactsOf(audience))
+      if ((await this.#options.group.get(contactKey(name))) === undefined)
+        throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
   }
 
   noteTest(name: string, by: string): Promise<RuleRecord> {
@@ -195,6 +257,8 @@ export class RuleBook {
       destinations: describeDestinations(request.destinations),
       secret: encryptDestinations(request.destinations, keys),
       silences: known?.silences ?? [],
+      recurringSilences: known?.recurringSilences,
+      ...policyOf(request),
       createdBy: by,
       createdAtMs,
     };
@@ -215,32 +279,46 @@ export class RuleBook {
     if (result.succeeded && operations.length > 0) await mirror.reach(result.revision);
   }
 
-  async #change<T extends RuleRecord | undefined>(
+  #change<T extends RuleRecord | undefined>(
     name: string,
     { act, details }: Act,
     next: (known: RuleRecord | undefined) => T,
   ): Promise<T> {
+    return this.update(ruleKey(name), { act, details: { name, ...details } }, next);
+  }
+
+  /** Replaces a record by compare-and-swap, or deletes it if `next` returns nothing. `next` may add to `writes`. */
+  async update<Known, T>(
+    key: string,
+    act: Act,
+    next: (known: Known | undefined, writes: Operation[], revision: number) => T | Promise<T>,
+  ): Promise<T> {
     const { group, mirror, author, clock } = this.#options;
-    const key = ruleKey(name);
     for (;;) {
       const stored = await group.get(key);
-      const rule = next(stored && (JSON.parse(stored.value) as RuleRecord));
-      const result = await auditedTransaction(
-        { group, clock, author },
-        { act, details: { name, ...details } },
-        {
-          compare: [{ key, target: 'modRevision', op: '=', value: stored?.modRevision ?? 0 }],
-          operations: [rule === undefined ? { op: 'delete', range: { key } } : put(key, rule)],
-        },
-      );
+      const [writes, revision] = [[] as Operation[], stored?.modRevision ?? 0];
+      const record = await next(stored && (JSON.parse(stored.value) as Known), writes, revision);
+      const result = await auditedTransaction({ group, clock, author }, act, {
+        compare: [{ key, target: 'modRevision', op: '=', value: revision }],
+        operations: [...writes, record === undefined ? { op: 'delete', range: { key } } : put(key, record)],
+      });
       if (!result.succeeded) continue;
       await mirror.reach(result.revision);
-      return rule;
+      return record;
     }
   }
 }
 
-function existing(name: string, known: RuleRecord | undefined): RuleRecord {
+/** Drops undefined fields, which the audit log refuses. */
+export function plain(details: object): Act['details'] {
+  return JSON.parse(JSON.stringify(details));
+}
+
+function policyOf({ severity, contacts, repeatMs, escalations }: Policy): Policy {
+  return { severity, contacts, repeatMs, escalations };
+}
+
+export function existing<T>(name: string, known: T | undefined): T {
   if (known === undefined) throw new LatticeError('ALERT_RULE_UNKNOWN', `There is no rule ${name}.`);
   return known;
 }

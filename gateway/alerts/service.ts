@@ -1,6 +1,8 @@
+import type { Sees } from '../../core/auth/index.ts';
 import { inSlices } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { ALERTS, type MetricAlerts } from '../../core/operations/alerts.ts';
+import type { AlertAckRequest, AlertUnsilence } from '../../core/protocol/alert-rules.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../core/protocol/heartbeat.ts';
 import {
   type AlertEvent,
@@ -14,12 +16,26 @@ import {
 import { randomDigits } from '../../core/random/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import { clarifiedWhen, type Rule, type RuleRecord, ruleOf, selects, writtenWhen } from './core/index.ts';
+import { Contacts } from './contacts.ts';
+import {
+  type Alert,
+  acknowledge,
+  clarifiedWhen,
+  matches,
+  type Rule,
+  type RuleRecord,
+  ruleOf,
+  selects,
+  subjectOf,
+  withParts,
+  writtenWhen,
+} from './core/index.ts';
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
-import { HEARTBEAT_KEY, put, targetsOf } from './records.ts';
-import { RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
+import { type EventRecord, HEAD_KEY, HEARTBEAT_KEY, put, stateWrites, targetsOf } from './records.ts';
+import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
+import { Scoped } from './scoped.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { ALIKE_MAX, type WarningSources, warningsOf } from './warnings.ts';
 
@@ -34,9 +50,10 @@ export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
 }
 
-/** The alert operations of the API. In each method, `by` is the user to record in the audit log. */
+/** The alert operations of the API. In each method, `by` is the user to record in the audit log, and `sees` that user's scope. */
 export class AlertService {
   readonly engine: Engine;
+  readonly contacts: Contacts;
   readonly #options: AlertServiceOptions;
   readonly #book: RuleBook;
   #checked: { version: number; untilMs: number; warnings: Promise<Map<string, string[]>> } | undefined;
@@ -46,39 +63,49 @@ export class AlertService {
     this.engine = new Engine(options);
     const { mirror } = this.engine;
     this.#book = new RuleBook({ ...options, group: options.agreement.coordinator, mirror, newId: () => this.#newId() });
+    this.contacts = new Contacts(this.#book, mirror, options.keys);
   }
 
   /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
-  async view(): Promise<AlertsView> {
-    const { mirror } = this.engine;
-    const rules = await this.rules();
-    return { rules, active: activeAlerts(mirror, this.#options.clock.wallMs()), deliveries: deliveriesOf(mirror) };
+  async view(sees?: Sees): Promise<AlertsView> {
+    const { mirror, directory } = this.engine;
+    const [rules, scoped] = [await this.rules(sees), this.#scoped(sees)];
+    const active = activeAlerts(mirror, this.#options.clock.wallMs())
+      .filter((alert) => scoped?.shows(alert) !== false)
+      .map((alert) => ({ ...alert, label: directory.labelOf(alert.device)?.label }));
+    const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };
+    return { rules, active, deliveries, ...(!scoped && { contacts: this.contacts.list() }) };
   }
 
-  async rules(): Promise<AlertRule[]> {
+  async rules(sees?: Sees): Promise<AlertRule[]> {
     await this.#loaded();
     const rules = [...this.engine.mirror.rules.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const scoped = this.#scoped(sees);
+    if (scoped) return rules.flatMap((rule) => scoped.rule(this.#viewOf(rule, [])));
     const warnings = rules.length === 0 ? undefined : await this.#warnings(rules);
     return rules.map((rule) => this.#viewOf(rule, warnings?.get(rule.name) ?? []));
   }
 
-  async history(query: HistoryQuery): Promise<AlertEvent[]> {
-    await this.#loaded();
-    return historyOf(movedEvents(this.engine.mirror, this.#options.names), query);
+  async history(query: HistoryQuery, sees?: Sees): Promise<AlertEvent[]> {
+    return historyOf(await this.#events(this.#scoped(sees)), query);
   }
 
-  async ofMetric(query: { device: string; metric: string }): Promise<MetricAlerts> {
-    await this.#loaded();
-    const events = movedEvents(this.engine.mirror, this.#options.names);
-    return metricAlerts(this.engine, query, events, this.#options.clock.wallMs());
+  async ofMetric(query: { device: string; metric: string }, sees?: Sees): Promise<MetricAlerts> {
+    if (sees?.(query.device, query.metric) === false) return { thresholds: [], firings: [] };
+    const scoped = this.#scoped(sees);
+    const all = metricAlerts(this.engine, query, await this.#events(scoped), this.#options.clock.wallMs());
+    const isShown = ({ rule }: { rule: string }): boolean => scoped?.devicesOf(rule).includes(query.device) !== false;
+    return { thresholds: all.thresholds.filter(isShown), firings: all.firings.filter(isShown) };
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
+    await this.#book.checkContacts(request);
     const until = request.until && this.#clarified(request.until);
     return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
   }
 
   async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
+    await this.#book.checkContacts(change);
     const clarified = { ...change };
     for (const key of ['when', 'until'] as const) {
       const text = change[key];
@@ -96,12 +123,46 @@ export class AlertService {
     return this.#book.remove(name, by);
   }
 
-  async silence(name: string, request: AlertSilenceRequest, by: string): Promise<AlertRule> {
-    return this.#checkedView(await this.#book.silence(name, request, by), await this.#sources());
+  async silence(name: string, request: AlertSilenceRequest, by: string, sees?: Sees): Promise<AlertRule> {
+    const devices = await this.#ownDevices(name, request.device, sees);
+    return this.#shown(await this.#book.silence(name, request, by, devices), sees);
   }
 
-  async unsilence(name: string, by: string): Promise<AlertRule> {
-    return this.#checkedView(await this.#book.unsilence(name, by), await this.#sources());
+  async unsilence(name: string, by: string, which: AlertUnsilence = {}, sees?: Sees): Promise<AlertRule> {
+    const devices = await this.#ownDevices(name, which.device, sees);
+    return this.#shown(await this.#book.unsilence(name, which, by, devices), sees);
+  }
+
+  /** Throws ALERT_RULE_UNKNOWN, ALERT_NOT_FIRING, and without a quorum the KV store's error. */
+  async acknowledge(name: string, request: AlertAckRequest, by: string, sees?: Sees): Promise<{ devices: string[] }> {
+    const { mirror, evaluator } = this.engine;
+    const { device: pattern = '*', metric, firedAtMs, comment } = request;
+    await this.#ownDevices(name, pattern, sees);
+    const [scoped, patterns] = [this.#scoped(sees), withParts(pattern, this.#options.machines)];
+    const isChosen = (key: string, alert: Alert): boolean => {
+      const subject = { rule: name, ...subjectOf(key) };
+      if (metric !== undefined && metric !== subject.metric) return false;
+      if (firedAtMs !== undefined && firedAtMs !== Math.floor(alert.firedAtMs ?? 0)) return false;
+      return patterns.some((each) => matches(each, subject.device)) && scoped?.shows(subject) !== false;
+    };
+    const ack = { atMs: Math.floor(this.#options.clock.wallMs()), by, ...(comment && { comment }) };
+    let devices: string[] = [];
+    // Swaps the head as the leader does, so that an acknowledgement and an escalation cannot overwrite each other.
+    const act = { act: ALERTS.ack.audit, details: plain({ name, ...request, by }) };
+    await this.#book.update(HEAD_KEY, act, async (_, writes, revision) => {
+      await mirror.reach(revision);
+      if (this.engine.isAlone || mirror.revision < revision)
+        throw new LatticeError('COORDINATION_UNAVAILABLE', 'The acknowledgement cannot be saved yet.');
+      const [rule, head] = [existing(name, mirror.rules.get(name)), { ...mirror.head }];
+      const { alerts, transitions } = acknowledge(mirror.alertsOf(rule), isChosen, ack);
+      if (transitions.length === 0)
+        throw new LatticeError('ALERT_NOT_FIRING', `${name} has no ${pattern === '*' ? '' : 'such '}firing alert.`);
+      devices = [...new Set(transitions.flatMap(({ members }) => members.map(([key]) => subjectOf(key).device)))];
+      writes.push(...stateWrites(rule, mirror.alertsOf(rule), alerts));
+      writes.push(...transitions.flatMap((transition) => evaluator.record(rule, transition, head)));
+      return head;
+    });
+    return { devices };
   }
 
   /** Sends a test notification from this gateway to each of the rule's destinations, without retries. */
@@ -124,7 +185,7 @@ export class AlertService {
       count: 0,
       summary: `This is a test of the rule ${name} (${when})`,
     };
-    const results = targetsOf(rule).map((target) => {
+    const results = targetsOf(rule, Number.POSITIVE_INFINITY).map((target) => {
       const destination = targets.labelOf(target, name);
       return targets.send(target, { notification, sequence: 0 }, signal).then(
         (ok) => ({ destination, ok }),
@@ -161,6 +222,31 @@ export class AlertService {
     await this.#book.commit({ act: ALERTS.testHeartbeat.audit, details: { host: destination, by } }, []);
     const reason = await this.engine.heartbeat.call(this.engine.signal).then(() => undefined, messageOf);
     return { results: [{ destination, ok: reason === undefined, reason }] };
+  }
+
+  #scoped(sees: Sees | undefined): Scoped | undefined {
+    return sees && new Scoped(sees, this.#options.devices.lastSeen(this.#options.site), this.engine);
+  }
+
+  /** The devices of a rule that a scoped user means by a pattern. Hidden rules and devices are treated like absent ones. */
+  async #ownDevices(name: string, pattern = '*', sees?: Sees): Promise<string[] | undefined> {
+    if (sees === undefined) return undefined;
+    await this.#loaded();
+    const devices = this.#scoped(sees)
+      ?.devicesOf(name)
+      .filter((device) => matches(pattern, device));
+    if (devices?.length) return devices;
+    throw new LatticeError('ALERT_RULE_UNKNOWN', 'No rule of this name watches such a device of yours.');
+  }
+
+  async #shown(record: RuleRecord, sees: Sees | undefined): Promise<AlertRule> {
+    const view = this.#checkedView(record, await this.#sources());
+    return sees === undefined ? view : existing(view.name, this.#scoped(sees)?.rule(view)[0]);
+  }
+
+  async #events(scoped: Scoped | undefined): Promise<EventRecord[]> {
+    await this.#loaded();
+    return movedEvents(this.engine.mirror, this.#options.names).flatMap((event) => scoped?.event(event) ?? event);
   }
 
   async #heartbeatHost(): Promise<string> {
@@ -210,7 +296,7 @@ export class AlertService {
   }
 
   #viewOf(record: RuleRecord, found: string[]): AlertRule {
-    const rule = ruleOf(record);
+    const rule = { ...ruleOf(record), timeZone: this.#options.timeZone };
     const isUnconfirmed = this.engine.isAlone && this.engine.gateways.length > 1;
     const warnings = [
       ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}${isUnconfirmed ? UNCONFIRMED : ''}`] : []),

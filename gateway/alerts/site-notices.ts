@@ -5,7 +5,7 @@ import { decryptDestinations } from './channels/index.ts';
 import { isSilenced, type Rule } from './core/index.ts';
 import { eventId, type NewEvent } from './evaluator.ts';
 import type { Mirror } from './mirror.ts';
-import type { Target } from './records.ts';
+import { contactTarget, type Target } from './records.ts';
 
 /* Notifications about the whole site, which have no rule of their own and use the destinations of other rules. */
 
@@ -29,6 +29,8 @@ export function toEachDestination(
       for (const [at, destination] of destinationsOf(rule, keys).entries()) {
         if (reached.size < reached.add(JSON.stringify(destination)).size) targets.push(`to/${at}`);
       }
+      for (const name of rule.contacts ?? [])
+        if (reached.size < reached.add(name).size) targets.push(contactTarget(name));
       // Marks it as a reminder, which the history omits.
       return targets.length === 0
         ? []
@@ -75,11 +77,11 @@ export class UnconfirmedNotice {
     this.#open ??= { dueMs: clock.monotonicMs() + UNCONFIRMED_MS, sinceMs: Math.floor(clock.wallMs()) };
     if (this.#open.rules !== undefined || clock.monotonicMs() < this.#open.dueMs) return [];
     const rules = [...mirror.rules.values()];
-    const reaching = rules.filter(({ destinations }) => destinations.length > 0);
+    const reaching = rules.filter(({ destinations, contacts = [] }) => destinations.length + contacts.length > 0);
     if ((reaching.length > 0 ? reaching : rules).some(({ condition }) => condition.kind === 'automation fault'))
       return [];
     // A silence was meant for its rule's condition, so it only counts while another rule reaches somebody.
-    const isAudible = (rule: Rule): boolean => !isSilenced(rule, 'site', clock.wallMs());
+    const isAudible = ({ silences }: Rule): boolean => !isSilenced({ silences }, 'site', clock.wallMs());
     this.#open.rules = reaching.some(isAudible) ? rules.filter(isAudible) : rules;
     return this.#events('firing', reason);
   }

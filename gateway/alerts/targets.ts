@@ -3,6 +3,7 @@ import { codeOf } from '../../core/errors/index.ts';
 import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
+import { severityOf } from './core/index.ts';
 import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord, Target } from './records.ts';
@@ -10,7 +11,8 @@ import type { EventRecord, Target } from './records.ts';
 type Event = Pick<EventRecord, 'notification' | 'sequence'>;
 
 export interface TargetsOptions {
-  mirror: Pick<Mirror, 'rules'>;
+  mirror: Pick<Mirror, 'rules' | 'contacts'>;
+  publicUrl: () => string | undefined;
   keys: SiteKeyRing;
   /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
@@ -29,8 +31,16 @@ export class Targets {
   }
 
   /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
-  async send(target: Target, { notification, sequence }: Event, signal: AbortSignal): Promise<boolean> {
-    const { mirror, keys, publish } = this.#options;
+  async send(target: Target, { notification: queued, sequence }: Event, signal: AbortSignal): Promise<boolean> {
+    const { mirror, keys, publish, publicUrl } = this.#options;
+    const [rule, base] = [mirror.rules.get(queued.rule), publicUrl()];
+    // A notice about the whole site only borrows a rule's destinations.
+    const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
+    const notification = {
+      ...queued,
+      ...(isOwn && { severity: severityOf(rule) }),
+      ...(base !== undefined && { url: `${base}/alerts${isOwn ? `/${rule.name}` : ''}` }),
+    };
     if (target === 'mqtt') {
       await publish(
         `${ALERT_TOPIC_PREFIX}${notification.site}/${notification.rule}`,
@@ -49,21 +59,23 @@ export class Targets {
       if (written?.rejected.length) throw new DeliveryError('the store rejected the point', true);
       return written !== undefined;
     }
-    const rule = mirror.rules.get(notification.rule);
-    const destination = rule && decryptDestinations(rule.secret, keys)[indexOf(target)];
+    const isContact = target.startsWith('contact/');
+    const owner = isContact ? mirror.contacts.get(nameOf(target)) : rule;
+    if (isContact && owner === undefined) throw new DeliveryError('the contact does not exist', true);
+    const destination = owner && decryptDestinations(owner.secret, keys)[isContact ? 0 : indexOf(target)];
     if (destination !== undefined) await sendTo(destination, notification, signal);
     return destination !== undefined;
   }
 
   labelOf(target: Target, rule: string): string {
+    if (target.startsWith('contact/')) return nameOf(target);
     if (!target.startsWith('to/')) return target === 'mqtt' ? 'MQTT' : 'store';
     return this.#options.mirror.rules.get(rule)?.destinations[indexOf(target)]?.label ?? 'removed destination';
   }
 }
 
-function indexOf(target: Target): number {
-  return Number(target.slice(target.indexOf('/') + 1));
-}
+const nameOf = (target: Target): string => target.slice(target.indexOf('/') + 1);
+const indexOf = (target: Target): number => Number(nameOf(target));
 
 /** The sequence number in the nanoseconds keeps events distinct and makes a repeated write idempotent. */
 function pointOf({ site, rule, device, state, value, atMs }: AlertNotification, sequence: number): Point {

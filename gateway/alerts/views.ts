@@ -1,5 +1,5 @@
 import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../core/protocol/index.ts';
-import { isInForce, isSilenced, matches, type Rule, subjectOf } from './core/index.ts';
+import { isInForce, isSilenced, matches, type Rule, severityOf, subjectOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
@@ -37,6 +37,11 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
     hasDefaultHysteresis,
     destinations,
     silences,
+    ...(rule.recurringSilences?.length && { recurringSilences: rule.recurringSilences, timeZone: rule.timeZone?.() }),
+    severity: severityOf(rule),
+    contacts: rule.contacts,
+    repeatMs: rule.repeatMs,
+    escalations: rule.escalations,
     createdBy,
     createdAtMs,
     warnings,
@@ -46,7 +51,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
 export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
   const active: ActiveAlert[] = [];
   for (const rule of mirror.rules.values()) {
-    for (const [key, { phase, end, sinceMs, firedAtMs, value, flap }] of mirror.alertsOf(rule)) {
+    for (const [key, { phase, end, sinceMs, firedAtMs, value, flap, ack }] of mirror.alertsOf(rule)) {
       const isFlapping = flap?.state !== undefined;
       if (phase === 'over' || (end !== undefined && !isFlapping)) continue;
       active.push({
@@ -58,6 +63,8 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
         value,
         firedAtMs: firedAtMs && Math.floor(firedAtMs),
         isSilenced: isSilenced(rule, key, nowMs),
+        severity: severityOf(rule),
+        ack,
       });
     }
   }
@@ -71,15 +78,28 @@ export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
 
 export function historyOf(events: EventRecord[], query: HistoryQuery): AlertEvent[] {
   return events
-    .filter(({ isReminder, notification: { rule, device, devices } }) => {
+    .filter(({ isReminder, notification: { rule, device, devices, ack, escalatedTo } }) => {
       const isAbout = [device, ...devices].some((name) => matches(query.device ?? '*', name));
-      return !isReminder && isAbout && (query.rule ?? rule) === rule;
+      return (!isReminder || ack || escalatedTo) && isAbout && (query.rule ?? rule) === rule;
     })
     .sort((a, b) => b.sequence - a.sequence)
     .slice(0, query.limit)
     .map(
       ({
-        notification: { rule, device, state, atMs, value, metric, isMissing, isFlapping, count, summary },
+        notification: {
+          rule,
+          device,
+          state,
+          atMs,
+          value,
+          metric,
+          isMissing,
+          isFlapping,
+          count,
+          summary,
+          ack,
+          escalatedTo,
+        },
         isSilenced,
       }) => ({
         rule,
@@ -92,6 +112,8 @@ export function historyOf(events: EventRecord[], query: HistoryQuery): AlertEven
         isFlapping,
         count,
         summary,
+        ack,
+        escalatedTo,
         isSilenced,
       }),
     );

@@ -43,9 +43,13 @@ export function warningsOf(rule: Rule, sources: WarningSources): string[] {
     const names = sources.reports.filter(isOlder).map(({ gateway }) => gateway);
     return names.length === 0 ? [] : [`Upgrade ${listed(names)}: an older gateway does not evaluate ${what}.`];
   };
+  const hasPolicy = Boolean(
+    rule.contacts?.length || rule.escalations?.length || rule.repeatMs || rule.recurringSilences?.length,
+  );
   const upgrade = [
     ...older((report) => (isUnknownTo030(condition) ? !report.automations : isNewStyle && isOld(report)), 'this rule'),
     ...older((report) => rule.until !== undefined && !report.automations, 'its until'),
+    ...older((report) => hasPolicy && !report.automations, 'its contacts, reminders and recurring silences'),
   ];
   const hysteresis = condition.kind === 'threshold' ? hysteresisWarnings(condition, hysteresisOf(rule)) : [];
   if (isAboutDevices(condition)) return [...upgrade, ...hysteresis, ...deviceWarnings(rule, sources)];

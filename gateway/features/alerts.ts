@@ -92,7 +92,8 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
   return new AlertService({
     site: config.site,
     gateway: config.id,
-    timeZone: config.timeZone,
+    timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
+    publicUrl: () => site.settings.current.publicUrl,
     machines: config.machines,
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),

@@ -1,5 +1,5 @@
 import { connectAsync, type MqttClient } from 'mqtt';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { type AlertsView, type GatewayStatus, meshTopic, shardOf } from '../../core/protocol/index.ts';
@@ -132,6 +132,45 @@ describe('alerts in a mesh', () => {
     await expect.poll(() => summaries().filter((summary) => summary.endsWith('is back at 8 °C'))).toHaveLength(3);
   });
 
+  it('escalates once when the leader is killed, but not an alert that staff have acknowledged', async () => {
+    const owner = await WebhookReceiver.start();
+    onTestFinished(() => owner.stop());
+    const account = { username: 'sam', password: 'a-long-enough-password' };
+    for (const line of [
+      `user add sam --role staff --device tank-1 --password ${account.password}`,
+      `alert contact add owner --webhook ${owner.url}`,
+      'alert add tanks --when level>9 --escalate 1h:owner',
+    ])
+      expect(await cli(...line.split(' '))).toMatchObject({ code: 0 });
+    const { gateways } = mesh.endpoints;
+    const { leader } = await get<{ leader: string }>(gateways[0]!.http, '/v1/coordination/status');
+    const { http } = gateways.find(({ id }) => id !== leader)!;
+    const send = (device: string, level: number) =>
+      client.publishAsync(meshTopic('home', device, 'state'), JSON.stringify({ level }), { qos: 1 });
+    const fire = (name: string) =>
+      eventually(async () => {
+        await send(name, 10);
+        expect((await get<AlertsView>(http, '/alerts')).active.map(({ device }) => device)).toContain(name);
+      });
+    const ack = async (device: string) =>
+      (await gatewayRequest(`${http}/alerts/rules/tanks/ack`, { account, method: 'POST', body: { device } })).status;
+    await fire('tank-1');
+    await expect.poll(() => ack('tank-1')).toBe(200);
+    expect((await cli('alert', 'edit', 'tanks', '--escalate', '10s:owner')).code).toBe(0);
+    await fire('tank-2');
+    expect(await ack('tank-2')).toBe(404);
+    await whileDown(mesh, [leader], () => expect.poll(() => owner.states, { timeout: 90_000 }).toEqual(['firing']));
+    for (const device of ['tank-1', 'tank-2']) await send(device, 0);
+    // A contact gets its notifications in order, so a second escalation would precede the recovery.
+    await expect.poll(() => owner.states).toContain('resolved');
+    expect(owner.notifications).toMatchObject([
+      { device: 'tank-2', escalatedTo: ['owner'] },
+      { device: 'tank-2', state: 'resolved' },
+    ]);
+    expect((await cli('alert', 'history', 'tanks')).stdout).toMatch(/escalated to owner.*tank-1: acknowledged by sam/s);
+    for (const each of gateways) await eventually(() => get(each.http, '/alerts'), 60_000);
+  });
+
   it('lets a reader see rules, but not their secrets, and change nothing', async () => {
     const account = { username: 'ada', password: 'a-long-enough-password' };
     expect((await cli('user', 'add', 'ada', '--role', 'reader', '--password', account.password)).code).toBe(0);
@@ -143,7 +182,7 @@ describe('alerts in a mesh', () => {
       expect(text).toContain('temperature > -15');
       expect(text).not.toContain('s3cr3t');
     }
-    for (const path of ['', '/freezer', '/freezer/silence', '/freezer/test'])
+    for (const path of ['', '/freezer', '/freezer/silence', '/freezer/ack', '/freezer/test'])
       expect((await ask(`/alerts/rules${path}`, 'POST')).status).toBe(403);
     expect((await ask('/alerts/rules/freezer', 'DELETE')).status).toBe(403);
   });

@@ -1,7 +1,7 @@
-import { printResult } from '../../../core/command/output.ts';
+import { oneLine, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import { type AlertRuleRequest, alertNameSchema } from '../../../core/protocol/index.ts';
+import { type AlertRuleRequest, type AlertSilenceRequest, alertNameSchema } from '../../../core/protocol/index.ts';
 import { settingsOf } from '../../../gateway/alerts/core/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
@@ -26,6 +26,15 @@ interface SettingOptions extends Options, DestinationOptions {
   exclude?: string[];
   location?: string[];
   hysteresis?: number | 'default';
+  severity?: AlertRuleRequest['severity'];
+  contact?: string[];
+  /** 0: never. */
+  repeat?: number;
+  escalate?: AlertRuleRequest['escalations'];
+}
+
+function policyOf({ severity, contact: contacts, repeat, escalate: escalations }: SettingOptions) {
+  return { severity, contacts, repeatMs: repeat === 0 ? null : repeat, escalations };
 }
 
 export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {
@@ -43,6 +52,8 @@ export async function addRule(options: SettingOptions & { when: string; replace:
     locations,
     hysteresis: hysteresis === 'default' ? undefined : hysteresis,
     replace,
+    ...policyOf(options),
+    repeatMs: options.repeat || undefined,
     destinations: destinationsOf(options),
   };
   // Validates the condition locally, so that a mistake is reported even while the site is down.
@@ -63,7 +74,17 @@ export async function editRule(options: SettingOptions & { removeDestination?: s
   } = options;
   const hysteresis = options.hysteresis === 'default' ? null : options.hysteresis;
   const until = options.until === '' ? null : options.until;
-  const change = { when, until, forMs, devices, exclude, locations, hysteresis, removeDestinations };
+  const change = {
+    when,
+    until,
+    forMs,
+    devices,
+    exclude,
+    locations,
+    hysteresis,
+    removeDestinations,
+    ...policyOf(options),
+  };
   const destinations = destinationsOf(options);
   if (destinations.length === 0 && Object.values(change).every((value) => value === undefined))
     throw new LatticeError('USAGE', 'Give a setting to change, such as --when or --for.');
@@ -81,13 +102,24 @@ export async function testRule(options: RuleOptions): Promise<number> {
   return result.results.every(({ ok }) => ok) ? EXIT.ok : EXIT.failed;
 }
 
+export async function acknowledge(options: RuleOptions & { comment?: string }): Promise<number> {
+  const { name, device, comment } = options;
+  const result = await callSite(options, ALERTS.ack, { ...ofRule(options), body: { device, comment } });
+  return printResult(
+    options.json,
+    result,
+    ({ devices }) => `Acknowledged ${name} on ${oneLine(devices.join(', '), 200)}.`,
+  );
+}
+
 export async function silenceRule(
-  options: RuleOptions & { for: number; reason?: string; end?: true },
+  options: RuleOptions & AlertSilenceRequest & { for: number; end?: true },
 ): Promise<number> {
-  const { for: forMs, device, reason, end } = options;
+  const { between, days, device, reason, end } = options;
+  const forMs = between === undefined ? options.for : undefined;
   const rule = await (end
-    ? callSite(options, ALERTS.unsilence, ofRule(options))
-    : callSite(options, ALERTS.silence, { ...ofRule(options), body: { forMs, device, reason } }));
+    ? callSite(options, ALERTS.unsilence, { ...ofRule(options), query: { between, device } })
+    : callSite(options, ALERTS.silence, { ...ofRule(options), body: { forMs, between, days, device, reason } }));
   return printResult(options.json, rule, silenceText);
 }
 

@@ -1,7 +1,9 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { meshOptions, whole } from '../../../core/command/options.ts';
+import { ALERT_SEVERITIES, WEEKDAYS } from '../../../core/protocol/alert-selection.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { addContactCommands } from './contact-command.ts';
 import { destinationOptions } from './destination-options.ts';
 import { addHeartbeatCommands } from './heartbeat-command.ts';
 
@@ -24,6 +26,23 @@ const gather = (value: string, before: string[] = []): string[] => (value === ''
 const patterns = (value: string, before: string[] = []): string[] =>
   value.split(',').reduce((all, each) => gather(each.trim(), all), before);
 
+function escalationsOf(text: string, before: object[] = []): object[] {
+  if (text === '') return before;
+  const [, after, contact] = /^([^:]+):(.+)$/.exec(text) ?? [];
+  if (after === undefined) throw new InvalidArgumentError('Expected a duration and a contact, such as 15m:owner.');
+  return [...before, { afterMs: durationOf(after), contact }];
+}
+
+function daysOf(text: string): string[] {
+  const days = patterns(text.toLowerCase()).flatMap((range) => {
+    const [from = -1, to = from, more] = range.split('-').map((day) => (WEEKDAYS as readonly string[]).indexOf(day));
+    if (from < 0 || to < 0 || more !== undefined)
+      throw new InvalidArgumentError('Expected days such as mon-fri or sat,sun.');
+    return [...WEEKDAYS, ...WEEKDAYS].slice(from, to + 1 + (to < from ? WEEKDAYS.length : 0));
+  });
+  return [...new Set(days)];
+}
+
 function ruleOptions(command: Command): Command {
   return command
     .option('--until <condition>', "recover only when this holds, as in 'temperature < 27'; in place of --hysteresis")
@@ -39,14 +58,23 @@ function ruleOptions(command: Command): Command {
       '--hysteresis <amount>',
       'how far back past the threshold a value must go to recover (default: depends on the metric)',
       hysteresisOf,
+    )
+    .addOption(new Option('--severity <level>', 'default: critical; warning for battery low').choices(ALERT_SEVERITIES))
+    .option('--contact <name>', 'notify this contact (see `lattice alert contact`); repeatable', patterns)
+    .option('--repeat <duration>', 'remind this often until acknowledged', (text) => (text ? durationOf(text) : 0))
+    .option(
+      '--escalate <after:contact>',
+      'notify a contact if unacknowledged for this long; repeatable',
+      escalationsOf,
     );
 }
 
 const EDIT_HELP = `
-Each option replaces that setting, and '' clears a list or --until. --webhook and --email add a destination; the others are kept.
+Each option replaces that setting, and '' clears a list, --until or --repeat. --webhook and --email add a destination; the others are kept.
 
 Examples:
   $ lattice alert edit frost --when 'any temperature < 3' --for 10m
+  $ lattice alert edit frost --contact staff --repeat 30m --escalate 15m:owner
   $ lattice alert edit frost --location Greenhouse --exclude '' --hysteresis default
   $ lattice alert edit frost --remove-destination 'ntfy ntfy.sh' --webhook https://ntfy.sh/other-topic`;
 
@@ -64,7 +92,7 @@ Conditions:
   'store unreachable'   a gateway cannot write to a store
   'automation fault'    an automation is locked out, has a stale input or is not obeyed; --device matches its name
 
-Firing and recovery each notify once. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
+Firing and recovery each notify once, unless --repeat is given. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
 
 Examples:
   $ lattice alert add freezer --when 'any temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
@@ -104,27 +132,40 @@ Examples:
   ruleCommand('test', "send a test notification to a rule's destinations")
     .details('\nExit code 1 if a destination fails.\n\nExample:\n  $ lattice alert test freezer')
     .run(async (options, name) => (await load()).testRule({ ...options, name }));
+  ruleCommand('ack', "acknowledge a rule's firing alerts, which stops their reminders and escalation")
+    .option('--device <pattern>', 'only these devices or nodes (default: all)')
+    .option('--comment <text>', 'shown with the alert, and kept in its history')
+    .details(
+      "\nThe next firing needs a new acknowledgement.\n\nExample:\n  $ lattice alert ack freezer --comment 'On my way'",
+    )
+    .run(async (options, name) => (await load()).acknowledge({ ...options, name }));
   ruleCommand('silence', "pause a rule's notifications")
     .addOption(new Option('--for <duration>', 'how long').argParser(durationOf).default(3_600_000, '1h'))
     .option('--device <pattern>', 'only these devices or nodes (default: all)')
     .option('--reason <text>', 'shown with the silence')
-    .addOption(new Option('--end', "end the rule's silences now").conflicts(['for', 'device', 'reason']))
+    .addOption(
+      new Option('--end', 'end the one-time silences, or those of --between').conflicts(['for', 'days', 'reason']),
+    )
+    .addOption(new Option('--between <window>', "every day at these times, in the site's time zone").conflicts('for'))
+    .option('--days <days>', 'with --between: only on these days, as in mon-fri or sat,sun', daysOf)
     .details(`
 An alert that starts during the silence and is still firing at its end notifies then.
 
 Examples:
   $ lattice alert silence freezer --for 2h --device freezer-2 --reason defrosting
+  $ lattice alert silence freezer --between 06:00-06:45 --reason 'daily defrost'
   $ lattice alert silence freezer --end`)
     .run(async (options, name) => (await load()).silenceRule({ ...options, name }));
   ruleCommand('remove', 'remove a rule and end its alerts')
     .details('\nExample:\n  $ lattice alert remove freezer')
     .run(async (options, name) => (await load()).removeRule({ ...options, name }));
   meshOptions(alert.command('history'))
-    .description('show recent firings and recoveries, newest first')
+    .description('show recent firings, acknowledgements and recoveries, newest first')
     .argument('[name]', 'only this rule')
     .option('--device <pattern>', 'only these devices')
     .option('--limit <n>', 'number of events', whole(1, 1_000), 50)
     .details('\nExamples:\n  $ lattice alert history\n  $ lattice alert history freezer --limit 10 --json')
     .run(async (options, name) => (await load()).showHistory({ ...options, name }));
+  addContactCommands(alert);
   addHeartbeatCommands(alert, durationOf);
 }

@@ -1,5 +1,5 @@
 import { count, oneLine, table } from '../../../core/command/output.ts';
-import { selectionText } from '../../../core/protocol/alert-selection.ts';
+import { audienceOf, recurrenceText, selectionText } from '../../../core/protocol/alert-selection.ts';
 import { span } from '../../../core/protocol/automation-text.ts';
 import type { AlertEvent, AlertRule, AlertsView, AlertTestResult } from '../../../core/protocol/index.ts';
 import { deliveryLines } from '../../views/alert-lines.ts';
@@ -8,19 +8,21 @@ const ACTIVE_SHOWN_MAX = 50;
 
 const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
 
-function destinationsText({ destinations }: AlertRule): string {
-  return ['MQTT', ...destinations.map(({ label }) => label)].join(', ');
+function destinationsText(rule: AlertRule): string {
+  return ['MQTT', ...audienceOf(rule, span)].join(', ');
 }
 
-function silenceLines({ name, silences }: AlertRule): string[] {
-  return silences.map(({ device, untilMs, by, reason }) => {
+function silenceLines({ name, silences, recurringSilences = [], timeZone }: AlertRule): string[] {
+  return [...silences, ...recurringSilences].map((silence) => {
+    const { device, by, reason } = silence;
+    const when = 'between' in silence ? `${recurrenceText(silence)} (${timeZone})` : `until ${time(silence.untilMs)}`;
     const scope = device === '*' ? '' : ` for ${device}`;
-    return `${name} is silenced${scope} until ${time(untilMs)} by ${by}${reason ? `: ${oneLine(reason, 200)}` : '.'}`;
+    return `${name} is silenced${scope} ${when} by ${by}${reason ? `: ${oneLine(reason, 200)}` : '.'}`;
   });
 }
 
 export function ruleText(verb: string, rule: AlertRule): string {
-  const { name, when, forMs, device, hysteresis, destinations, warnings } = rule;
+  const { name, when, forMs, device, hysteresis, destinations, contacts = [], escalations = [], warnings } = rule;
   const terms = [
     `${when}${forMs > 0 ? ` for ${span(forMs)}` : ''}`,
     ...(rule.until ? [`until ${rule.until}`] : []),
@@ -32,7 +34,7 @@ export function ruleText(verb: string, rule: AlertRule): string {
     `It notifies: ${destinationsText(rule)}.`,
     ...silenceLines(rule),
     ...warnings.map((warning) => `Warning: ${warning}`),
-    destinations.length > 0
+    destinations.length + contacts.length + escalations.length > 0
       ? `Try it with \`lattice alert test ${name}\`.`
       : `To reach a person, run \`lattice alert edit ${name}\` with --webhook or --email.`,
   ].join('\n');
@@ -52,24 +54,28 @@ export function listText({ rules, active, deliveries }: AlertsView): string {
     selectionText(rule),
     `${stateOf(rule)}${rule.isUnconfirmed ? ' (unconfirmed)' : ''}`,
     destinationsText(rule),
+    rule.severity ?? '',
   ]);
   const activeRows = active
     .slice(0, ACTIVE_SHOWN_MAX)
-    .map(({ rule, device, metric, state, isSilenced, isMissing, isFlapping, sinceMs, value }) => [
+    .map(({ rule, device, metric, state, isSilenced, isMissing, isFlapping, sinceMs, value, ack }) => [
       ...[
         rule,
         `${device} ${metric ?? ''}`.trim(),
         `${state}${isFlapping ? ' (flapping)' : ''}${isSilenced ? ' (silenced)' : ''}`,
       ],
       ...[time(sinceMs), isMissing ? 'missing' : String(value ?? '')],
+      ack ? `${time(ack.atMs)} ${ack.by ?? ''}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : '',
     ]);
   return [
-    table(['RULE', 'WHEN', 'FOR', 'DEVICES', 'STATE', 'NOTIFIES'], ruleRows),
+    table(['RULE', 'WHEN', 'FOR', 'DEVICES', 'STATE', 'NOTIFIES', 'SEVERITY'], ruleRows),
     ...rules.flatMap((rule) => [
       ...silenceLines(rule),
       ...rule.warnings.map((each) => `Warning: ${rule.name}: ${each}`),
     ]),
-    ...(active.length === 0 ? [] : ['', table(['RULE', 'DEVICE', 'STATE', 'SINCE', 'VALUE'], activeRows)]),
+    ...(active.length === 0
+      ? []
+      : ['', table(['RULE', 'DEVICE', 'STATE', 'SINCE', 'VALUE', 'ACKNOWLEDGED'], activeRows)]),
     ...(active.length > ACTIVE_SHOWN_MAX
       ? [`… and ${count(active.length - ACTIVE_SHOWN_MAX)} more; --json lists all.`]
       : []),
@@ -89,9 +95,12 @@ export function silenceText(rule: AlertRule): string {
 
 export function historyText(events: AlertEvent[]): string {
   if (events.length === 0) return 'No alerts have fired.';
-  const rows = events.map(({ atMs, rule, state, isSilenced, summary }) => [
+  const rows = events.map(({ atMs, rule, state, isSilenced, summary, ack, escalatedTo }) => [
     ...[time(atMs), rule],
-    ...[`${state}${isSilenced ? ' (silenced)' : ''}`, summary],
+    ...[
+      `${ack ? 'acknowledged' : escalatedTo ? `escalated to ${escalatedTo.join(', ')}` : state}${isSilenced ? ' (silenced)' : ''}`,
+      summary,
+    ],
   ]);
   return table(['TIME', 'RULE', 'STATE', 'SUMMARY'], rows);
 }

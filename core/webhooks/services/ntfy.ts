@@ -4,7 +4,9 @@ import { truncated, type WebhookService } from '../descriptor.ts';
 
 /** Tags that name an emoji are shown as one. */
 const STYLES = {
-  firing: { priority: 'high', tags: 'warning' },
+  critical: { priority: 'high', tags: 'warning' },
+  warning: { priority: 'default', tags: 'warning' },
+  info: { priority: 'low', tags: 'bell' },
   resolved: { priority: 'default', tags: 'white_check_mark' },
   test: { priority: 'default', tags: 'bell' },
 };
@@ -17,6 +19,9 @@ export const ntfy: WebhookService<'ntfy'> = {
   example: 'https://ntfy.sh/TOPIC',
   urls: /^ntfy\.sh\//,
   urlFault: ({ pathname }) => (pathname === '/' ? 'needs a topic' : undefined),
-  request: ({ title, text, state }) => ({ headers: { title, ...STYLES[state] }, body: truncated(text, LENGTH_MAX) }),
+  request: ({ title, text, state, severity = 'critical', link }) => ({
+    headers: { title, ...STYLES[state === 'firing' ? severity : state], ...(link && { click: link }) },
+    body: truncated(text, LENGTH_MAX),
+  }),
   hints: { 401: 'check the login or token', 403: 'the topic needs a login with write access' },
 };

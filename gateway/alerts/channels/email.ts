@@ -53,6 +53,7 @@ export async function sendEmail(email: Email, notification: AlertNotification): 
   });
   const { id, site, rule, when, summary, atMs, sinceMs } = notification;
   const facts = [`Site: ${site}`, `Rule: ${rule} (${when})`, `Since: ${new Date(sinceMs).toISOString()}`];
+  if (notification.url !== undefined) facts.push(notification.url);
   const { rejected } = await transport
     .sendMail({
       from,

@@ -1,5 +1,7 @@
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { errnoOf } from '../../../core/errors/index.ts';
+import { retryAfterMsOf } from '../../../core/store-client/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
 import { connectionFault, DeliveryError, loginOf, TIMEOUT_MS } from './message.ts';
 
 export interface HttpCall {
@@ -33,9 +35,11 @@ export async function callUrl(target: string | URL, call: HttpCall, signal: Abor
   };
   const timeout = AbortSignal.timeout(timeoutMs);
   let status: number;
+  let retryAfterMs: number | undefined;
   try {
     const init = { method, headers, body, redirect: 'manual' } as const;
     const response = await fetch(url, { ...init, signal: AbortSignal.any([signal, timeout]) });
+    retryAfterMs = retryAfterMsOf(Object.fromEntries(response.headers), systemClock.wallMs());
     const reader = response.body?.getReader();
     // Reads only the first chunk, since a response may have any size.
     const start = statusIn && response.ok ? (await reader?.read())?.value : undefined;
@@ -50,5 +54,5 @@ export async function callUrl(target: string | URL, call: HttpCall, signal: Abor
   if (status < 300) return;
   const hint = status < 400 ? 'redirects are not followed' : hints?.[status];
   const isFinal = status < 500 && !RETRIED_STATUSES.includes(status);
-  throw new DeliveryError(`HTTP ${status}${hint === undefined ? '' : `; ${hint}`}`, isFinal);
+  throw new DeliveryError(`HTTP ${status}${hint === undefined ? '' : `; ${hint}`}`, isFinal, retryAfterMs);
 }

@@ -7,16 +7,21 @@ export const TIMEOUT_MS = 10_000;
 export class DeliveryError extends Error {
   /** True if the delivery must not be retried. */
   readonly isFinal: boolean;
+  readonly retryAfterMs: number;
 
-  constructor(reason: string, isFinal = false) {
+  constructor(reason: string, isFinal = false, retryAfterMs = 0) {
     super(reason);
     this.isFinal = isFinal;
+    this.retryAfterMs = retryAfterMs;
   }
 }
 
 /** The notification's title. It is safe in an HTTP or mail header, since it has only validated names and no device values. */
-export function titleOf({ state, isPast, rule, device, count }: AlertNotification): string {
-  return `[${isPast ? 'PAST' : state.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;
+export function titleOf(notification: AlertNotification): string {
+  const { state, severity = 'critical', isPast, escalatedTo, reminder, rule, device, count } = notification;
+  const level = state === 'firing' && severity !== 'critical' ? severity : state;
+  const kind = (isPast && 'past') || (escalatedTo && 'escalated') || (reminder && 'reminder') || level;
+  return `[${kind.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;
 }
 
 /** The user and password of a URL. An invalid `%` escape is kept literally. */

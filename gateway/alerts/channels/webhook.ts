@@ -13,10 +13,11 @@ export function sendWebhook(
   timeoutMs?: number,
 ): Promise<void> {
   const { request, hints, statusIn } = serviceOf(webhook);
-  const { id, summary: text } = notification;
+  const { id, summary, severity, url: link } = notification;
+  const text = link === undefined ? summary : `${summary}\n${link}`;
   // A past event is bad news, so it is not styled as a recovery.
   const state = notification.isPast ? 'firing' : notification.state;
-  const message = { title: titleOf(notification), text, state, json: notification };
+  const message = { title: titleOf(notification), text, state, severity, link, json: notification };
   const { url = webhook.url, headers, body } = request(message, new URL(webhook.url));
   return callUrl(url, { headers: { ...headers, 'idempotency-key': id }, body, timeoutMs, hints, statusIn }, signal);
 }

@@ -1,3 +1,4 @@
+export { acknowledge } from './acknowledge.ts';
 export { type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
 export { Cadence } from './cadence.ts';
 export { type Level, levelOf } from './comparison.ts';
@@ -15,19 +16,21 @@ export {
 export { type Machines, machineOf, withParts } from './machines.ts';
 export { isHeldState, isInVolts, isOptional, isSampled, own, quantityOf } from './quantity.ts';
 export {
+  type Audience,
   CLOCK_STEP_MS,
+  contactsOf,
   hysteresisOf,
   isAboutDevices,
-  isInForce,
-  isSilenced,
   movedWhen,
   type Rule,
   type RuleRecord,
   ruleOf,
   settingsOf,
+  severityOf,
 } from './rule.ts';
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
 export { matches, movedSelector, parseSelector, type Selector, selectorText, selects } from './selector.ts';
+export { isInForce, isSilenced, isSilencedThroughout } from './silences.ts';
 export {
   automationFaults,
   isOld,

@@ -1,7 +1,9 @@
+import type { AlertAck } from '../../../core/protocol/alert-rules.ts';
 import type { ClockStep } from '../../../core/time/index.ts';
 import type { Level } from './comparison.ts';
 import { type Flap, isSteady, swung } from './flapping.ts';
-import { type Rule as AlertRule, CLOCK_STEP_MS, isSilenced } from './rule.ts';
+import { type Rule as AlertRule, CLOCK_STEP_MS } from './rule.ts';
+import { isSilenced, type Silences } from './silences.ts';
 import { subjectOf } from './subject.ts';
 
 /*
@@ -13,7 +15,8 @@ import { subjectOf } from './subject.ts';
  * Devices that fire together form a group with one notification.
  */
 
-type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'silences' | 'flapWindowMs'>;
+type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'> &
+  Silences;
 
 /** A change in whether a device or node breaches a rule's condition. */
 export interface Observation {
@@ -46,6 +49,12 @@ export interface Alert {
   end?: Pick<Observation, 'atMs' | 'value' | 'detail'> & { isGone: boolean };
   /** Present after a recent recovery. */
   flap?: Flap | undefined;
+  /** When a muted alert was notified. This and the fields below end with the firing. */
+  unmutedMs?: number;
+  ack?: AlertAck;
+  reminders?: number | undefined;
+  /** The `afterMs` of the last escalation. */
+  escalatedMs?: number | undefined;
 }
 
 export type Alerts = ReadonlyMap<string, Alert>;
@@ -58,11 +67,16 @@ export interface Transition {
   /** Members of the group that are still firing. */
   remaining: number;
   isSilenced: boolean;
-  /** True if sent because a silence ended while the alert was firing. The history already has that firing. */
+  /** True if the history already has the firing: its silence has ended, or this is a follow-up or an acknowledgement. */
   isReminder: boolean;
+  followUp?: FollowUp;
+  ack?: AlertAck;
   /** The alert began to flap at this time, or has breached steadily since then. */
   flapping?: { isOver: boolean; sinceMs: number };
 }
+
+/** `afterMs` is how long the alert had to be unacknowledged. */
+type FollowUp = { afterMs: number; escalatedTo?: string[]; reminder?: number };
 
 export interface Step {
   nowMs: number;
@@ -86,6 +100,7 @@ const GROUP_MIN = { silent: 3, other: 10 };
 const GROUP_WINDOW_MS = 60_000;
 const OVER_KEPT_MS = 300_000;
 const FLAP_NOTICES_MAX = 4;
+const FOLLOW_UPS_MAX = 10;
 /** A metric must be missing for at least this long, since sensors fail single readings. */
 const MISSING_MS_MIN = 20_000;
 
@@ -120,6 +135,7 @@ export function step(
     ...fire(rule, alerts, input, false),
     ...fire(rule, alerts, input, true),
     ...remind(rule, alerts, nowMs),
+    ...followUp(rule, alerts, input),
   ];
   return {
     alerts,
@@ -138,13 +154,14 @@ function forMsOf({ forMs }: Rule, key: string): number {
 
 /** Clamps an alert's future timestamps, left over from before mesh time was set back, to the present. */
 function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
-  const { phase, sinceMs, firedAtMs, group, end } = alert;
+  const { phase, sinceMs, firedAtMs, unmutedMs, group, end } = alert;
   const isFuture = (ms = 0): boolean => Math.abs(ms) > nowMs + CLOCK_STEP_MS;
-  if (phase === 'over' || ![sinceMs, firedAtMs, group, end?.atMs].some(isFuture)) return alert;
+  if (phase === 'over' || ![sinceMs, firedAtMs, unmutedMs, group, end?.atMs].some(isFuture)) return alert;
   return {
     ...alert,
     sinceMs: Math.min(sinceMs, nowMs),
     ...(firedAtMs !== undefined && { firedAtMs: Math.min(firedAtMs, nowMs) }),
+    ...(unmutedMs !== undefined && { unmutedMs: Math.min(unmutedMs, nowMs) }),
     // Backdates the alert's group beyond GROUP_WINDOW_MS, so that no new alert joins it.
     ...(group !== undefined && isFuture(group) && { group: Math.sign(group) * (nowMs - GROUP_WINDOW_MS - 1) }),
     ...(end !== undefined && { end: { ...end, atMs: Math.min(end.atMs, nowMs) } }),
@@ -232,13 +249,42 @@ function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transiti
   const members: Member[] = [];
   for (const [device, alert] of alerts) {
     if (!alert.isMuted || alert.end !== undefined || isSilenced(rule, device, nowMs)) continue;
-    const unmuted = { ...alert, isMuted: false, group: undefined };
+    const unmuted = { ...alert, isMuted: false, group: undefined, unmutedMs: Math.floor(nowMs) };
     alerts.set(device, unmuted);
     members.push([device, unmuted]);
   }
   return [...Map.groupBy(members, ([key]) => isMissing(key)).values()]
     .flatMap((alike) => announce(rule, alerts, alike, nowMs))
     .map((each) => ({ ...each, atMs: nowMs, isReminder: true }));
+}
+
+/** Returns the escalations and reminders of unacknowledged alerts. Reminders that were missed in an outage count as one. */
+function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
+  const { repeatMs, escalations = [] } = rule;
+  if (!isSettled || (repeatMs === undefined && escalations.length === 0)) return [];
+  const due = [...alerts].flatMap(([key, alert]): { member: Member; followUp: FollowUp }[] => {
+    const { phase, end, ack, group, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = alert;
+    if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
+    const waitedMs = heldMs(rule, group ?? unmutedMs ?? firedAtMs, nowMs, clockStep);
+    const steps = escalations.filter(({ afterMs }) => escalatedMs < afterMs && afterMs <= waitedMs);
+    if (steps.length > 0) {
+      const afterMs = Math.max(...steps.map((each) => each.afterMs));
+      const escalatedTo = [...new Set(steps.map(({ contact }) => contact))];
+      return [{ member: [key, { ...alert, escalatedMs: afterMs }], followUp: { afterMs, escalatedTo } }];
+    }
+    const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);
+    if (reminder <= 0 || reminder === alert.reminders) return [];
+    const afterMs = reminder * (repeatMs as number);
+    return [{ member: [key, { ...alert, reminders: reminder }], followUp: { afterMs, reminder } }];
+  });
+  return [...Map.groupBy(due, ({ member, followUp }) => JSON.stringify([isMissing(member[0]), followUp])).values()]
+    .flatMap((alike) => (alike.length < groupMin(rule) ? alike.map((one) => [one]) : [alike]))
+    .slice(0, FOLLOW_UPS_MAX)
+    .map((part) => {
+      const [members, followUp] = [part.map(({ member }) => member), part[0]?.followUp as FollowUp];
+      for (const member of members) alerts.set(...member);
+      return { ...transition('firing', nowMs, members), isGroup: part.length > 1, isReminder: true, followUp };
+    });
 }
 
 /** Reports the alerts that have begun to flap, and those whose flapping has ended in a steady breach. */
@@ -316,7 +362,7 @@ function lastEndMs(members: readonly Member[]): number {
   return members.reduce((last, [, { end, firedAtMs = 0 }]) => Math.max(last, end?.atMs ?? 0, firedAtMs), 0);
 }
 
-function transition(state: Transition['state'], atMs: number, members: Member[]): Transition {
+export function transition(state: Transition['state'], atMs: number, members: Member[]): Transition {
   const isMuted = members.every(([, alert]) => alert.isMuted);
   return { state, atMs, members, isGroup: false, remaining: 0, isSilenced: isMuted, isReminder: false };
 }

@@ -1,15 +1,14 @@
 import { renameDevice } from '../../../core/expression/index.ts';
-import type { AlertRule, AlertRuleRequest, AlertSilence } from '../../../core/protocol/index.ts';
+import type { AlertRule, AlertRuleRequest } from '../../../core/protocol/index.ts';
 import { type Condition, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';
 import { takesHysteresis } from './hysteresis.ts';
-import { matches, parseSelector, type Selector, selectorText } from './selector.ts';
-import { subjectOf } from './subject.ts';
+import { parseSelector, type Selector, selectorText } from './selector.ts';
 import { isBatteryLow, refuse, withAny } from './threshold.ts';
 import { checkThreshold, withUntil } from './until.ts';
 
 /** A rule in the KV store. `when` is in the form of `storedWhen`, and `device` in that of `selectorText`. */
-export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed' | keyof Selector> {
+export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed' | 'timeZone' | keyof Selector> {
   /** A new id is assigned when the condition or device pattern changes, which ends the rule's current alerts. */
   id: string;
   /** The rule's destinations, encrypted because read-only users can read the KV store. */
@@ -22,6 +21,8 @@ export interface Rule extends RuleRecord {
   selector: Selector;
   /** An alert that fires again within this time is damped. */
   flapWindowMs?: number;
+  /** The site's time zone, for recurring silences. */
+  timeZone?: (() => string | undefined) | undefined;
 }
 
 type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;
@@ -110,12 +111,17 @@ export function isAboutDevices({ kind }: Condition): boolean {
   return kind === 'threshold' || kind === 'anomaly' || kind === 'silent';
 }
 
-/** `key`: a device, or the key of an alert. */
-export function isSilenced({ silences }: Pick<Rule, 'silences'>, key: string, nowMs: number): boolean {
-  return silences.some((silence) => isInForce(silence, nowMs) && matches(silence.device, subjectOf(key).device));
+export function severityOf({ severity, condition }: Rule): NonNullable<Rule['severity']> {
+  return severity ?? (condition.kind === 'threshold' && condition.inputs.every(isBatteryLow) ? 'warning' : 'critical');
 }
 
-/** Whether a silence is active. One that starts in the future was set by a wrong clock, and is ignored. */
-export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number): boolean {
-  return nowMs < untilMs && sinceMs < nowMs + CLOCK_STEP_MS;
+export type Audience = Pick<Rule, 'contacts' | 'escalations'>;
+
+/** The contacts that know of an alert once it has escalated this far; by default, all that the rule names. */
+export function contactsOf(
+  { contacts = [], escalations = [] }: Audience,
+  escalatedMs = Number.POSITIVE_INFINITY,
+): string[] {
+  const reached = escalations.flatMap(({ afterMs, contact }) => (afterMs <= escalatedMs ? contact : []));
+  return [...new Set([...contacts, ...reached])];
 }

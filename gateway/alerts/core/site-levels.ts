@@ -7,8 +7,9 @@ import { type Level, levelOf } from './comparison.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { byMachine, type Machines } from './machines.ts';
 import { isOptional } from './quantity.ts';
-import { isAboutDevices, isSilenced, type Rule } from './rule.ts';
+import { isAboutDevices, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
+import { isSilenced } from './silences.ts';
 import { keyOf, subjectOf } from './subject.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */

@@ -1,4 +1,4 @@
-import { duration } from '../../../core/command/output.ts';
+import { duration, oneLine } from '../../../core/command/output.ts';
 import type { AlertNotification, DeviceLabel } from '../../../core/protocol/index.ts';
 import type { Alert, Transition } from './machine.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
@@ -34,7 +34,7 @@ export function notificationOf(
   { id, site, reason, names }: { id: string; site: string; reason?: string | undefined; names: Names },
 ): AlertNotification {
   const { condition } = rule;
-  const { state, atMs, members, isGroup, flapping } = transition;
+  const { state, atMs, members, isGroup, flapping, followUp, ack } = transition;
   const devices = [...new Set(members.map(([key]) => subjectOf(key).device))].sort();
   const [key, alert] = members[0] as [string, Alert];
   const { device, isMissing, metric = soleMetric(condition) } = subjectOf(key);
@@ -53,6 +53,9 @@ export function notificationOf(
     ? groupText(rule, transition, devices.map(titleOf), isMissing)
     : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
   const note = flapping === undefined ? '' : flapping.isOver ? FLAPPING.over : FLAPPING.begun;
+  const asOf = condition.kind === 'silent' || isGroup ? '' : ' (when the alert fired)';
+  const waiting = followUp === undefined ? '' : `${asOf}. Not acknowledged after ${duration(followUp.afterMs)}`;
+  const outcome = ack ? `acknowledged by ${ack.by}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : reason;
   return {
     id,
     site,
@@ -68,9 +71,12 @@ export function notificationOf(
     ...(field?.unit && { unit: field.unit }),
     ...(isMissing && { isMissing }),
     ...(flapping?.isOver === false && { isFlapping: true }),
+    ...(ack && { ack }),
+    ...(followUp?.escalatedTo && { escalatedTo: followUp.escalatedTo }),
+    ...(followUp?.reminder && { reminder: followUp.reminder }),
     atMs: Math.floor(atMs),
     sinceMs: Math.floor(members.reduce((first, [, { sinceMs }]) => Math.min(first, sinceMs), atMs)),
-    summary: reason === undefined ? text + note : `${subject}: ${reason}`,
+    summary: outcome === undefined ? text + note + waiting : `${subject}: ${outcome}`,
   };
 }
 

@@ -54,6 +54,8 @@ export class Site {
   readonly errors: string[] = [];
   edits: Edit[] = [];
   isBrokerUp = true;
+  timeZone = 'UTC';
+  publicUrl: string | undefined;
   /** The gateways that cannot reach the KV store, and those that can read it but not write. */
   readonly cutOff = new Set<string>();
   readonly fullDisks = new Set<string>();
@@ -255,7 +257,8 @@ export class Site {
       gateway: name,
       keys,
       author: selfEnrolling({ group: coordinator, clock: this.clock }, keys, this.#author),
-      timeZone: 'UTC',
+      timeZone: () => this.timeZone,
+      publicUrl: () => this.publicUrl,
       machines: this.#machines,
       storage: () => ({ stored: 0, fault: undefined }),
       automationProblems: () => (this.#first === gateway ? this.problems : []),

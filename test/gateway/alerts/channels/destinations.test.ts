@@ -266,3 +266,17 @@ it('decrypts destinations after a key rotation, and not with another key', () =>
   ).toEqual(destinations);
   expect(() => decryptDestinations(secret, { siteKey: 'new' })).toThrow('unknown site key');
 });
+
+it('links to the alert in every webhook format, and lowers the priority with the severity', async () => {
+  const receiver = await WebhookReceiver.start();
+  const sent = { ...NOTIFICATION, severity: 'info', url: 'https://farm.example/alerts/freezer' } as const;
+  for (const format of ['ntfy', 'json', 'slack', 'discord', 'telegram', 'teams'] as const)
+    await sendTo({ channel: 'webhook', url: receiver.url, format }, sent, new AbortController().signal);
+  await receiver.stop();
+  expect(receiver.requests.filter(({ body }) => body.includes(sent.url))).toHaveLength(6);
+  expect(receiver.requests[0]?.headers).toMatchObject({
+    click: sent.url,
+    priority: 'low',
+    title: expect.stringContaining('[INFO]'),
+  });
+});

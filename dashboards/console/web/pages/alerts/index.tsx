@@ -1,11 +1,15 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertDeliveries, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
+import { toneOf } from '../../alert-tone.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
 import { count, metricLabel } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
-import { useIsOperator } from '../../session.ts';
+import { useUrl } from '../../router.ts';
+import { useIsOperator, useIsScoped, useMayOperate } from '../../session.ts';
+import { Acknowledge } from './acknowledge.tsx';
+import { Contacts } from './contacts.tsx';
 import { Heartbeat } from './heartbeat.tsx';
 import { RuleDialog } from './rule-form.tsx';
 import { Rules } from './rules.tsx';
@@ -14,8 +18,40 @@ import { SilenceDialog } from './silence.tsx';
 const REFRESH_MS = 4_000;
 const HISTORY_MAX = 500;
 const PAGE_SIZE = 20;
+const FIRING = { critical: 'Firing', warning: 'Warning', info: 'Information' };
 
 export function AlertsPage() {
+  const name = useUrl().pathname.split('/')[2];
+  return name ? <RulePage name={name} /> : <AllAlerts />;
+}
+
+/** The page to which a notification links. */
+function RulePage({ name }: { name: string }) {
+  const [alerts, mayOperate] = [useAlerts(), useMayOperate()];
+  const active = alerts.data?.active.filter(({ rule }) => rule === name) ?? [];
+  const rules = alerts.data?.rules.filter((rule) => rule.name === name) ?? [];
+  const hasSeveral = mayOperate && active.filter(({ state, ack }) => state === 'firing' && !ack).length > 1;
+  return (
+    <Page title={name} hint={<a href="/alerts">All alerts</a>} actions={hasSeveral && <Acknowledge rule={name} />}>
+      <Loaded resource={alerts}>
+        {(view) =>
+          rules.length === 0 ? (
+            <Empty title="This rule was removed, or watches none of your devices." />
+          ) : (
+            <>
+              <Active view={{ ...view, active }} onChange={alerts.reload} />
+              <Rules view={{ ...view, rules }} onChange={alerts.reload} />
+            </>
+          )
+        }
+      </Loaded>
+      <History rule={name} />
+    </Page>
+  );
+}
+
+function AllAlerts() {
+  const isScoped = useIsScoped();
   const alerts = useAlerts();
   const [isAdding, setAdding] = useState(false);
   return (
@@ -35,8 +71,11 @@ export function AlertsPage() {
             {view.rules.length > 0 && <Active view={view} onChange={alerts.reload} />}
             <Rules view={view} onChange={alerts.reload} />
             <History />
-            <Heartbeat />
-            {view.rules.some(({ destinations }) => destinations.length > 0) && <Notifications {...view.deliveries} />}
+            {view.contacts && <Contacts contacts={view.contacts} onChange={alerts.reload} />}
+            {!isScoped && <Heartbeat />}
+            {(view.rules.some(({ destinations }) => destinations.length > 0) || !!view.contacts?.length) && (
+              <Notifications {...view.deliveries} />
+            )}
           </>
         )}
       </Loaded>
@@ -47,6 +86,7 @@ export function AlertsPage() {
 
 function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) {
   const [silencing, setSilencing] = useState<{ rule: string; device: string }>();
+  const mayOperate = useMayOperate();
   const conditions = new Map(view.rules.map(({ name, when }) => [name, when]));
   return (
     <Card title="Active alerts">
@@ -57,19 +97,30 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
         pageSize={PAGE_SIZE}
         empty={<Empty title="No alert is firing or pending." />}
         columns={[
-          { label: 'Rule', cell: ({ rule }) => <b>{rule}</b> },
           {
-            label: 'State',
-            cell: ({ state, isSilenced, isFlapping }) => (
+            label: 'Alert',
+            class: 'wide',
+            cell: ({ rule, device, label = device, metric, state, severity, isSilenced, isFlapping, ack }) => (
               <>
-                {state === 'firing' ? <Badge tone="bad">Firing</Badge> : <Badge tone="warn">Pending</Badge>}{' '}
-                {isFlapping && <Badge tone="warn">Flapping</Badge>} {isSilenced && <Badge>Silenced</Badge>}
+                {state === 'firing' ? (
+                  <Badge tone={toneOf([{ severity }])}>{FIRING[severity ?? 'critical']}</Badge>
+                ) : (
+                  <Badge tone="warn">Pending</Badge>
+                )}{' '}
+                {isFlapping && <Badge tone="warn">Flapping</Badge>} {isSilenced && <Badge>Silenced</Badge>}{' '}
+                <a href={`/alerts/${rule}`}>{rule}</a> on {metric ? `${label}: ${metricLabel(metric)}` : label}
+                {ack && (
+                  <p class="hint">
+                    Acknowledged {ack.by && `by ${ack.by}`} <Ago atMs={ack.atMs} />
+                    {ack.comment && `: ${ack.comment}`}
+                  </p>
+                )}
               </>
             ),
           },
-          {
-            label: 'Device or component',
-            cell: ({ device, metric }) => (metric ? `${device}: ${metricLabel(metric)}` : device),
+          mayOperate && {
+            label: 'Answer',
+            cell: (alert) => alert.state === 'firing' && !alert.ack && <Acknowledge {...alert} />,
           },
           { label: 'Condition', cell: ({ rule }) => <code>{conditions.get(rule)}</code> },
           {
@@ -79,7 +130,7 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
               isMissing ? 'missing' : value?.toLocaleString('en', { maximumSignificantDigits: 6 }),
           },
           { label: 'Began', class: 'num', cell: ({ sinceMs }) => <Ago atMs={sinceMs} /> },
-          useIsOperator() && {
+          mayOperate && {
             label: 'Actions',
             class: 'row-actions',
             cell: ({ rule, device }) => (
@@ -100,8 +151,8 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
   );
 }
 
-function History() {
-  const history = useGateway(ALERTS.history, { query: { limit: HISTORY_MAX } }, REFRESH_MS);
+function History({ rule: name }: { rule?: string }) {
+  const history = useGateway(ALERTS.history, { query: { rule: name, limit: HISTORY_MAX } }, REFRESH_MS);
   return (
     <Card title="History" hint={history.data?.length === HISTORY_MAX && `the latest ${HISTORY_MAX} events`}>
       <Loaded resource={history}>
@@ -116,12 +167,17 @@ function History() {
               { label: 'Time', cell: ({ atMs }) => <Time atMs={atMs} /> },
               {
                 label: 'Event',
-                cell: ({ state, isSilenced }) => (
-                  <>
-                    {state === 'firing' ? <Badge tone="bad">Fired</Badge> : <Badge tone="ok">Resolved</Badge>}{' '}
-                    {isSilenced && <Badge>Silenced</Badge>}
-                  </>
-                ),
+                cell: ({ state, isSilenced, ack, escalatedTo }) =>
+                  ack || escalatedTo ? (
+                    <Badge tone={ack ? 'idle' : 'warn'}>
+                      {ack ? 'Acknowledged' : `Escalated to ${escalatedTo?.join(', ')}`}
+                    </Badge>
+                  ) : (
+                    <>
+                      {state === 'firing' ? <Badge tone="bad">Fired</Badge> : <Badge tone="ok">Resolved</Badge>}{' '}
+                      {isSilenced && <Badge>Silenced</Badge>}
+                    </>
+                  ),
               },
               { label: 'Rule', cell: ({ rule }) => rule },
               { label: 'Summary', class: 'wide', cell: ({ summary }) => summary },

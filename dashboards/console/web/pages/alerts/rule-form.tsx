@@ -9,6 +9,7 @@ import { useApi } from '../../hooks.ts';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
 import { durationMsOf } from './duration.ts';
 import { AddPicker, Checklist, ComparisonPicker } from './pickers.tsx';
+import { usePolicy } from './policy.tsx';
 
 type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
@@ -41,6 +42,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const [locations, setLocations] = useState(rule?.locations ?? []);
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
+  const policy = usePolicy(rule, kind === 'battery low');
   const rows = useApi<DeviceList>(DEVICES_PATH, REFRESH_MS).data?.rows ?? [];
   const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
   const bind = (key: keyof Form) => ({
@@ -54,6 +56,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const save = async (): Promise<void> => {
     const settings = {
       ...settingsOf(form),
+      ...policy.read(),
       locations: isAboutDevices ? locations : [],
       destinations: destinationsOf(destinations),
     };
@@ -64,6 +67,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
         ...settings,
         // An older gateway refuses the key.
         until: settings.until ?? (rule.until && null),
+        repeatMs: settings.repeatMs ?? (rule.repeatMs && null),
         forMs: settings.forMs ?? null,
         hysteresis: settings.hysteresis ?? null,
         removeDestinations,
@@ -137,6 +141,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
           onChange={setLocations}
         />
       )}
+      {policy.fields}
       <Checklist label="Keep notifying" all={labels} checked={kept} onChange={setKept} />
       <DestinationFields form={destinations} onChange={setDestinations} />
     </FormDialog>

@@ -1,19 +1,20 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertRule, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
-import { selectionText } from '../../../../../core/protocol/alert-selection.ts';
+import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/protocol/alert-rules.ts';
+import { audienceOf, recurrenceText, selectionText } from '../../../../../core/protocol/alert-selection.ts';
+import { toneOf } from '../../alert-tone.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Dialog, Empty, ErrorMessage, FormDialog, Loaded, Table, Time } from '../../components/index.ts';
 import { count, exactDuration } from '../../format.ts';
 import { useAction, useResource } from '../../hooks.ts';
-import { useIsOperator } from '../../session.ts';
+import { useIsOperator, useIsScoped, useMayOperate } from '../../session.ts';
 import { RuleDialog } from './rule-form.tsx';
 import { SilenceDialog } from './silence.tsx';
 
 const PAGE_SIZE = 20;
 
 export function Rules({ view, onChange }: { view: AlertsView; onChange: () => void }) {
-  const isOperator = useIsOperator();
+  const [isOperator, mayOperate, isScoped] = [useIsOperator(), useMayOperate(), useIsScoped()];
   const [query, setQuery] = useState('');
   const [open, setOpen] = useState<{ dialog: 'Edit' | 'Test' | 'Silence' | 'Remove'; rule: string }>();
   const action = useAction();
@@ -26,16 +27,27 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
       {label}
     </button>
   );
+  const mayEnd = ({ device }: { device: string }): boolean => mayOperate && !(isScoped && device === '*');
+  const unsilence = (name: string, query: AlertUnsilence) =>
+    action.run(() => gateway(ALERTS.unsilence, { params: { name }, query }).then(onChange));
+  const recurring = ({ name, recurringSilences = [], timeZone }: AlertRule) =>
+    recurringSilences.map((silence) => {
+      const { device, between, reason } = silence;
+      return (
+        <p key={device + between} class="hint">
+          Silenced {device !== '*' && `for ${device} `}
+          {recurrenceText(silence)} ({timeZone}){reason && `: ${reason}`}{' '}
+          {mayEnd(silence) && button('End', `${between} of ${name}`, () => unsilence(name, { between, device }))}
+        </p>
+      );
+    });
   const actions = ({ name, silences }: AlertRule) => (
     <>
-      {button('Edit', name, () => setOpen({ dialog: 'Edit', rule: name }))}
-      {button('Test', name, () => setOpen({ dialog: 'Test', rule: name }))}
-      {silences.length > 0
-        ? button('Unsilence', name, () =>
-            action.run(() => gateway(ALERTS.unsilence, { params: { name } }).then(onChange)),
-          )
-        : button('Silence', name, () => setOpen({ dialog: 'Silence', rule: name }))}
-      {button('Remove', name, () => setOpen({ dialog: 'Remove', rule: name }))}
+      {isOperator && button('Edit', name, () => setOpen({ dialog: 'Edit', rule: name }))}
+      {isOperator && button('Test', name, () => setOpen({ dialog: 'Test', rule: name }))}
+      {button('Silence', name, () => setOpen({ dialog: 'Silence', rule: name }))}
+      {silences.some(mayEnd) && button('Unsilence', name, () => unsilence(name, {}))}
+      {isOperator && button('Remove', name, () => setOpen({ dialog: 'Remove', rule: name }))}
     </>
   );
   const search = (view.rules.length > PAGE_SIZE || query !== '') && (
@@ -70,15 +82,20 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
           )
         }
         columns={[
-          { label: 'Name', cell: ({ name }) => <b>{name}</b> },
-          { label: 'Condition', class: 'wide', cell: (rule) => <Condition rule={rule} /> },
+          { label: 'Name', cell: ({ name }) => <a href={`/alerts/${name}`}>{name}</a> },
+          {
+            label: 'Condition',
+            class: 'wide',
+            cell: (rule) => [<Condition key="when" rule={rule} />, recurring(rule)],
+          },
           { label: 'State', cell: ({ name }) => <State alerts={active.get(name) ?? []} /> },
           { label: 'Devices', cell: (rule) => selectionText(rule).replace(/^\*(?= |$)/, 'all') },
-          {
+          !isScoped && {
             label: 'Notifies',
-            cell: ({ destinations }) => [...destinations.map(({ label }) => label), 'MQTT'].join(', '),
+            class: 'wide',
+            cell: (rule) => ['MQTT', ...audienceOf(rule, exactDuration)].join(', '),
           },
-          isOperator && { label: 'Actions', class: 'row-actions', cell: actions },
+          mayOperate && { label: 'Actions', class: 'row-actions', cell: actions },
         ]}
       />
       {edited && <RuleDialog rule={edited} onSaved={onChange} onClose={close} />}
@@ -128,7 +145,7 @@ function Condition({ rule: { when, until, forMs, hysteresis, warnings, silences 
 
 function State({ alerts }: { alerts: AlertsView['active'] }) {
   const firing = alerts.filter(({ state }) => state === 'firing').length;
-  if (firing > 0) return <Badge tone="bad">{count(firing)} firing</Badge>;
+  if (firing > 0) return <Badge tone={toneOf(alerts)}>{count(firing)} firing</Badge>;
   return alerts.length > 0 ? <Badge tone="warn">{count(alerts.length)} pending</Badge> : <Badge tone="ok">OK</Badge>;
 }
 

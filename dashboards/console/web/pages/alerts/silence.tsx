@@ -1,17 +1,32 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertSilenceRequest } from '../../../../../core/protocol/alert-rules.ts';
+import { WEEKDAYS } from '../../../../../core/protocol/alert-selection.ts';
 import { gateway } from '../../api.ts';
-import { FormDialog, TextField } from '../../components/index.ts';
+import { FormDialog, SelectField, TextField } from '../../components/index.ts';
 import { durationMsOf } from './duration.ts';
+import { Checklist } from './pickers.tsx';
+
+const KINDS = [
+  ['once', 'Once, from now'],
+  ['recurring', 'At the same time each day'],
+] as const;
+const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 
 export function SilenceDialog(props: { rule: string; device?: string; onSaved: () => void; onClose: () => void }) {
   const [duration, setDuration] = useState('1h');
   const [device, setDevice] = useState(props.device ?? '');
   const [reason, setReason] = useState('');
+  const [kind, setKind] = useState<'once' | 'recurring'>('once');
+  const [between, setBetween] = useState('06:00-06:30');
+  const [checked, setChecked] = useState(DAYS);
   const save = async (): Promise<void> => {
+    if (kind !== 'once' && checked.length === 0) throw new Error('Choose at least one day.');
+    const days = checked.length === DAYS.length ? undefined : WEEKDAYS.filter((_, at) => checked.includes(DAYS[at]!));
     const body: AlertSilenceRequest = {
-      forMs: durationMsOf('Duration', duration),
+      ...(kind === 'once'
+        ? { forMs: durationMsOf('Duration', duration) }
+        : { between: between.replace(/\s/g, ''), days }),
       device: device.trim() || undefined,
       reason: reason.trim() || undefined,
     };
@@ -21,8 +36,14 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
   return (
     <FormDialog title={`Silence ${props.rule}`} submitLabel="Silence" onSubmit={save} onClose={props.onClose}>
       <p>The rule is still evaluated, but sends no notifications.</p>
+      <SelectField label="When" value={kind} options={KINDS} onChange={setKind} />
+      {kind !== 'once' && <Checklist label="Days" all={DAYS} checked={checked} onChange={setChecked} />}
       <div class="field-row">
-        <TextField label="Duration" hint="Such as 30m, 8h or 7d." required value={duration} onInput={setDuration} />
+        {kind === 'once' ? (
+          <TextField label="Duration" hint="Such as 30m, 8h or 7d." required value={duration} onInput={setDuration} />
+        ) : (
+          <TextField label="Between" hint="In the site's time zone." required value={between} onInput={setBetween} />
+        )}
         <TextField
           label="Devices"
           hint="A name; * matches anything."

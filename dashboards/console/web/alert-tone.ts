@@ -1,0 +1,9 @@
+import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
+
+/** The color of the most severe of some firing alerts. */
+export function toneOf(
+  alerts: readonly Partial<Pick<ActiveAlert, 'severity' | 'isSilenced'>>[],
+): 'bad' | 'warn' | 'idle' {
+  const levels = alerts.flatMap(({ severity = 'critical', isSilenced }) => (isSilenced ? [] : severity));
+  return levels.includes('critical') ? 'bad' : levels.includes('warning') ? 'warn' : 'idle';
+}

@@ -1,0 +1,39 @@
+import { useState } from 'preact/hooks';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import type { AlertAckRequest } from '../../../../../core/protocol/alert-rules.ts';
+import { useAlerts } from '../../alerts.tsx';
+import { gateway } from '../../api.ts';
+import { FormDialog, TextField } from '../../components/index.ts';
+
+/** A button for one alert or, without a device, for all firing alerts of a rule. */
+export function Acknowledge({ rule, device, metric, firedAtMs }: AlertAckRequest & { rule: string }) {
+  const { reload } = useAlerts();
+  // Keeps the firing for which the dialog was opened.
+  const [body, setBody] = useState<AlertAckRequest>();
+  const title = `Acknowledge ${rule} on ${device ?? 'all devices'}`;
+  const save = () => gateway(ALERTS.ack, { params: { name: rule }, body: body ?? {} }).then(reload);
+  return (
+    <>
+      <button type="button" class="primary" aria-label={title} onClick={() => setBody({ device, metric, firedAtMs })}>
+        {device ? 'Acknowledge' : 'Acknowledge all'}
+      </button>
+      {body && (
+        <FormDialog
+          title={`Acknowledge ${rule}`}
+          submitLabel="I am on it"
+          onSubmit={save}
+          onClose={() => setBody(undefined)}
+        >
+          <p>Reminders stop, and nobody else is notified, until the alert recovers.</p>
+          <TextField
+            label="Comment"
+            placeholder="optional"
+            maxLength={200}
+            value={body.comment ?? ''}
+            onInput={(comment) => setBody({ ...body, comment })}
+          />
+        </FormDialog>
+      )}
+    </>
+  );
+}

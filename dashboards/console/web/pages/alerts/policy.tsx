@@ -1,0 +1,58 @@
+import { useState } from 'preact/hooks';
+import type { AlertRule } from '../../../../../core/protocol/alert-rules.ts';
+import { useAlerts } from '../../alerts.tsx';
+import { SelectField, TextField } from '../../components/index.ts';
+import { exactDuration } from '../../format.ts';
+import { durationMsOf } from './duration.ts';
+import { Checklist } from './pickers.tsx';
+
+const SEVERITIES = [
+  ['critical', 'Critical'],
+  ['warning', 'Warning'],
+  ['info', 'Information'],
+] as const;
+
+/** The rule form's fields for severity, contacts, reminders and escalation. `read` omits unused keys, which older gateways refuse. */
+export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
+  const names = useAlerts().data?.contacts?.map(({ name }) => name) ?? [];
+  const [severity, setSeverity] = useState(rule?.severity);
+  const [contacts, setContacts] = useState(rule?.contacts);
+  const [repeat, setRepeat] = useState(rule?.repeatMs ? exactDuration(rule.repeatMs) : '');
+  const [steps, setSteps] = useState(
+    rule?.escalations?.map(({ contact, afterMs }) => ({ contact, after: exactDuration(afterMs) })),
+  );
+  const rows = [...(steps ?? []), ...(names.length > 0 ? [{ contact: '', after: '15m' }] : [])];
+  const options = ['', ...names].map((name) => [name, name || 'nobody'] as const);
+  const read = () => ({
+    severity,
+    contacts,
+    repeatMs: repeat.trim() === '' ? undefined : durationMsOf('Remind every', repeat),
+    escalations: steps?.map(({ contact, after }) => ({ contact, afterMs: durationMsOf('After', after) })),
+  });
+  const fields = (
+    <>
+      <div class="field-row">
+        <SelectField
+          label="Severity"
+          value={severity ?? (isBattery ? 'warning' : 'critical')}
+          options={SEVERITIES}
+          onChange={setSeverity}
+        />
+        <TextField label="Remind every" placeholder="never; or such as 30m" value={repeat} onInput={setRepeat} />
+      </div>
+      <Checklist label="Notify at once" all={names} checked={contacts ?? []} onChange={setContacts} />
+      {rows.map((row, at) => {
+        const set = (key: keyof typeof row) => (value: string) =>
+          setSteps(rows.with(at, { ...row, [key]: value }).filter(({ contact }) => contact !== ''));
+        const label = at === 0 ? 'If nobody acknowledges, notify' : 'Then notify';
+        return (
+          <div class="field-row" key={at}>
+            <SelectField label={label} value={row.contact} options={options} onChange={set('contact')} />
+            {row.contact !== '' && <TextField label="After" required value={row.after} onInput={set('after')} />}
+          </div>
+        );
+      })}
+    </>
+  );
+  return { fields, read };
+}
