@@ -15,6 +15,9 @@ const metricAlerts = z.object({
 });
 export type MetricAlerts = z.output<typeof metricAlerts>;
 
+const ackResult = z.object({ when: z.string(), devices: z.array(z.string()) });
+export type AckResult = z.output<typeof ackResult>;
+
 export const ALERTS = {
   view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
     ...filtered,
@@ -53,7 +56,7 @@ export const ALERTS = {
     ...answer,
     audit: 'alert.ack',
     body: rules.alertAckRequestSchema,
-    response: z.object({ devices: z.array(z.string()) }),
+    response: ackResult,
   }),
   addContact: operation('POST /alerts/contacts', 'Add or replace a contact.', {
     ...change,

@@ -1,7 +1,7 @@
 import type { Sees } from '../../core/auth/index.ts';
 import { inSlices } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { ALERTS, type MetricAlerts } from '../../core/operations/alerts.ts';
+import { type AckResult, ALERTS, type MetricAlerts } from '../../core/operations/alerts.ts';
 import type { AlertAckRequest, AlertUnsilence } from '../../core/protocol/alert-rules.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../core/protocol/heartbeat.ts';
 import {
@@ -134,7 +134,7 @@ export class AlertService {
   }
 
   /** Throws ALERT_RULE_UNKNOWN, ALERT_NOT_FIRING, and without a quorum the KV store's error. */
-  async acknowledge(name: string, request: AlertAckRequest, by: string, sees?: Sees): Promise<{ devices: string[] }> {
+  async acknowledge(name: string, request: AlertAckRequest, by: string, sees?: Sees): Promise<AckResult> {
     const { mirror, evaluator } = this.engine;
     const { device: pattern = '*', metric, firedAtMs, comment } = request;
     await this.#ownDevices(name, pattern, sees);
@@ -146,7 +146,7 @@ export class AlertService {
       return patterns.some((each) => matches(each, subject.device)) && scoped?.shows(subject) !== false;
     };
     const ack = { atMs: Math.floor(this.#options.clock.wallMs()), by, ...(comment && { comment }) };
-    let devices: string[] = [];
+    let result: AckResult = { when: '', devices: [] };
     // Swaps the head as the leader does, so that an acknowledgement and an escalation cannot overwrite each other.
     const act = { act: ALERTS.ack.audit, details: plain({ name, ...request, by }) };
     await this.#book.update(HEAD_KEY, act, async (_, writes, revision) => {
@@ -157,12 +157,13 @@ export class AlertService {
       const { alerts, transitions } = acknowledge(mirror.alertsOf(rule), isChosen, ack);
       if (transitions.length === 0)
         throw new LatticeError('ALERT_NOT_FIRING', `${name} has no ${pattern === '*' ? '' : 'such '}firing alert.`);
-      devices = [...new Set(transitions.flatMap(({ members }) => members.map(([key]) => subjectOf(key).device)))];
+      const devices = transitions.flatMap(({ members }) => members.map(([key]) => subjectOf(key).device));
+      result = { when: rule.when, devices: [...new Set(devices)] };
       writes.push(...stateWrites(rule, mirror.alertsOf(rule), alerts));
       writes.push(...transitions.flatMap((transition) => evaluator.record(rule, transition, head)));
       return head;
     });
-    return { devices };
+    return result;
   }
 
   /** Sends a test notification from this gateway to each of the rule's destinations, without retries. */

@@ -60,8 +60,8 @@ export function boardRoutes({ boards, devices, tiles, demand, trends, clock }: B
       const { name, state, units, labels } = row;
       return { ...pin, series: { name, state, kind, unit: own(units), label: own(labels), value } };
     };
-    const alerts = firing.flatMap(({ rule, device, isSilenced }) =>
-      tiled.includes(device) ? { rule, device, isSilenced } : [],
+    const alerts = firing.flatMap(({ rule, device, isSilenced, severity }) =>
+      tiled.includes(device) ? { rule, device, isSilenced, severity } : [],
     );
     return { name, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
   }

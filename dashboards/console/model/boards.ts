@@ -24,5 +24,5 @@ export interface BoardView {
   /** Changes with the page's script. */
   version: string;
   pins: PinView[];
-  alerts: Pick<ActiveAlert, 'rule' | 'device' | 'isSilenced'>[];
+  alerts: Pick<ActiveAlert, 'rule' | 'device' | 'isSilenced' | 'severity'>[];
 }

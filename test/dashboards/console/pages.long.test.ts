@@ -267,6 +267,34 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByText('No automations yet.').waitFor();
   });
 
+  it("adds a contact, an escalation and a recurring silence, and acknowledges on the alert's page", async () => {
+    await visit('/alerts');
+    await press(button('New contact'));
+    await type('Name', 'owner');
+    await type('Webhook URL', `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/secret`);
+    await press(button('Save contact'));
+    await button('Change owner').waitFor();
+    await button('Edit warm').click();
+    await page.getByLabel('Severity').selectOption('warning');
+    await page.getByLabel('Remind every').fill('30m');
+    await page.getByLabel('If nobody acknowledges').selectOption('owner');
+    await button('Save rule').click();
+    await page.getByText(/owner after 15 ?m.*again every 30 ?m/).waitFor();
+    await button('Silence warm').click();
+    await page.getByRole('dialog').getByRole('combobox').selectOption('recurring');
+    await type('Devices', 'chest');
+    await page.keyboard.press('Enter');
+    await page.getByText('Silenced for chest 06:00-06:30 every day').waitFor();
+    await visit('/alerts/warm');
+    await press(button('Acknowledge warm on freezer'));
+    await type('Comment', '<b>On my way</b>');
+    await page.keyboard.press('Enter');
+    await page.getByText(/^Acknowledged by .*: <b>On my way<\/b>/).waitFor();
+    await audit('alert');
+    await button('End 06:00-06:30 of warm').click();
+    await page.getByText('Silenced for chest').waitFor({ state: 'detached' });
+  });
+
   it('shows a reader no control that changes anything', async () => {
     const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
     const cookies = await browser.context.cookies();

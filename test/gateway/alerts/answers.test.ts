@@ -155,7 +155,7 @@ describe('a contact', () => {
   it('is left alone for its Retry-After by all rules, and then reached at its corrected URL', async () => {
     const corrected = await WebhookReceiver.start();
     onTestFinished(() => corrected.stop());
-    owner.respond = (response) => void response.writeHead(429, { 'retry-after': 120 }).end();
+    owner.respond = (response) => void response.writeHead(429, { 'retry-after': '120' }).end();
     for (const name of ['a', 'b']) await site.add({ name, when: WARM, contacts: ['owner'] });
     await report(0);
     await until(() => site.service.engine.mirror.head.retried > 0);
@@ -197,7 +197,7 @@ it('lets a scoped user see, acknowledge and silence only their own devices', asy
   await report(0, 3 * S, [...Array.from({ length: 12 }, (_, at) => `hidden${at}`), 'freezer']);
   await site.settle(site.service.silence('rule', { forMs: 60 * S, device: 'hidden2' }, 'boss'));
 
-  expect(await ack({}, sees)).toEqual({ devices: ['freezer'] });
+  expect(await ack({}, sees)).toEqual({ when: WARM, devices: ['freezer'] });
   await expect(ack({}, sees, 'probes')).rejects.toMatchObject({ code: 'ALERT_NOT_FIRING' });
   for (const rule of ['hidden-only', 'remote', 'combined', 'disk', 'absent']) {
     await expect(ack({}, sees, rule)).rejects.toMatchObject({ code: 'ALERT_RULE_UNKNOWN' });

@@ -122,6 +122,13 @@ export const USES: Use[] = [
     run: 'POST /alerts/rules/r$level/silence {"forMs":1000,"device":"$name"}',
     shows: '"silences":\\[{"device":"$name"',
   },
+  { run: 'DELETE /alerts/rules/r$level/silence?device=$name', shows: '"silences":\\[\\]', unknown: false },
+  { run: 'alert ack high --device $name', shows: 'Acknowledged high on $name', unknown: 'no such firing alert' },
+  {
+    run: 'POST /alerts/rules/high/ack {"device":"$name"}',
+    shows: '"devices":\\["$name"',
+    unknown: 'no such firing alert',
+  },
 
   level('metric list $name --json'),
   level('GET /device-metrics?device=$name'),

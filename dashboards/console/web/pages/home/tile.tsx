@@ -4,6 +4,7 @@ import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { ActiveAlert } from '../../../../../core/protocol/alert-rules.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';
+import { toneOf } from '../../alert-tone.ts';
 import { Ago, Badge, Spark, Value } from '../../components/index.ts';
 import { shown } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
@@ -18,7 +19,7 @@ const TREND_POINTS_MIN = 4;
 
 export interface DeviceTileProps extends TileData {
   /** Firing alerts; those of other devices are ignored. */
-  alerts?: readonly Pick<ActiveAlert, 'rule' | 'device' | 'isSilenced'>[] | undefined;
+  alerts?: readonly Pick<ActiveAlert, 'rule' | 'device' | 'isSilenced' | 'severity'>[] | undefined;
   /** Needed for the switches. */
   site?: string | undefined;
   /** Shown under "More". */
@@ -37,7 +38,7 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
   const outputs = useGateway(AUTOMATIONS.outputs, params && { params }, OUTPUTS_REFRESH_MS);
   const isStale = useIsDisconnected() || row.state !== 'online';
   const [isOpen, setOpen] = useState(false);
-  const firing = new Map(alerts.flatMap(({ device, rule, isSilenced }) => (device === id ? [[rule, isSilenced]] : [])));
+  const firing = new Map(alerts.flatMap((alert) => (alert.device === id ? [[alert.rule, alert]] : [])));
   const value = ({ metric }: OrderedMetric) => (
     <Value
       key={metric}
@@ -52,7 +53,7 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
       class="card device-tile"
       data-key={id}
       data-stale={isStale}
-      data-firing={[...firing.values()].includes(false)}
+      data-firing={toneOf([...firing.values()]) === 'bad'}
     >
       <h3 title={name}>{isReadOnly ? name : <a href={`/devices/${id}`}>{name}</a>}</h3>
       <div class="main-values">
@@ -75,9 +76,9 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
       </div>
       {day !== undefined && <Today row={row} day={day} isNamed={day.metric !== main[0]?.metric} />}
       <div class="tile-foot">
-        {[...firing].map(([rule, isSilenced]) => (
-          <Badge key={rule} tone={isSilenced ? 'idle' : 'bad'}>
-            {isSilenced ? 'Silenced' : 'Alert'}: {rule}
+        {[...firing].map(([rule, alert]) => (
+          <Badge key={rule} tone={toneOf([alert])}>
+            {alert.isSilenced ? 'Silenced' : 'Alert'}: {rule}
           </Badge>
         ))}
         {row.state !== 'online' ? <StateBadge row={row} /> : row.isSimulated && <span>simulated</span>}

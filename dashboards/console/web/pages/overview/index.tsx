@@ -1,5 +1,6 @@
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../../model/types.ts';
+import { toneOf } from '../../alert-tone.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty } from '../../components/index.ts';
 import { count } from '../../format.ts';
@@ -52,10 +53,12 @@ export function Attention({ overview }: { overview: Overview }) {
   return (
     <Card title="Needs attention" id="attention">
       <ul class="attention">
-        {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, metric, isMissing, sinceMs, firedAtMs, isSilenced }) => (
+        {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, metric, isMissing, sinceMs, firedAtMs, ...alert }) => (
           <li key={`${rule} ${device} ${metric} ${isMissing}`}>
-            <Badge tone={isSilenced ? 'idle' : 'bad'}>{isSilenced ? 'Silenced' : 'Firing'}</Badge>
-            <a href="/alerts">
+            <Badge tone={toneOf([alert])}>
+              {alert.isSilenced ? 'Silenced' : alert.ack ? 'Acknowledged' : 'Firing'}
+            </Badge>
+            <a href={`/alerts/${rule}`}>
               {rule} on {device}
               {metric && `: ${metric}${isMissing ? ' is missing' : ''}`}
             </a>

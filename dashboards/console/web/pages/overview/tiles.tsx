@@ -1,4 +1,5 @@
 import type { Overview } from '../../../model/types.ts';
+import { toneOf } from '../../alert-tone.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
 import type { Tone } from '../../components/index.ts';
 import { count, rate } from '../../format.ts';
@@ -31,7 +32,7 @@ export function Tiles({ overview: { devices, readingsPerS, brokers, gateways, st
               ? 'no rules yet'
               : `from ${count(rules)} ${rules === 1 ? 'rule' : 'rules'}`
         }
-        tone={firing > 0 ? 'bad' : 'idle'}
+        tone={toneOf(firingOf(alerts))}
       />
       <Tile
         href="/cluster"
