@@ -1,5 +1,6 @@
 import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { toneOf } from './alert-tone.ts';
 import { AlertsProvider, firingOf, useAlerts } from './alerts.tsx';
 import { request } from './api.ts';
 import { withBase } from './base.ts';
@@ -106,13 +107,14 @@ function MeshState() {
 
 function useMeshState(): { tone: string; words: string[] } {
   const overview = useOverview();
-  const firing = firingOf(useAlerts().data).filter(({ isSilenced }) => !isSilenced).length;
+  const firing = firingOf(useAlerts().data).filter(({ isSilenced }) => !isSilenced);
   const isDisconnected = useIsDisconnected();
   if (isDisconnected) return { tone: 'wait', words: ['Connection to the console lost, reconnecting'] };
   if (overview === undefined) return { tone: 'wait', words: ['Loading the mesh'] };
-  if (firing === 0) return overview;
-  const alerts = `${count(firing)} ${firing === 1 ? 'alert' : 'alerts'} firing`;
-  return { tone: 'bad', words: [alerts, ...overview.problems.map(({ text }) => text)] };
+  if (firing.length === 0) return overview;
+  const alerts = `${count(firing.length)} ${firing.length === 1 ? 'alert' : 'alerts'} firing`;
+  const tone = overview.tone === 'bad' || toneOf(firing) === 'idle' ? overview.tone : toneOf(firing);
+  return { tone, words: [alerts, ...overview.problems.map(({ text }) => text)] };
 }
 
 function Logout() {
