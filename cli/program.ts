@@ -44,6 +44,7 @@ import { addShardsCommands } from './commands/shards/command.ts';
 import { addShimCommand } from './commands/shim.ts';
 import { addSimCommand } from './commands/sim/command.ts';
 import { addSiteCommands } from './commands/site/command.ts';
+import { addSsoCommands } from './commands/sso/command.ts';
 import { addStatusCommand } from './commands/status/command.ts';
 import { addStoreCommands } from './commands/store/command.ts';
 import { addSubCommand } from './commands/sub/command.ts';
@@ -128,6 +129,7 @@ export function createProgram(entry: string): Command {
   addBackupCommands(program);
   addEncryptionCommands(program);
   addUserCommands(program, audited);
+  addSsoCommands(program);
   addCaCommands(program);
   addKeyCommands(program);
   addAuditCommands(program);

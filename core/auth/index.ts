@@ -52,6 +52,7 @@ export {
   equalSecrets,
   generatePassword,
   hashPassword,
+  unmatchableHash,
   validPassword,
   verifyPassword,
 } from './passwords.ts';
@@ -85,5 +86,6 @@ export {
   previousSiteKeysSchema,
   type SiteKeyRing,
 } from './site-keys.ts';
+export { decryptSecret, encryptSecret } from './site-secrets.ts';
 export { URL_TOKEN_ID_LENGTH, urlToken, urlTokenId } from './url-tokens.ts';
 export { viewerClientId, viewerOf } from './viewer.ts';

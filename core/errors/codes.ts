@@ -143,6 +143,10 @@ export const ERROR_CODES = {
     what: 'The username or password is incorrect.',
     remedy: "Check the credentials; the operator's are printed when the site starts.",
   },
+  SSO_FAILED: {
+    what: 'The sign-on provider failed, or the person has no access.',
+    remedy: 'Compare `lattice sso show` with the client and the groups at the provider.',
+  },
   AUTH_THROTTLED: {
     what: 'Logins from this address are rate-limited after repeated failures.',
     remedy: 'Wait up to 30 seconds, then retry with the correct password.',

@@ -13,6 +13,7 @@ import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
+import { SSO } from './sso.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
 
@@ -36,6 +37,7 @@ const AREAS = [
   EDITS,
   SETTINGS,
   SITE,
+  SSO,
 ];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
 

@@ -145,6 +145,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     trends,
     gateways,
     boards,
+    settings,
     login,
     sessions,
     clock,

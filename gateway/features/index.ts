@@ -13,6 +13,7 @@ import { prometheus } from './prometheus.ts';
 import { scopeFacts } from './scope-facts.ts';
 import { sensorList } from './sensor-list.ts';
 import { siteSettings } from './settings.ts';
+import { sso } from './sso.ts';
 import { updates } from './updates.ts';
 import { users } from './users.ts';
 
@@ -26,6 +27,7 @@ export const FEATURES: readonly Feature[] = [
   updates,
   alerts,
   boards,
+  sso,
   users,
   prometheus,
   scopeFacts,

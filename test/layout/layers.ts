@@ -33,7 +33,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['metrics', 'settings'],
     ['clock-sync', 'devices', 'jobs'],
     ['pipeline'],
-    ['admin', 'analytics'],
+    ['admin', 'analytics', 'sso'],
     ['edits'],
     ['alerts'],
     ['automations', 'consumption', 'sensor-list'],

@@ -129,6 +129,8 @@ async function setPassword(
   audited: Audited,
 ): Promise<{ json: unknown; text: string }> {
   const { username, role, scope } = user;
+  if (admin.directory.records.get(username)?.['sso'])
+    throw new LatticeError('USAGE', `${username} logs in through single sign-on, and has no password here.`);
   const chosen = options.passwordStdin ? await readPassword() : options.password;
   const password = validPassword(chosen ?? generatePassword());
   const passwordHash = await hashPassword(password);

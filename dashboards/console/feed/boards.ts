@@ -60,7 +60,7 @@ export class BoardFeed {
 }
 
 /** Shares one `load` among its callers, and ignores its failure. */
-function throttled(clock: Clock, load: () => Promise<unknown>): () => Promise<void> {
+export function throttled(clock: Clock, load: () => Promise<unknown>): () => Promise<void> {
   let endedMs = Number.NEGATIVE_INFINITY;
   let running: Promise<void> | undefined;
   const end = (): void => {

@@ -26,6 +26,7 @@ import { errorPage, escapeHtml } from './html.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
 import type { Sessions } from './sessions.ts';
+import { SSO_PATHS, ssoButton, ssoRoutes } from './sso.ts';
 import { STREAMS_MAX, StreamHub } from './stream.ts';
 
 const BODY_BYTES_MAX = 4 * 1024;
@@ -36,6 +37,7 @@ const ROWS_DEFAULT = 200;
 const OPEN_PATHS: readonly string[] = [
   '/health',
   '/login',
+  ...SSO_PATHS,
   '/invite',
   '/style.css',
   '/icon.svg',
@@ -83,9 +85,9 @@ export interface ConsoleServerOptions {
   poller: Pick<Poller, 'refresh'>;
   demand: Pick<Demand, 'use'>;
   trends: Pick<Trends, 'load'>;
-  gateways: Pick<GatewayClient, 'send' | 'open'>;
+  gateways: Pick<GatewayClient, 'send' | 'open' | 'read'>;
   boards: Pick<BoardFeed, 'ofLink'>;
-  settings?: ProxySettings;
+  settings: ProxySettings;
   login: Login;
   sessions: Sessions;
   clock: Clock;
@@ -93,9 +95,18 @@ export interface ConsoleServerOptions {
 }
 
 export function consoleServer(options: ConsoleServerOptions): { app: FastifyInstance; streams: StreamHub } {
-  const { model, demand, trends, login, sessions, clock, log } = options;
-  const { settings = { current: { trustedProxies: [] }, refresh: async () => {} } } = options;
+  const { model, demand, trends, login, sessions, settings, clock, log } = options;
   const assets = loadAssets();
+  const button = ssoButton(options);
+  const sendLogin = async (request: FastifyRequest, reply: FastifyReply, message = request.entry.warning ?? '') => {
+    const next = nextPageOf(request);
+    return sendHtml(
+      reply,
+      loginPage(assets, options.site, message, next)
+        .split('<!--SSO-->')
+        .join(await button(next)),
+    );
+  };
   const headers = securityHeaders();
   const streams = new StreamHub(model, clock, (ids) => void demand.use().then(() => trends.load(ids)));
   const listDevices = async (view: DeviceView): Promise<DeviceList> => {
@@ -152,8 +163,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     if (error instanceof LoginThrottled) reply.header('retry-after', error.retryAfterS);
     if (!pathOf(request).startsWith('/api/') && request.headers.accept?.includes('text/html')) {
       if (![401, 429].includes(fault.status)) return sendHtml(reply, errorPage(fault.message));
-      const message = fault.code === 'AUTH_REQUIRED' ? (request.entry.warning ?? '') : fault.message;
-      return sendHtml(reply, loginPage(assets, options.site, message, nextPageOf(request)));
+      return sendLogin(request, reply, fault.code === 'AUTH_REQUIRED' ? undefined : fault.message);
     }
     const { code, message, remedy } = fault;
     return reply.send({ code, message, remedy } satisfies ApiFault);
@@ -163,9 +173,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   });
 
   app.get('/health', async () => ({ status: 'ok', requestsRefused: quotasOf(app).refusedTotal || undefined }));
-  app.get('/login', async (request, reply) =>
-    sendHtml(reply, loginPage(assets, options.site, '', nextPageOf(request))),
-  );
+  app.get('/login', async (request, reply) => sendLogin(request, reply));
   app.post('/login', async (request, reply) => {
     const form = checked(loginForm, request.body);
     const username = await login.withPassword(request, form.username, form.password);
@@ -203,6 +211,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     return model.clockOffsets.snapshot(clock.wallMs());
   });
   void app.register(accountRoutes(options, (assets.get('/invite.html') as Asset).body));
+  void app.register(ssoRoutes(options));
   void app.register(historyRoutes(options));
   app.get('/api/stream', async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);

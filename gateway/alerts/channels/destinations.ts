@@ -1,6 +1,5 @@
-import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
-import { allSiteKeys, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { decryptSecret, encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
 import type { AlertDestination, AlertNotification, AlertRule } from '../../../core/protocol/index.ts';
 import { serviceOf } from '../../../core/webhooks/index.ts';
@@ -8,9 +7,7 @@ import { sendEmail } from './email.ts';
 import { DeliveryError } from './message.ts';
 import { sendWebhook } from './webhook.ts';
 
-const CIPHER = 'aes-256-gcm';
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
+const PURPOSE = 'alert-destinations';
 
 /** Rejects with a DeliveryError. */
 export function sendTo(
@@ -42,31 +39,13 @@ function describeDestination(destination: AlertDestination): AlertRule['destinat
   };
 }
 
-export function encryptDestinations(destinations: readonly AlertDestination[], { siteKey }: SiteKeyRing): string {
-  const nonce = randomBytes(NONCE_BYTES);
-  const cipher = createCipheriv(CIPHER, keyOf(siteKey), nonce);
-  const body = Buffer.concat([cipher.update(JSON.stringify(destinations)), cipher.final()]);
-  return Buffer.concat([nonce, cipher.getAuthTag(), body]).toString('base64');
+export function encryptDestinations(destinations: readonly AlertDestination[], keys: SiteKeyRing): string {
+  return encryptSecret(PURPOSE, destinations, keys);
 }
 
 /** Also tries previous site keys. Throws a DeliveryError. */
 export function decryptDestinations(secret: string, keys: SiteKeyRing): AlertDestination[] {
-  const bytes = Buffer.from(secret, 'base64');
-  for (const siteKey of allSiteKeys(keys)) {
-    try {
-      const decipher = createDecipheriv(CIPHER, keyOf(siteKey), bytes.subarray(0, NONCE_BYTES), {
-        authTagLength: TAG_BYTES,
-      });
-      decipher.setAuthTag(bytes.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
-      const text = Buffer.concat([decipher.update(bytes.subarray(NONCE_BYTES + TAG_BYTES)), decipher.final()]);
-      return JSON.parse(text.toString()) as AlertDestination[];
-    } catch {
-      // Wrong key; try the next.
-    }
-  }
+  const destinations = decryptSecret(PURPOSE, secret, keys);
+  if (destinations !== undefined) return destinations as AlertDestination[];
   throw new DeliveryError('the destination was encrypted with an unknown site key; add the rule again with --replace');
-}
-
-function keyOf(siteKey: string): Buffer {
-  return Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice/v1/alert-destinations', 32));
 }

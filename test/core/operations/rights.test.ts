@@ -27,6 +27,15 @@ DELETE /invitations/:username admin console user.uninvite
 POST /account reader console user.accept
 POST /account/password reader console user.passwd
 POST /account/sessions reader console
+GET /sso operator
+POST /sso admin sso.set
+DELETE /sso admin sso.remove
+POST /sso/allow admin sso.allow
+POST /sso/disallow admin sso.disallow
+POST /sso/readmit admin sso.readmit
+GET /sso/button reader console
+POST /sso/begin reader console
+POST /sso/finish reader console sso.login
 GET /jobs reader console
 POST /jobs/:name/run operator console job.run
 GET /devices reader console

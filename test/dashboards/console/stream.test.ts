@@ -19,6 +19,7 @@ it('holds no slot for pages that closed before their stream began, and counts re
     return checked.promise;
   };
   const { app } = consoleServer({
+    settings: { refresh: async () => {} },
     poller: { refresh: async () => {} },
     demand: { use: async () => {} },
     trends: { load: async () => {} },

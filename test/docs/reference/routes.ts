@@ -163,6 +163,8 @@ const CONSOLE: Api = {
       response: z.object({}),
     },
     'GET /api/gateways': { summary: 'Gateway URLs, for `lattice login`.', response: z.array(z.string()) },
+    'GET /login/sso': { summary: 'Redirect to the sign-on provider.', access: 'public', status: 303 },
+    'GET /login/sso/callback': { summary: 'Finish single sign-on.', access: 'public', status: 303 },
     'GET /login': { summary: 'The login page.', access: 'public', response: html },
     'POST /login': { summary: 'Set the session cookie.', access: 'public', body: { [FORM]: loginForm }, status: 303 },
     'POST /logout': { summary: 'End the session.', access: 'reader', status: 303 },

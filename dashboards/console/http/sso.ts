@@ -1,0 +1,78 @@
+import { randomBytes } from 'node:crypto';
+import type { FastifyPluginAsync } from 'fastify';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { SSO, SSO_CALLBACK_PATH } from '../../../core/operations/sso.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { throttled } from '../feed/boards.ts';
+import type { GatewayClient } from '../feed/gateways.ts';
+import type { ProxySettings } from './entry.ts';
+import { escapeHtml } from './html.ts';
+import type { Login } from './login.ts';
+import { pageUrlOf } from './page-url.ts';
+
+const BEGIN_PATH = '/login/sso';
+export const SSO_PATHS = [BEGIN_PATH, SSO_CALLBACK_PATH];
+const ATTEMPT_S = 15 * 60;
+const IN_FLIGHT_MAX = 16;
+/** The password form must not wait for a gateway. */
+const BUTTON_WAIT_MS = 1_000;
+
+interface Parts {
+  gateways: Pick<GatewayClient, 'read'>;
+  settings: ProxySettings;
+  login: Login;
+  clock: Clock;
+}
+
+/** Makes the login page's link to the provider. It leads to the public URL, since the provider returns there. */
+export function ssoButton({ gateways, settings, clock }: Parts): (next: string) => Promise<string> {
+  let name: string | undefined;
+  const refresh = throttled(clock, async () => ({ name } = await gateways.read(SSO.button)));
+  return async (next) => {
+    const publicUrl = settings.current?.publicUrl;
+    if (publicUrl === undefined) return '';
+    await waitAtMost(clock, BUTTON_WAIT_MS, refresh());
+    const url = `${publicUrl}${BEGIN_PATH}?${new URLSearchParams({ next })}`;
+    return name ? `<p><a class="quiet" href="${escapeHtml(url)}">Log in with ${escapeHtml(name)}</a></p>` : '';
+  };
+}
+
+/** Sends the browser to the provider, and opens a session when it returns. A cookie ties the two steps to one browser. */
+export function ssoRoutes({ gateways, settings, login }: Parts): FastifyPluginAsync {
+  const isSecure = (): boolean => settings.current?.publicUrl?.startsWith('https:') === true;
+  const cookieName = (): string => `${isSecure() ? '__Host-' : ''}lattice_sso`;
+  const cookie = (value: string, maxAgeS: number): string =>
+    `${cookieName()}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${maxAgeS}${isSecure() ? '; Secure' : ''}`;
+  const open = { config: { scope: 'open' } } as const;
+  let inFlight = 0;
+  /** Every failure leads back to the password form. */
+  async function step<T>(call: () => Promise<T>): Promise<T> {
+    try {
+      if (++inFlight > IN_FLIGHT_MAX) throw new Error('Too many logins are in progress; try again.');
+      return await call();
+    } catch (error) {
+      throw new LatticeError('AUTH_FAILED', messageOf(error));
+    } finally {
+      inFlight--;
+    }
+  }
+  return async (app) => {
+    app.get<{ Querystring: { next?: unknown } }>(BEGIN_PATH, open, async ({ query }, reply) => {
+      const verifier = randomBytes(32).toString('base64url');
+      const { url } = await step(() => gateways.read(SSO.begin, { body: { verifier } }));
+      const next = Buffer.from(pageUrlOf(query.next)).toString('base64url');
+      return reply.header('set-cookie', cookie(`${verifier}.${next}`, ATTEMPT_S)).redirect(url, 303);
+    });
+    app.get(SSO_CALLBACK_PATH, open, async (request, reply) => {
+      const [, verifier, next = ''] =
+        new RegExp(`(?:^|; )${cookieName()}=([\\w-]{43})\\.([\\w-]*)`).exec(request.headers.cookie ?? '') ?? [];
+      if (!verifier) throw new LatticeError('AUTH_FAILED', 'This login has expired, or began in another browser.');
+      reply.header('set-cookie', cookie('', 0));
+      const body = { verifier, search: new URL(request.url, 'http://console').search };
+      const { username, updatedMs } = await step(() => gateways.read(SSO.finish, { body }));
+      request.entry.isSecure = isSecure();
+      await login.open(request, reply, username, { updatedMs });
+      return reply.redirect(pageUrlOf(Buffer.from(next, 'base64url').toString()), 303);
+    });
+  };
+}
