@@ -36,6 +36,9 @@ interface RequestOptions {
   signal?: AbortSignal | undefined;
 }
 
+/** A password change replaces the cookie. Until the page has loaded again, a 401 is for the old one. */
+export const renewal = { isPending: false };
+
 let session: Promise<Session> | undefined;
 
 export function fetchSession(): Promise<Session> {
@@ -84,7 +87,7 @@ export async function request(path: string, { method, body, signal }: RequestOpt
   if (response.ok) return response;
   const fault: Partial<ApiFault> = await response.json().catch(() => ({}));
   // The session has ended. The server now shows the login form at this URL, and returns here afterwards.
-  if (response.status === 401 && !isWall) location.reload();
+  if (response.status === 401 && !isWall && !renewal.isPending) location.reload();
   const { code = 'INTERNAL', message = `The request failed with HTTP ${response.status}.`, remedy = '' } = fault;
   throw new ApiError({ code, message, remedy }, response.status);
 }

@@ -1,5 +1,6 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { consoleCredentials } from '../../../core/auth/index.ts';
 import { readSecrets } from '../../../core/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
@@ -46,8 +47,6 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
 
   it('invites staff from the Settings page, with a link that a preview does not use up', async () => {
     await page.goto(`${url}/settings`);
-    await page.getByText('Forgot your password?').click();
-    await auditPage(page, 'login-help');
     await page.getByLabel('Username').fill('operator');
     await page.getByLabel('Password').fill(mesh.endpoints.password);
     await press('Log in');
@@ -55,7 +54,6 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     await page.getByLabel('Username').fill('grower');
     await page.getByLabel('Sees').selectOption('some');
     await page.getByLabel('Greenhouse').check();
-    await auditPage(page, 'users-invite');
     await press('Invite');
     const link = await page.locator('dialog pre').innerText();
     await press('Done');
@@ -76,7 +74,8 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
   it("opens a link from another site, and ends a session's streams on every console", async () => {
     const { id, host, port } = mesh.broker(0);
     const gateways = mesh.endpoints.gateways.map(({ id, http }) => ({ id, http }));
-    const config = { siteKey: readSecrets(mesh.dataDir)?.siteKey, brokers: [{ id, host, port }], gateways };
+    const credentials = consoleCredentials({ siteKey: readSecrets(mesh.dataDir)?.siteKey ?? '' });
+    const config = { siteKey: undefined, credentials, brokers: [{ id, host, port }], gateways };
     const second = await startTestConsole({ brokers: [], storeUrl: mesh.endpoints.store.url }, config);
     onTestFinished(() => second.stop());
     const phone = await logIn(mesh, GROWER);

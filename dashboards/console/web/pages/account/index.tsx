@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { api, queryString } from '../../api.ts';
+import { api, queryString, renewal } from '../../api.ts';
 import { Badge, Card, ErrorMessage, Field, FormDialog, Loaded, Page, Table } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
 import { useAction, useApi } from '../../hooks.ts';
@@ -24,7 +24,8 @@ export function AccountPage() {
     </button>
   );
   const ender = (label: string, id?: string) => button(label, () => action.run(() => end(id)));
-  const change = username !== LINK_USER && button('Change password', () => setChanging(true));
+  const hasOwnPassword = ![LINK_USER, 'reader'].includes(username) && !username.endsWith('@sso');
+  const change = hasOwnPassword && button('Change password', () => setChanging(true));
   return (
     <Page title="Your account" hint={username && `${username} · ${ROLES[role]}`} actions={change}>
       {searchParams.has('changed') && (
@@ -66,7 +67,11 @@ function PasswordDialog({ onClose }: { onClose: () => void }) {
   const submit = async (): Promise<void> => {
     const { again, ...body } = form;
     if (again !== body.password) throw new Error('The two new passwords differ.');
-    const { missed } = await api<{ missed: string[] }>('/api/account/password', { body });
+    renewal.isPending = true;
+    const { missed } = await api<{ missed: string[] }>('/api/account/password', { body }).catch((error: unknown) => {
+      renewal.isPending = false;
+      throw error;
+    });
     // The new session has a new CSRF token, so the page loads again.
     location.assign(queryString({ changed: missed.length }));
   };
