@@ -58,7 +58,8 @@ export function visibility(scope: Scope | undefined, facts: ScopeFacts | undefin
   return (device, metric) => {
     if (!covers(device)) return false;
     if (metric === undefined || inputs.size === 0) return true;
-    const reached = new Set([`${device}/${metric}`]);
+    // A stored field with one of these suffixes holds values of the same metric.
+    const reached = new Set([`${device}/${metric.replace(/(~raw|_text)$/, '')}`]);
     for (const key of reached) {
       for (const input of inputs.get(key) ?? []) {
         if (!covers(input[0])) return false;

@@ -1,3 +1,4 @@
+import type { Sees } from '../auth/index.ts';
 import { nextTurn } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { counterKindOf, deviceId, guessedKindOf, isRawField, metricOf, type NumberKind } from '../protocol/index.ts';
@@ -32,6 +33,8 @@ export interface ExportSite {
   source: Source;
   timeZone: string;
   nowMs: number;
+  /** Hidden devices and metrics are treated as if they were not stored. */
+  sees?: Sees | undefined;
   /** What the site knows about a metric besides its name. */
   describe(device: string, metric: string): MetricFacts;
   calibrations?(device: string, metric: string): Calibration[];
@@ -57,10 +60,10 @@ const EXPIRED =
 
 /** The selected readings or their aggregates, device by device. Throws USAGE, or the store's error. */
 export async function* exportEvents(request: ExportRequest, site: ExportSite): AsyncGenerator<ExportEvent> {
-  const { source, timeZone, nowMs } = site;
+  const { source, timeZone, nowMs, sees = () => true } = site;
   const periods = request.every === undefined ? undefined : periodsOf(request.every, timeZone);
   const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
-  const stored = (await source.devices()).sort();
+  const stored = (await source.devices()).filter((device) => sees(device)).sort();
   // A device may be named as in its topic, such as `Cold room`.
   const names = new Set(stored);
   const wanted = request.device?.map((name) => (!names.has(name) && names.has(deviceId(name)) ? deviceId(name) : name));
@@ -69,7 +72,7 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const [found, known] = [new Set<string>(), new Set<string>()];
   for (const [done, device] of devices.entries()) {
     yield { type: 'rows', done, rows: [] };
-    const fields = await source.fields(device);
+    const fields = new Map([...(await source.fields(device))].filter(([field]) => sees(device, field)));
     for (const field of fields.keys()) if (!BOOKKEEPING.has(field)) known.add(field.replace(/_text$/, ''));
     const columns = columnsOf(request, site, device, fields);
     if (columns.length === 0) continue;

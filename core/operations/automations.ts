@@ -55,10 +55,13 @@ export const AUTOMATIONS = {
   }),
   outputs: operation('GET /devices/:site/:device/switch', "List a device's switchable outputs.", {
     ...ofDevice,
+    scope: 'device',
     response: z.array(schemas.switchViewSchema),
   }),
   switch: operation('POST /devices/:site/:device/switch', 'Switch an output by hand, overriding its automation.', {
     ...ofDevice,
+    staff: true,
+    scope: 'device',
     access: 'admin',
     audit: 'device.switch',
     body: schemas.switchRequestSchema,

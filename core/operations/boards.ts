@@ -6,6 +6,7 @@ const change = { console: true, isSelfAudited: true } as const;
 
 export const BOARDS = {
   list: operation('GET /boards', 'List boards, with their pins and links.', {
+    scope: 'filter',
     console: true,
     query: z.strictObject({ local: z.stringbool().optional().describe("Read this gateway's copy, without a quorum.") }),
     response: boardListSchema,

@@ -73,6 +73,7 @@ export const DEVICES = {
     'List devices with their latest values: the first 1,000, unless `all=true`, which also adds `tsMs` where known.',
     {
       ...QUICK_READ,
+      scope: 'filter',
       query: z.object({
         all: z.preprocess((text) => text === 'true', z.boolean()).optional(),
         only: z.string().includes('/').optional().describe('Lists just this `SITE/DEVICE`.'),
@@ -82,9 +83,11 @@ export const DEVICES = {
   ),
   get: operation('GET /devices/:site/:device', 'Get one device.', {
     ...QUICK_READ,
+    scope: 'device',
     response: objectOf<DeviceSnapshot>(),
   }),
   name: operation('GET /devices/:site/:device/name', "The name in a device's login and topics.", {
+    scope: 'device',
     console: true,
     response: z.object({ ownName: z.string(), warning: z.string().describe('Empty if a device has the name.') }),
   }),
@@ -135,6 +138,7 @@ export const DEVICES = {
   }),
   labels: operation('GET /device-labels', 'Labels and locations of all devices.', {
     ...QUICK_READ,
+    scope: 'filter',
     query: z.object({ revision: z.coerce.number().int().optional() }),
     response: protocol.deviceLabelsSchema,
   }),

@@ -10,6 +10,7 @@ export const EXPORT = {
     'POST /data/export',
     'Stream stored readings or their aggregates, as the events that [Exporting data](../data.md#http) describes.',
     {
+      scope: 'filter',
       access: 'reader',
       console: true,
       isIdempotent: true,

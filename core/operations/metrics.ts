@@ -51,6 +51,7 @@ const change = { ...ofDevice, isSelfAudited: true, response: metricChangedSchema
 
 export const METRIC_SETTINGS = {
   list: operation('GET /device-metrics', "List the metrics of one or all of the site's devices, with their settings.", {
+    scope: 'filter',
     console: true,
     query: z.object({ device: meshName.optional() }),
     response: z.array(metricViewSchema),

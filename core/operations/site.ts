@@ -9,6 +9,7 @@ export const keyRangeQuery = z.strictObject({ key: bound, prefix: bound, from: b
 /** What the console may read of the site. The other operations under these paths are defined in gateway/, out of its reach. */
 export const SITE = {
   describe: operation('GET /v1/admin/site', "The site's addresses, for `lattice login`.", {
+    scope: 'filter',
     console: true,
     response: siteDescriptionSchema,
   }),

@@ -37,3 +37,14 @@ export type Board = z.infer<typeof boardSchema>;
 
 export const boardListSchema = z.object({ revision: z.int(), boards: z.array(boardSchema) });
 export type BoardList = z.infer<typeof boardListSchema>;
+
+/** The boards on which a user with a scope sees a pin, with only those pins and without their links. */
+export function visibleBoards(boards: Board[], sees?: (device: string, metric?: string) => boolean): Board[] {
+  if (sees === undefined) return boards;
+  return boards.flatMap((board) => {
+    const pins = board.pins.filter(
+      ({ item, isRemoved }) => !isRemoved && sees(item.device, item.kind === 'tile' ? undefined : item.metric),
+    );
+    return pins.length === 0 ? [] : { ...board, pins, links: [] };
+  });
+}

@@ -27,6 +27,7 @@ import { TopicWatches } from './feed/topic-watches.ts';
 import { Trends } from './feed/trends.ts';
 import { boardRoutes } from './http/boards.ts';
 import { Login } from './http/login.ts';
+import { applyScopes, SCOPE } from './http/scopes.ts';
 import { consoleServer } from './http/server.ts';
 import { Sessions } from './http/sessions.ts';
 import { tileRoutes } from './http/tiles.ts';
@@ -151,7 +152,8 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     clock,
     log,
   });
-  app.get('/api/gateways', async () => config.gateways.map(({ http }) => http));
+  applyScopes(app, directory, model.devices);
+  app.get('/api/gateways', SCOPE.open, async () => config.gateways.map(({ http }) => http));
   void app.register(tileRoutes(tiles, demand));
   void app.register(topicRoutes(topics));
   void app.register(boardRoutes({ boards, devices: model.devices, tiles, demand, trends, clock }));

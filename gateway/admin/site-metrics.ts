@@ -1,3 +1,4 @@
+import type { Sees } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { nearNames } from '../../core/history/index.ts';
 import type { MetricChanged, MetricView, SetRequest } from '../../core/operations/metrics.ts';
@@ -38,16 +39,18 @@ export class SiteMetrics {
     this.#options = options;
   }
 
-  /** Throws ACCOUNT_NOT_FOUND. */
-  list(device?: string): MetricView[] {
+  /** Throws ACCOUNT_NOT_FOUND, but not with `sees`, since that error suggests other devices. */
+  list(device?: string, sees?: Sees): MetricView[] {
     const { site, settings } = this.#options;
     const imported = [...settings.keys()]
       .flatMap((key) => (key.startsWith(`${site}/`) ? [key.slice(site.length + 1)] : []))
       .filter((name) => (device ?? name) === name && this.#options.device(name) === undefined)
       .map((name) => this.#entryOrBlank(name))
       .filter((entry) => metricsOf(entry).length > 0);
+    if (sees && device !== undefined && !(imported[0] ?? this.#options.device(device))) return [];
     const entries = device === undefined ? [...this.#entries(), ...imported] : [imported[0] ?? this.entry(device)];
-    return entries.flatMap((entry) => metricsOf(entry).map((metric) => this.#view(entry, metric)));
+    const views = entries.flatMap((entry) => metricsOf(entry).map((metric) => this.#view(entry, metric)));
+    return sees ? views.filter((view) => sees(view.device, view.metric)) : views;
   }
 
   /** Throws ACCOUNT_NOT_FOUND, with the near names. */

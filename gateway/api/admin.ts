@@ -40,9 +40,12 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   };
 
   backupRoutes(route, api);
-  route(SITE.describe, async () =>
-    describe(agreement === undefined || (await agreement.status()).leader !== undefined, api.timeZone?.()),
-  );
+  route(SITE.describe, async ({ sees }) => {
+    const timeZone = api.timeZone?.();
+    const site = describe(agreement === undefined || (await agreement.status()).leader !== undefined, timeZone);
+    // Input rules and trusted accounts may name devices.
+    return sees ? { ...site, settings: { gateway: { timeZone } } } : site;
+  });
   route(ADMIN.publicKeys, async () => ({ ...(await keys.publicKeys()), keyState: mesh.keyStateOf(config) }));
   route(ADMIN.keyStatus, async () => ({
     ...admin.summarizeKeys(config, clock.wallMs()),

@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import type { SwitchView } from '../../core/protocol/automations.ts';
 import type { AutomationService } from '../automations/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { adminAccess } from './admin-access.ts';
@@ -25,8 +26,25 @@ export function automationRoutes(
   route(AUTOMATIONS.pause, ({ params, user }) => service().setPaused(params.name, true, user));
   route(AUTOMATIONS.resume, ({ params, user }) => service().setPaused(params.name, false, user));
   route(AUTOMATIONS.test, ({ params, body }) => service().test(params.name, body.values, body.run));
-  route(AUTOMATIONS.outputs, ({ params }) => service(params.site).outputs(params.device));
-  route(AUTOMATIONS.switch, ({ params, body, user }) => service(params.site).switch(params.device, body, user));
+  route(AUTOMATIONS.outputs, ({ params, sees }) =>
+    service(params.site)
+      .outputs(params.device)
+      .map((view) => (sees ? withoutOtherDevices(view) : view)),
+  );
+  route(AUTOMATIONS.switch, async ({ params, body, user, sees }) => {
+    const view = await service(params.site).switch(params.device, body, user);
+    // This problem is about the command alone.
+    return sees ? { ...withoutOtherDevices(view), problem: view.problem } : view;
+  });
+}
+
+/** A reason may name an automation's inputs, as METRIC@DEVICE, and a problem also the devices of its actions. */
+function withoutOtherDevices({ reason, problem, ...view }: SwitchView): SwitchView {
+  return {
+    ...view,
+    reason: /@.*: safe state$/s.test(reason) ? 'a sensor has no fresh reading: safe state' : reason,
+    problem: problem && 'This switch or its automation needs attention. An operator can see why',
+  };
 }
 
 function invalid({ issues }: z.ZodError): LatticeError {

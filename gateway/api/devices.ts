@@ -142,8 +142,12 @@ export function deviceRoutes(
     const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
     return { site, device, ...(await changeLabel(required(auditLogOf(api), 'agreement'), device, body, act)) };
   });
-  route(DEVICES.labels, async ({ query }) => {
+  route(DEVICES.labels, async ({ query, sees }) => {
     const labels = agreement ? await readLabels(agreement.coordinator, query.revision) : { revision: 0, labels: [] };
+    if (sees) {
+      const renamed = names.renamed.filter(([, device]) => sees(device));
+      return { ...labels, labels: labels.labels?.filter(([device]) => sees(device)), renamed };
+    }
     return names.revision === 0 ? labels : { ...labels, renamed: names.renamed };
   });
 }

@@ -31,7 +31,7 @@ import { router } from './router.ts';
 const EXPORTS_MAX = 32;
 const QUERY_TIMEOUT_MS = 120_000;
 
-export interface ExportApi {
+export interface ExportApi extends Pick<ExportSite, 'sees'> {
   site: string;
   timeZone: string;
   store: StoreConfig;
@@ -44,11 +44,11 @@ export interface ExportApi {
 
 export function exportRoutes(app: FastifyInstance, api: ExportApi): void {
   const running = quotasOf(app).of('exports', EXPORTS_MAX);
-  router(app)(EXPORT.readings, ({ body, user }, _request, reply) => {
+  router(app)(EXPORT.readings, ({ body, user, sees }, _request, reply) => {
     if (reply.raw.destroyed) return undefined;
     if (!running.takeUntilClosed(reply.raw, user))
       throw new LatticeError('UNREACHABLE', `${EXPORTS_MAX} exports are running already.`);
-    return Readable.from(linesOf(body, api), { objectMode: false });
+    return Readable.from(linesOf(body, { ...api, sees }), { objectMode: false });
   });
 }
 
@@ -116,13 +116,13 @@ export function factsOf(
 }
 
 async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
-  const { timeZone, calibrations, clock } = api;
+  const { timeZone, calibrations, clock, sees } = api;
   const { source, readers } = openSource(api);
   const describe: ExportSite['describe'] = (device, metric) =>
     factsOf(metric, api.device(device), api.setting(device, metric));
   try {
     const nowMs = clock.wallMs();
-    for await (const event of exportEvents(request, { timeZone, describe, calibrations, source, nowMs })) {
+    for await (const event of exportEvents(request, { timeZone, describe, calibrations, source, nowMs, sees })) {
       if (event.type === 'end') event.warnings.push(...readers.flatMap(({ warnings = [] }) => [...warnings]));
       yield event;
     }

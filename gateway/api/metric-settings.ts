@@ -19,7 +19,9 @@ export function metricRoutes(
         issues.map(({ path, message }) => `${path.join('.') || 'request'}: ${message}.`).join(' '),
       ),
   });
-  route(METRIC_SETTINGS.list, ({ query }) => metrics.list(query.device).map((view) => formulas.explain(view)));
+  route(METRIC_SETTINGS.list, ({ query, sees }) =>
+    metrics.list(query.device, sees).map((view) => formulas.explain(view)),
+  );
   route(METRIC_SETTINGS.set, async ({ params, body }, request) => {
     const changed = await metrics.set(deviceOf(params), body, (change) =>
       auditedRequest(parts, request, { ...params, ...(body as Act['details']) }, change),

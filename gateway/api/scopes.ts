@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import type { FastifyInstance } from 'fastify';
-import { admitsScope, type ScopeFacts, visibility } from '../../core/auth/index.ts';
+import { admitsScope, type ScopeFacts, type Sees, visibility } from '../../core/auth/index.ts';
+import { filterRecords } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
 import { describeError } from './errors.ts';
 import { router } from './router.ts';
 
@@ -33,4 +35,18 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
     if (last?.facts !== facts) last = { revision: randomUUID(), facts };
     return query.revision === last.revision ? query : last;
   });
+}
+
+/** The part of an entry of the own site that a user sees. */
+export function visibleEntry(entry: DeviceEntry, sees: Sees): DeviceEntry | undefined {
+  if (!sees(entry.device)) return undefined;
+  const has = (metric: string): boolean => sees(entry.device, metric);
+  return {
+    ...filterRecords(
+      entry,
+      ['metrics', 'units', 'labels', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'],
+      has,
+    ),
+    ...(entry.issues && { issues: entry.issues.filter(({ field }) => has(field)) }),
+  };
 }

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Registry } from 'prom-client';
-import type { Authenticator, Identity, SiteKeyRing } from '../../core/auth/index.ts';
+import type { Authenticator, Identity, Sees, SiteKeyRing } from '../../core/auth/index.ts';
 import { inSlices } from '../../core/collections/index.ts';
 import type { Output } from '../../core/gateway-client/index.ts';
 import { letReadersIn, limitBodies, limitBodyNesting, metricsPage, quotasOf } from '../../core/net/http/index.ts';
@@ -19,7 +19,7 @@ import { type Fleet, fleetRoutes, type ShadowsApi, shadowRoutes } from './desire
 import { notFound } from './errors.ts';
 import { fillMetrics } from './metrics.ts';
 import { router } from './router.ts';
-import { applyScopes, type ScopesApi } from './scopes.ts';
+import { applyScopes, type ScopesApi, visibleEntry } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
 
 /** A gateway without consensus has no `fleet` or `shadows`. */
@@ -76,20 +76,26 @@ export function createApi(options: ApiOptions): FastifyInstance {
     return { ...status, refusals: refusals.length > 0 ? refusals : undefined };
   });
   route(GATEWAY.metrics, async (_input, _request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
-  function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>): Generator<object | undefined> {
+  function shown(entry: DeviceEntry | undefined, sees: Sees | undefined): DeviceEntry | undefined {
+    if (entry === undefined || sees === undefined) return entry;
+    return entry.site === options.scopes?.site ? visibleEntry(entry, sees) : undefined;
+  }
+  function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>, sees?: Sees): Generator<object | undefined> {
     const [site = '', device] = only?.split('/') ?? [];
     let count = 0;
-    for (const entry of device === undefined ? options.devices() : [options.device(site, device)]) {
+    for (const each of device === undefined ? options.devices() : [options.device(site, device)]) {
+      const entry = shown(each, sees);
       if (entry && !all && count++ === DEVICES_LISTED_MAX) return;
       yield entry && all ? { ...entry, tsMs: options.timestampOf?.(entry) } : entry;
     }
   }
-  route(DEVICES.list, ({ query }, _request, reply) => {
+  route(DEVICES.list, ({ query, sees }, _request, reply) => {
     reply.type('application/json; charset=utf-8');
-    return Readable.from(jsonArray(listed(query)));
+    return Readable.from(jsonArray(listed(query, sees)));
   });
-  route(DEVICES.get, ({ params: { site, device } }, _request, reply) => {
-    return options.device(site, device) ?? notFound(reply, `Device ${site}/${device} not found on this gateway.`);
+  route(DEVICES.get, ({ params: { site, device }, sees }, _request, reply) => {
+    const entry = shown(options.device(site, device), sees);
+    return entry ?? notFound(reply, `Device ${site}/${device} not found on this gateway.`);
   });
   if (trace !== undefined) {
     route(DEVICES.rejections, ({ params }, request) => trace.rejections({ ...params, user: userOf(request) }));

@@ -1,5 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { BOARDS } from '../../core/operations/boards.ts';
+import { visibleBoards } from '../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../core/protocol/index.ts';
 import { Boards } from '../admin/index.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../api/index.ts';
@@ -31,7 +32,10 @@ function start({ config, admin, authenticator: { directory }, devices: { entry, 
 }
 
 function serve(route: Route, all: () => Boards): void {
-  route(BOARDS.list, ({ query }) => all().list(query.local));
+  route(BOARDS.list, async ({ query, sees }) => {
+    const list = await all().list(query.local);
+    return { ...list, boards: visibleBoards(list.boards, sees) };
+  });
   route(BOARDS.add, ({ body }, request) => all().add(body.name, body.item, actorOf(request)));
   route(BOARDS.rename, ({ params, body }, request) => all().rename(params.id, body.name, actorOf(request)));
   route(BOARDS.remove, ({ params }, request) => all().remove(params.id, actorOf(request)));

@@ -42,9 +42,9 @@ function start({
   return {
     routes(app) {
       deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
-      router(app)(DEVICES.name, ({ params: { site, device } }) => ({
+      router(app)(DEVICES.name, ({ params: { site, device }, sees }) => ({
         ownName: devices.ownName(device, site),
-        warning: devices.warning([`${site}/${device}`]),
+        warning: sees ? '' : devices.warning([`${site}/${device}`]),
       }));
     },
     limits: () => [

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { Scope } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
@@ -48,9 +49,10 @@ export class BoardFeed {
     return board;
   }
 
-  async firing(): Promise<ActiveAlert[]> {
-    await this.#refreshAlerts();
-    return this.#alerts.filter(({ state }) => state === 'firing');
+  async firing(scope?: Scope): Promise<ActiveAlert[]> {
+    if (scope === undefined) await this.#refreshAlerts();
+    const alerts = scope ? (await this.#gateways.read(ALERTS.view, {}, scope)).active : this.#alerts;
+    return alerts.filter(({ state }) => state === 'firing');
   }
 
   #boards(): Board[] {

@@ -1,4 +1,10 @@
-import { DELEGATION_HEADER, type Delegation, type KeySource, signDelegation } from '../../../core/auth/index.ts';
+import {
+  DELEGATION_HEADER,
+  type Delegation,
+  type KeySource,
+  type Scope,
+  signDelegation,
+} from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
   type Call,
@@ -57,15 +63,15 @@ export class GatewayClient {
     }).catch((error: unknown) => unavailable ?? Promise.reject(error));
   }
 
-  /** Calls an operation as the read-only console user. Rejects as `send` does. */
-  open<Op extends Operation>(op: Op, call: Omit<Call<Op>, 'at' | 'timeoutMs'> = {}): Promise<Response> {
-    const user = { username: 'console', role: 'reader', isLocal: false } as const;
+  /** Calls an operation as the read-only console user, limited to `scope`. Rejects as `send` does. */
+  open<Op extends Operation>(op: Op, call: Omit<Call<Op>, 'at' | 'timeoutMs'> = {}, scope?: Scope): Promise<Response> {
+    const user = { username: 'console', role: 'reader', isLocal: false, scope } as const;
     return this.send({ ...call, user, method: op.method, url: urlOf(op, call), body: JSON.stringify(call.body) });
   }
 
   /** Like `open`, but checks and returns the JSON response. Also rejects with the gateway's error. */
-  async read<Op extends Operation>(op: Op, call?: Call<Op>): Promise<Output<Op, 'response'>> {
-    const body = await readResponse(await this.open(op, call));
+  async read<Op extends Operation>(op: Op, call?: Call<Op>, scope?: Scope): Promise<Output<Op, 'response'>> {
+    const body = await readResponse(await this.open(op, call, scope));
     return (op.response ? op.response.parse(body) : body) as Output<Op, 'response'>;
   }
 

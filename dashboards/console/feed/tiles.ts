@@ -1,3 +1,4 @@
+import type { Sees } from '../../../core/auth/index.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { bucketStart, type Clock } from '../../../core/time/index.ts';
@@ -31,10 +32,10 @@ export class Tiles {
   }
 
   /** Omits unknown devices. While the store or the site's time zone is unavailable, the tiles have no `day`. */
-  async of(ids: readonly string[]): Promise<TileData[]> {
+  async of(ids: readonly string[], sees?: Sees): Promise<TileData[]> {
     const { devices, clock } = this.#sources;
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-    const tiles = [...new Set(ids)].flatMap((id) => devices.row(id, now) ?? []).map((row): TileData => ({ row }));
+    const tiles = [...new Set(ids)].flatMap((id) => devices.row(id, now, sees) ?? []).map((row): TileData => ({ row }));
     const byMetric = Map.groupBy(tiles, ({ row }) => {
       const { metric, kind } = trendMetricOf(row) ?? {};
       return kind === 'gauge' ? metric : undefined;

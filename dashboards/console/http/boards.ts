@@ -1,7 +1,7 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { Board } from '../../../core/protocol/boards.ts';
+import { type Board, visibleBoards } from '../../../core/protocol/boards.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
 import type { Demand } from '../feed/demand.ts';
@@ -12,6 +12,7 @@ import type { DeviceTable } from '../model/devices.ts';
 import { orderMetrics } from '../model/metric-order.ts';
 import { loadScript } from './assets.ts';
 import { checked } from './checked.ts';
+import { SCOPE } from './scopes.ts';
 
 /** The routes that read the one series that `device` and `metric` name. */
 const SERIES_ROUTES = ['/api/history', '/api/history/consumption', '/api/history/alerts'];
@@ -41,16 +42,20 @@ export interface BoardSources {
 }
 
 export function boardRoutes({ boards, devices, tiles, demand, trends, clock }: BoardSources): FastifyPluginAsync {
-  async function viewOf({ name, pins }: Board, hasDays = false): Promise<BoardView> {
+  async function viewOf(
+    { name, pins }: Board,
+    hasDays = false,
+    { user, sees }: Partial<FastifyRequest> = {},
+  ): Promise<BoardView> {
     const present = pins.flatMap(({ item, isRemoved }) => (isRemoved ? [] : item));
     const tiled = present.flatMap(({ kind, device }) => (kind === 'tile' ? device : []));
-    const [firing, script] = await Promise.all([boards.firing(), loadScript(), demand.use()]);
+    const [firing, script] = await Promise.all([boards.firing(user?.scope), loadScript(), demand.use()]);
     void trends.load(present.map(({ device }) => device));
-    const days = new Map(hasDays ? (await tiles.of(tiled)).map(({ row, day }) => [row.id, day]) : []);
+    const days = new Map(hasDays ? (await tiles.of(tiled, sees)).map(({ row, day }) => [row.id, day]) : []);
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const pinView = (pin: Board['pins'][number]): PinView => {
       const { item } = pin;
-      const row = pin.isRemoved ? undefined : devices.row(item.device, now);
+      const row = pin.isRemoved ? undefined : devices.row(item.device, now, sees);
       if (row === undefined) return pin;
       if (item.kind === 'tile') return { ...pin, tile: { row, day: days.get(row.id) } };
       const own = <T>(all: Readonly<Record<string, T>> = {}) =>
@@ -70,11 +75,11 @@ export function boardRoutes({ boards, devices, tiles, demand, trends, clock }: B
     scope.get('/api/wall', async ({ headers, query }) =>
       viewOf(await boards.ofLink(String(headers[LINK_HEADER])), checked(wallQuery, query).days),
     );
-    scope.get('/api/boards', async ({ query }) => {
-      const { id, days } = checked(boardsQuery, query);
-      const all = await boards.read();
+    scope.get('/api/boards', SCOPE.filter, async (request) => {
+      const { id, days } = checked(boardsQuery, request.query);
+      const all = visibleBoards(await boards.read(), request.sees);
       const board = all.find((each) => each.id === id);
-      return { boards: all, view: board && (await viewOf(board, days)) };
+      return { boards: all, view: board && (await viewOf(board, days, request)) };
     });
   };
 }

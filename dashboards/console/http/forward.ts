@@ -9,6 +9,7 @@ import { isForConsole } from '../../../core/operations/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { ApiFault } from '../model/types.ts';
 import { delegationOf } from './login.ts';
+import { SCOPE } from './scopes.ts';
 
 const PREFIX = '/api/gateway';
 const BODY_BYTES_MAX = 64 * 1024;
@@ -25,6 +26,8 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
     scope.route({
       method: ['GET', 'POST', 'DELETE'],
       url: `${PREFIX}/*`,
+      // The gateway applies the operation's own rule.
+      ...SCOPE.open,
       bodyLimit: BODY_BYTES_MAX,
       async handler(request, reply) {
         const { method } = request;

@@ -11,6 +11,7 @@ import type { GatewayClient } from '../feed/gateways.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
 import type { Consumption, History } from '../model/history.ts';
 import { checked } from './checked.ts';
+import { SCOPE } from './scopes.ts';
 
 /** The latest time that a query may name: stores count time in 64-bit nanoseconds, which end in the year 2262. */
 const HISTORY_MS_MAX = 9e12;
@@ -48,17 +49,18 @@ export function historyRoutes({ site, store, gateways, clock }: HistoryOptions):
     return { site, device, metric, fromMs, toMs };
   };
   return async (app) => {
-    app.get('/api/history', async (request): Promise<History> => {
+    app.get('/api/history', SCOPE.device, async (request): Promise<History> => {
       const query = checked(historyQuery, request.query);
       const range = rangeOf(query);
       const bucketMs = bucketMsOf(range.toMs - range.fromMs, query.points);
       const history = await store.history(range, bucketMs, query.values === 'text');
       return { device: query.device, metric: query.metric, bucketMs, ...history };
     });
-    app.get('/api/history/alerts', async (request) => {
-      return readResponse(await gateways.open(ALERTS.ofMetric, { query: checked(metricQuery, request.query) }));
+    app.get('/api/history/alerts', SCOPE.device, async (request) => {
+      const query = checked(metricQuery, request.query);
+      return readResponse(await gateways.open(ALERTS.ofMetric, { query }, request.user?.scope));
     });
-    app.get('/api/history/consumption', async (request, reply): Promise<Consumption> => {
+    app.get('/api/history/consumption', SCOPE.device, async (request, reply): Promise<Consumption> => {
       const query = checked(consumptionQuery, request.query);
       const { device, metric, fromMs, toMs } = rangeOf(query);
       const [from, to] = [fromMs, toMs].map((timeMs) => new Date(timeMs).toISOString());
@@ -66,7 +68,7 @@ export function historyRoutes({ site, store, gateways, clock }: HistoryOptions):
       const body = { device: [device], metric: [metric], from, to, every: query.every, counter: true, approximate };
       const closed = new AbortController();
       reply.raw.once('close', () => closed.abort());
-      const response = await gateways.open(EXPORT.readings, { body, signal: closed.signal });
+      const response = await gateways.open(EXPORT.readings, { body, signal: closed.signal }, request.user?.scope);
       if (!response.ok) await readResponse(response);
       const found: Consumption = { timeZone: 'UTC', periods: [] };
       for await (const event of readEvents(response)) {

@@ -25,6 +25,7 @@ import { historyRoutes } from './history.ts';
 import { errorPage, escapeHtml } from './html.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
+import { SCOPE } from './scopes.ts';
 import type { Sessions } from './sessions.ts';
 import { SSO_PATHS, ssoButton, ssoRoutes } from './sso.ts';
 import { STREAMS_MAX, StreamHub } from './stream.ts';
@@ -68,6 +69,8 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 401,
   AUTH_THROTTLED: 429,
   REFUSED_FOR_SAFETY: 403,
+  OUT_OF_SCOPE: 403,
+  SETTINGS_NOT_LOADED: 503,
   CONNECTIONS_EXHAUSTED: 503,
   USAGE: 400,
   UNREACHABLE: 404,
@@ -109,10 +112,10 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   };
   const headers = securityHeaders();
   const streams = new StreamHub(model, clock, (ids) => void demand.use().then(() => trends.load(ids)));
-  const listDevices = async (view: DeviceView): Promise<DeviceList> => {
+  const listDevices = async (view: DeviceView, { sees }: FastifyRequest): Promise<DeviceList> => {
     await demand.use();
-    await trends.load(model.devices.list(view, instantOf(clock)).rows.map(({ id }) => id));
-    return model.devices.list(view, instantOf(clock));
+    await trends.load(model.devices.list(view, instantOf(clock), sees).rows.map(({ id }) => id));
+    return model.devices.list(view, instantOf(clock), sees);
   };
   const csrfTokenOf = ({ user, headers }: FastifyRequest): string =>
     sessions.csrfToken((user as User).username, headers.cookie);
@@ -180,32 +183,33 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     await login.open(request, reply, username, { isLong: form.stay !== undefined });
     return reply.redirect(nextPageOf(request), 303);
   });
-  app.post('/logout', async ({ headers }, reply) =>
+  app.post('/logout', SCOPE.open, async ({ headers }, reply) =>
     reply.header('set-cookie', await sessions.close(headers.cookie)).redirect('/login', 303),
   );
   for (const route of ['/', '/*'])
-    app.get(route, async (request, reply) =>
+    app.get(route, SCOPE.open, async (request, reply) =>
       servesPage(pathOf(request), request.headers.accept)
         ? sendHtml(reply, (assets.get('/index.html') as Asset).body)
         : reply.callNotFound(),
     );
-  app.get(WALL_PATH, async (_request, reply) =>
+  app.get(WALL_PATH, SCOPE.open, async (_request, reply) =>
     sendHtml(reply, (assets.get('/index.html') as Asset).body.replace('/app.js', '/wall.js')),
   );
   for (const path of ['/app.js', '/wall.js'])
-    app.get(path, async (request, reply) => sendAsset(request, reply, await loadScript()));
+    app.get(path, SCOPE.open, async (request, reply) => sendAsset(request, reply, await loadScript()));
   for (const [path, asset] of assets) {
-    if (!path.endsWith('.html')) app.get(path, async (request, reply) => sendAsset(request, reply, asset));
+    if (!path.endsWith('.html')) app.get(path, SCOPE.open, async (request, reply) => sendAsset(request, reply, asset));
   }
 
-  app.get('/api/session', async (request) => ({ ...request.user, csrfToken: csrfTokenOf(request) }));
+  app.get('/api/session', SCOPE.open, async (request) => ({ ...request.user, csrfToken: csrfTokenOf(request) }));
   void app.register(forwardRoutes(options.gateways));
-  app.get('/api/mesh', async (request): Promise<MeshSnapshot> => {
-    const [list] = await Promise.all([listDevices(checked(listQuery, request.query)), options.poller.refresh()]);
+  app.get('/api/mesh', SCOPE.filter, async (request): Promise<MeshSnapshot> => {
+    const view = checked(listQuery, request.query);
+    const [list] = await Promise.all([listDevices(view, request), options.poller.refresh()]);
     const now = instantOf(clock);
-    return { atMs: now.wallMs, overview: model.overview(now), ...list };
+    return { atMs: now.wallMs, overview: model.overview(now, request.sees), ...list };
   });
-  app.get('/api/devices', async (request) => listDevices(checked(listQuery, request.query)));
+  app.get('/api/devices', SCOPE.filter, async (request) => listDevices(checked(listQuery, request.query), request));
   app.get('/api/clock-offsets', async () => {
     await demand.use();
     return model.clockOffsets.snapshot(clock.wallMs());
@@ -213,13 +217,13 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   void app.register(accountRoutes(options, (assets.get('/invite.html') as Asset).body));
   void app.register(ssoRoutes(options));
   void app.register(historyRoutes(options));
-  app.get('/api/stream', async (request, reply) => {
+  app.get('/api/stream', SCOPE.filter, async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);
-    await Promise.all([listDevices(view), options.poller.refresh()]);
+    await Promise.all([listDevices(view, request), options.poller.refresh()]);
     if (!pages.takeUntilClosed(reply.raw, request.user?.username ?? request.ip))
       throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many pages are open.');
     reply.hijack();
-    streams.open(reply.raw, { ...view, device }, headers);
+    streams.open(reply.raw, { ...view, device, sees: request.sees }, headers);
   });
   return { app, streams };
 }

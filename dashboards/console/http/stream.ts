@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import type { Sees } from '../../../core/auth/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import type { DeviceRow, DeviceView, MeshDelta } from '../model/types.ts';
@@ -19,6 +20,7 @@ const RECHECK_MS = 2_000;
 export interface StreamView extends DeviceView {
   /** A device whose charts are open; sent even if it is not in the list. */
   device: string | undefined;
+  sees?: Sees | undefined;
 }
 
 interface Stream {
@@ -106,19 +108,22 @@ export class StreamHub {
   #delta(stream: Stream): MeshDelta | undefined {
     const now = { wallMs: this.#clock.wallMs(), monotonicMs: this.#clock.monotonicMs() };
     const delta: MeshDelta = { atMs: now.wallMs };
-    const overview = this.#model.overview(now);
+    const { device, sees } = stream.view;
+    const overview = this.#model.overview(now, sees);
     const overviewJson = JSON.stringify(overview);
     if (overviewJson !== stream.overviewJson) {
       stream.overviewJson = overviewJson;
       delta.overview = overview;
     }
     const { devices } = this.#model;
-    if (devices.revision !== stream.revision || now.monotonicMs - stream.checkedMs >= RECHECK_MS) {
-      const list = devices.list(stream.view, now);
+    // What a scope covers can change without a new revision.
+    if (sees || devices.revision !== stream.revision || now.monotonicMs - stream.checkedMs >= RECHECK_MS) {
+      const list = devices.list(stream.view, now, sees);
       if (list.matched !== stream.matched) delta.matched = list.matched;
       const orderKey = list.rows.map(({ id }) => id).join('\n');
       if (orderKey !== stream.orderKey || stream.revision < 0) delta.order = list.rows.map(({ id }) => id);
-      const open = stream.view.device === undefined ? undefined : devices.row(stream.view.device, now);
+      const open = device === undefined ? undefined : devices.row(device, now, sees);
+      if (device !== undefined && stream.states.has(device) && sees?.(device) === false) delta.isDeviceHidden = true;
       const rows = open === undefined || list.rows.some(({ id }) => id === open.id) ? list.rows : [...list.rows, open];
       const changed = rows.filter((row) => this.#isNew(stream, row));
       if (changed.length > 0) delta.rows = changed;

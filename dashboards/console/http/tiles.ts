@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { Demand } from '../feed/demand.ts';
 import type { Tiles } from '../feed/tiles.ts';
 import { checked } from './checked.ts';
+import { SCOPE } from './scopes.ts';
 
 const TILES_MAX = 100;
 
@@ -12,10 +13,10 @@ export const tilesQuery = z.object({
 
 export function tileRoutes(tiles: Tiles, demand: Pick<Demand, 'use'>): FastifyPluginAsync {
   return async (scope) => {
-    scope.get('/api/tiles', async (request) => {
+    scope.get('/api/tiles', SCOPE.filter, async (request) => {
       const { ids } = checked(tilesQuery, request.query);
       await demand.use();
-      return tiles.of(ids.split(','));
+      return tiles.of(ids.split(','), request.sees);
     });
   };
 }

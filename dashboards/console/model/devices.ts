@@ -1,3 +1,4 @@
+import type { Sees } from '../../../core/auth/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
@@ -14,6 +15,7 @@ import {
 import type { Bucket, ImportedDevice } from '../../../core/store-client/index.ts';
 import { chartRolesOf, trendMetricOf } from './metric-order.ts';
 import { RateMeter } from './rates.ts';
+import { visibleRow } from './scoped.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView, Overview } from './types.ts';
 
@@ -244,29 +246,35 @@ export class DeviceTable {
   }
 
   /** One page of matching rows. Ties are in natural id order. */
-  list({ query, ids, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView, now: Instant): DeviceList {
+  list(
+    { query, ids, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView,
+    now: Instant,
+    sees?: Sees,
+  ): DeviceList {
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
     const retired = this.#retired();
     const matches = this.#inOrder(sort, order, now).filter(
       (device) =>
         (chosen?.has(device.id) ?? !retired.has(device.id)) &&
+        sees?.(device.id) !== false &&
         words.every((word) => device.text.includes(word)) &&
         (show === 'all' || (hasPublished(device) && !isHub(device) && stateOf(device, now) === show)),
     );
-    return { matched: matches.length, rows: matches.slice(offset, offset + limit).map((device) => rowOf(device, now)) };
+    const rows = matches.slice(offset, offset + limit).map((device) => visibleRow(rowOf(device, now), sees));
+    return { matched: matches.length, rows };
   }
 
-  row(id: string, now: Instant): DeviceRow | undefined {
+  row(id: string, now: Instant, sees?: Sees): DeviceRow | undefined {
     const device = this.#devices.get(id);
-    return device === undefined ? undefined : rowOf(device, now);
+    return device === undefined || sees?.(id) === false ? undefined : visibleRow(rowOf(device, now), sees);
   }
 
-  counts(now: Instant): Overview['devices'] {
+  counts(now: Instant, sees?: Sees): Overview['devices'] {
     const retired = this.#retired();
     const counts = { total: this.#devices.size, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
     for (const device of this.#devices.values()) {
-      if (isHub(device) || retired.has(device.id)) counts.total--;
+      if (isHub(device) || retired.has(device.id) || sees?.(device.id) === false) counts.total--;
       else if (hasPublished(device)) counts[stateOf(device, now)]++;
     }
     return this.isLoading ? { ...counts, isLoading: true } : counts;

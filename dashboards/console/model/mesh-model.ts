@@ -1,3 +1,4 @@
+import type { Sees } from '../../../core/auth/index.ts';
 import { decodeJson } from '../../../core/bytes/index.ts';
 import {
   assertPayloadSize,
@@ -24,6 +25,7 @@ import { DeviceTable, type Instant } from './devices.ts';
 import { Overdue } from './overdue.ts';
 import { accountOf, stateInWords } from './overview.ts';
 import { CounterRate } from './rates.ts';
+import { scopedOverview } from './scoped.ts';
 import { timeOf } from './time.ts';
 import type { BrokerRow, GatewayRow, Overview, StoreRow } from './types.ts';
 
@@ -123,12 +125,12 @@ export class MeshModel {
     this.devices.resume();
   }
 
-  overview(now: Instant): Overview {
+  overview(now: Instant, sees?: Sees): Overview {
     const brokers = [...this.#brokers.values()].map((broker) => brokerRow(broker, now));
     const gateways = [...this.#gateways.values()].map((gateway) => gateway.row);
     const parts = {
       site: this.#site,
-      devices: this.devices.counts(now),
+      devices: this.devices.counts(now, sees),
       readingsPerS: this.#readingsPerS(now),
       unreadable: this.#unreadable,
       listeningTo: this.#listeningTo,
@@ -140,7 +142,8 @@ export class MeshModel {
       delivery: deliveryOf([...this.#gateways.values()].flatMap(({ lastStatus }) => lastStatus ?? [])),
       deadLetters: this.#deadLetters.snapshot(),
     };
-    return { ...parts, ...stateInWords(parts) };
+    const overview = { ...parts, ...stateInWords(parts) };
+    return sees ? scopedOverview(overview) : overview;
   }
 
   /** Uses the gateways' reported rate until the console has counted for a full health interval. */

@@ -260,6 +260,8 @@ export interface MeshDelta {
   /** The ids of the rows that match, in order. */
   order?: string[];
   rows?: DeviceRow[];
+  /** The stream's `device` has left the user's scope. */
+  isDeviceHidden?: true;
 }
 
 export interface ApiFault {

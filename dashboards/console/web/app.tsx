@@ -19,7 +19,7 @@ import { OVERVIEW_URL } from './pages/overview/index.tsx';
 import { SettingsPage } from './pages/settings/index.tsx';
 import { TopicsPage } from './pages/topics/index.tsx';
 import { startRouter, useUrl } from './router.ts';
-import { loadSession, useSession } from './session.ts';
+import { loadSession, useIsScoped, useSession } from './session.ts';
 
 /** The one list of pages, for routing and navigation. A path is one lower-case word; its page also handles the URLs below it. */
 const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
@@ -34,6 +34,9 @@ const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
   { path: '/settings', label: 'Settings', View: SettingsPage },
   { path: '/account', label: 'Account', View: AccountPage },
 ];
+
+/** The pages that cover the whole site, which a user with a scope cannot read. */
+const SITE_PAGES = ['/topics', '/automations', '/cluster', '/settings'];
 
 function pageOf(pathname: string): (typeof PAGES)[number] | undefined {
   return PAGES.find(({ path }) => pathname === path || pathname.startsWith(`${path}/`));
@@ -56,7 +59,9 @@ export function App() {
     scrollTo(0, 0);
     (main.current?.querySelector('h1') ?? main.current)?.focus({ preventScroll: true });
   }, [pathname]);
-  const View = page?.View ?? NotFound;
+  const session = useSession();
+  const isShown = ({ path }: { path: string }) => !SITE_PAGES.includes(path) || (session && !session.scope);
+  const View = page && isShown(page) ? page.View : NotFound;
   return (
     <AlertsProvider>
       <a class="skip" href="#main">
@@ -65,7 +70,7 @@ export function App() {
       <header class="top">
         <Brand />
         <nav aria-label="Pages">
-          {PAGES.map(({ path, label }) => (
+          {PAGES.filter(isShown).map(({ path, label }) => (
             <a key={path} href={path} aria-current={path === page?.path ? 'page' : undefined}>
               {label}
             </a>
@@ -75,9 +80,7 @@ export function App() {
         <Logout />
       </header>
       <main id="main" ref={main} tabIndex={-1}>
-        <Boundary key={page?.path}>
-          <View />
-        </Boundary>
+        <Boundary key={page?.path}>{session && <View />}</Boundary>
       </main>
     </AlertsProvider>
   );
@@ -97,7 +100,7 @@ function MeshState() {
   return (
     <p class="state" id="state" data-tone={tone} role="status" title={words.join('\n')}>
       <span class="dot" aria-hidden="true" />
-      <a class="words" href={OVERVIEW_URL}>
+      <a class="words" href={useIsScoped() ? '/' : OVERVIEW_URL}>
         {words[0]}
       </a>
       {words.length > 1 && <span class="others"> +{words.length - 1} more</span>}

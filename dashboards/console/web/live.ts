@@ -115,6 +115,7 @@ function connect(search: string): { source: EventSource; search: string } {
 
 function apply(delta: MeshDelta, search: string, isFirst: boolean): void {
   noteContact(delta.atMs);
+  if (delta.isDeviceHidden) location.reload();
   if (delta.overview !== undefined) overview.set(delta.overview);
   if (delta.rows === undefined && delta.order === undefined && delta.matched === undefined) return;
   const { order = list.value.order, matched = list.value.matched } = delta;

@@ -4,7 +4,7 @@ import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/aut
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
-import { useIsOperator } from '../../session.ts';
+import { useIsScoped, useMayOperate } from '../../session.ts';
 import { durationMsOf } from '../alerts/duration.ts';
 
 const LABELS = { on: 'Switch on', off: 'Switch off', auto: 'End override' } as const;
@@ -37,7 +37,7 @@ export function SwitchState(props: Omit<SwitchView, 'switch'> & { warnings?: str
 export function SwitchCard({ params }: { params: DeviceParams }) {
   const outputs = useGateway(AUTOMATIONS.outputs, { params }, 2_000);
   const [asked, setAsked] = useState<Asked>();
-  const isOperator = useIsOperator();
+  const [mayOperate, isScoped] = [useMayOperate(), useIsScoped()];
   if (!outputs.data?.length) return null;
   const button = (row: SwitchView, state: Asked['state']) => (
     <button
@@ -60,9 +60,10 @@ export function SwitchCard({ params }: { params: DeviceParams }) {
           { label: 'State', class: 'wide', cell: (row) => <SwitchState {...row} /> },
           {
             label: 'Automation',
-            cell: ({ automation }) => (automation ? <a href="/automations">{automation}</a> : '–'),
+            cell: ({ automation }) =>
+              automation && !isScoped ? <a href="/automations">{automation}</a> : (automation ?? '–'),
           },
-          isOperator && {
+          mayOperate && {
             label: 'Actions',
             class: 'row-actions',
             cell: (row) => (

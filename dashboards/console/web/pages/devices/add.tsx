@@ -4,7 +4,7 @@ import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, ErrorMessage, Page, TextField } from '../../components/index.ts';
 import { useAction } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
-import { useSession } from '../../session.ts';
+import { useIsOperator } from '../../session.ts';
 import { CredentialsView, type Kind, KindField } from './credentials.tsx';
 import { Rejections } from './rejections.tsx';
 import { Values } from './row-parts.tsx';
@@ -13,7 +13,7 @@ const NAME_RULE = 'Up to 64 letters, digits, dots, dashes and underscores. It is
 
 export function AddDevice({ site }: { site: string }) {
   const [added, setAdded] = useState<Credentials>();
-  const isReader = useSession()?.role === 'reader';
+  const isReader = !useIsOperator();
   return (
     <Page title="Add a device">
       {isReader && (

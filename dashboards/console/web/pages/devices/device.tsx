@@ -5,7 +5,7 @@ import { Ago, Card, Empty, Facts, Page } from '../../components/index.ts';
 import { duration } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
-import { useIsOperator } from '../../session.ts';
+import { useIsOperator, useIsScoped } from '../../session.ts';
 import { SwitchCard } from '../automations/switch.tsx';
 import { UnfinishedEdits } from '../explore/edit-history.tsx';
 import { Inputs } from '../topics/inputs.tsx';
@@ -25,6 +25,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const { ownName = name, warning } = useGateway(DEVICES.name, { params }).data ?? {};
   const views = useMetricViews(name);
   const isOperator = useIsOperator();
+  const seesAll = !useIsScoped();
   if (row === undefined && entry === undefined) {
     return (
       <Page title={name}>
@@ -37,8 +38,8 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
             </Empty>
           )}
         </Card>
-        <Inputs account={ownName} />
-        <Rejections params={params} refreshMs={10_000} />
+        {seesAll && <Inputs account={ownName} />}
+        {seesAll && <Rejections params={params} refreshMs={10_000} />}
       </Page>
     );
   }
@@ -82,9 +83,9 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
           {Object.keys(values).length > 0 && <Values values={values} units={units} labels={labels} />}
         </div>
       </Card>
-      <UnfinishedEdits />
+      {seesAll && <UnfinishedEdits />}
       <SwitchCard params={params} />
-      <Inputs account={ownName} />
+      {seesAll && <Inputs account={ownName} />}
       <HistoryCard
         name={name}
         row={row}
@@ -101,9 +102,9 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         imported={row?.importedUntilMs === undefined ? undefined : row.values}
         onSaved={reload}
       />
-      <Rejections params={params} refreshMs={10_000} />
+      {seesAll && <Rejections params={params} refreshMs={10_000} />}
       <div class="columns">
-        <ShadowCard params={params} isSupported={takesCalls} />
+        {seesAll && <ShadowCard params={params} isSupported={takesCalls} />}
         {isOperator && takesCalls && <CallCard params={params} />}
       </div>
     </Page>

@@ -9,7 +9,7 @@ import { Ago, Badge, Spark, Value } from '../../components/index.ts';
 import { shown } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { nowMs, useIsDisconnected } from '../../live.ts';
-import { useIsOperator } from '../../session.ts';
+import { useMayOperate } from '../../session.ts';
 import { outputOf, SwitchToggle } from '../automations/switch.tsx';
 import { StateBadge, unitOf } from '../devices/row-parts.tsx';
 
@@ -33,7 +33,7 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
   const metrics = useMemo(() => orderMetrics(row), [row]);
   const { main = [], other = [], diagnostic = [] } = Object.groupBy(metrics, ({ group }) => group);
   const maySwitch =
-    useIsOperator() && !isReadOnly && main.some(({ metric, kind }) => kind === 'state' && OUTPUT.test(metric));
+    useMayOperate() && !isReadOnly && main.some(({ metric, kind }) => kind === 'state' && OUTPUT.test(metric));
   const params = maySwitch && site !== undefined ? { site, device: id } : undefined;
   const outputs = useGateway(AUTOMATIONS.outputs, params && { params }, OUTPUTS_REFRESH_MS);
   const isStale = useIsDisconnected() || row.state !== 'online';

@@ -4,7 +4,7 @@ import { toneOf } from '../../alert-tone.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty } from '../../components/index.ts';
 import { count } from '../../format.ts';
-import { useIsOperator } from '../../session.ts';
+import { useIsOperator, useIsScoped } from '../../session.ts';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
 import { MeshMap } from './map.tsx';
@@ -27,6 +27,7 @@ export function MeshOverview({ overview }: { overview: Overview }) {
 }
 
 export function FirstDevice() {
+  const isScoped = useIsScoped();
   return (
     <Card>
       <Empty title="No devices yet">
@@ -38,7 +39,7 @@ export function FirstDevice() {
             </a>
           </>
         ) : (
-          <p>An operator can add the first one.</p>
+          <p>{isScoped ? 'An operator chooses which devices you see.' : 'An operator can add the first one.'}</p>
         )}
       </Empty>
     </Card>
@@ -49,6 +50,7 @@ export function Attention({ overview }: { overview: Overview }) {
   const alerts = useAlerts();
   const firing = firingOf(alerts.data);
   const { problems } = overview;
+  const isScoped = useIsScoped();
   if (firing.length === 0 && problems.length === 0 && alerts.error === undefined) return null;
   return (
     <Card title="Needs attention" id="attention">
@@ -76,7 +78,7 @@ export function Attention({ overview }: { overview: Overview }) {
         {problems.map(({ tone, text, subject }) => (
           <li key={text}>
             <Badge tone={tone}>{tone === 'bad' ? 'Critical' : 'Warning'}</Badge>
-            <a href={LINKS[subject]}>{text}</a>
+            {isScoped && subject === 'cluster' ? text : <a href={LINKS[subject]}>{text}</a>}
           </li>
         ))}
         {alerts.error && (

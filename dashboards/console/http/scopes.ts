@@ -1,0 +1,42 @@
+import type { FastifyInstance } from 'fastify';
+import { type AccountDirectory, admitsScope, type Scope, type Sees, scopeViewOf } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { DeviceTable } from '../model/devices.ts';
+
+/** Route options for the scope rules. Here, `device` checks the `device` and `metric` of the query. */
+export const SCOPE = {
+  open: { config: { scope: 'open' } },
+  device: { config: { scope: 'device' } },
+  filter: { config: { scope: 'filter' } },
+} as const;
+
+/** Applies each route's scope rule, and sets `request.sees`, which follows later moves and renames. Add it after the login. */
+export function applyScopes(app: FastifyInstance, directory: AccountDirectory, devices: DeviceTable): void {
+  let [renamed, ownNames]: ReadonlyMap<string, string>[] = [];
+  const ownNameOf = (device: string): string => {
+    if (renamed !== devices.renamed) ownNames = new Map([...devices.renamed].map(([own, name]) => [name, own]));
+    renamed = devices.renamed;
+    return ownNames?.get(device) ?? device;
+  };
+  const seesOf =
+    (scope: Scope): Sees =>
+    (device, metric) => {
+      const view = scopeViewOf(directory, scope);
+      if (!view?.sees(device, metric)) return false;
+      // The table may not know of a rename yet, and then has the device's readings under its old name.
+      return view.sees(view.nameOf(ownNameOf(device)), metric);
+    };
+  app.decorateRequest('sees', undefined);
+  app.addHook('onRequest', async (request) => {
+    const scope = request.user?.scope;
+    const rule = request.routeOptions.config.scope;
+    if (scope === undefined || rule === 'open') return;
+    if (!admitsScope(rule)) throw new LatticeError('OUT_OF_SCOPE', 'This covers the whole site.');
+    if (scopeViewOf(directory, scope) === undefined)
+      throw new LatticeError('SETTINGS_NOT_LOADED', "No gateway has reported the devices' locations yet.");
+    request.sees = seesOf(scope);
+    const { device, metric } = request.query as Record<string, unknown>;
+    if (rule === 'device' && !request.sees(String(device), String(metric)))
+      throw new LatticeError('OUT_OF_SCOPE', 'None of your devices has that metric.');
+  });
+}

@@ -1,0 +1,36 @@
+import type { Sees } from '../../../core/auth/index.ts';
+import { filterRecords } from '../../../core/collections/index.ts';
+import { meshAccount } from '../../../core/protocol/index.ts';
+import { accountOf, stateInWords } from './overview.ts';
+import type { DeviceRow, Overview } from './types.ts';
+
+/** A row without the computed metrics that read a hidden device. */
+export function visibleRow(row: DeviceRow, sees: Sees | undefined): DeviceRow {
+  if (sees === undefined) return row;
+  const has = (metric: string): boolean => sees(row.id, metric);
+  return {
+    ...filterRecords(row, ['values', 'units', 'labels', 'roles'], has),
+    ...(row.older && { older: row.older.filter(has) }),
+    spark: row.spark && has(row.spark.metric) ? row.spark : null,
+  };
+}
+
+/** The overview for a user with a scope: the counts of the user's devices, and whether the site has a fault, but not which. */
+export function scopedOverview({ site, listeningTo, gateways, devices, tone }: Overview): Overview {
+  const problems = tone === 'bad' ? ['Lattice has a fault, so readings may be missing. Tell an operator'] : [];
+  const parts: Parameters<typeof stateInWords>[0] = {
+    site,
+    listeningTo,
+    devices,
+    readingsPerS: 0,
+    unreadable: 0,
+    brokers: [],
+    gateways: gateways.map(({ id }) => ({ id, address: '', state: 'unknown', status: null })),
+    time: null,
+    store: { address: '', state: 'unknown', roundTripMs: null, problems },
+    account: accountOf(meshAccount([]).account, [], 0),
+    delivery: null,
+    deadLetters: { total: 0, newest: [] },
+  };
+  return { ...parts, ...stateInWords(parts) };
+}
