@@ -13,7 +13,7 @@ import { DELETED, OverwriteLookup, STORED, VACATED } from './overwrites.ts';
 
 const REFILLED_MAX = 50_000;
 /** The decoding work (see `spend`) and the number of dead letters after which a batch yields to the event loop. */
-const SLICE = { workMax: 300_000, refusals: 200 };
+const SLICE = { workMax: 300_000, refusals: 50 };
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
