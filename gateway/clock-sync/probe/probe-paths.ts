@@ -8,12 +8,14 @@ export interface ProbePathsOptions {
   clock: Clock;
   /** Consecutive unanswered probes before switching to the next path. */
   unansweredMax?: number;
-  /** How often the preferred paths are retried. */
+  /** The longest interval between retries of the preferred paths. */
   retryMs?: number;
 }
 
 const UNANSWERED_MAX = 12;
 const RETRY_MS = 30_000;
+/** Retries start soon and back off, since the usual cause of a fallback is a peer that was restarting. */
+const FIRST_RETRY_MS = 1_000;
 /** Probes per retry; several, because one may be lost. */
 const RETRY_PROBES = 3;
 
@@ -75,7 +77,7 @@ export class ProbePaths implements ProbeSource {
     const choice = this.#choices.get(peer);
     const nowMs = this.#clock.monotonicMs();
     const isRetry = choice !== undefined && choice.at > 0 && nowMs >= choice.retryAtMs;
-    if (isRetry) choice.retryAtMs = nowMs + this.#retryMs;
+    if (isRetry) choice.retryAtMs = nowMs + Math.min(this.#retryMs, nowMs - choice.sinceMs);
     const at = choice?.at ?? 0;
     const better = isRetry ? this.#sources.slice(0, at) : [];
     for (const { source } of better) source.probe(peer, Math.min(count, RETRY_PROBES), spacingMs);
@@ -118,7 +120,7 @@ export class ProbePaths implements ProbeSource {
 
   #choose(at: number, why: string): Choice {
     const nowMs = this.#clock.monotonicMs();
-    return { at, why, sinceMs: nowMs, unanswered: 0, retryAtMs: nowMs + this.#retryMs };
+    return { at, why, sinceMs: nowMs, unanswered: 0, retryAtMs: nowMs + Math.min(this.#retryMs, FIRST_RETRY_MS) };
   }
 
   #nameOf(at: number): ProbePathName {

@@ -34,11 +34,11 @@ class Source implements ProbeSource {
   onUnanswered: ProbeSource['onUnanswered'] = (listener) => this.listeners.onUnanswered(listener);
 }
 
-function choosing() {
+function choosing(retryMs = 1_000) {
   const clock = new VirtualClock();
   const [udp, tcp, mqtt] = PROBE_PATHS.map((path) => new Source(path)) as [Source, Source, Source];
   const sources = [udp, tcp, mqtt].map((source) => ({ path: source.path, source }));
-  const paths = new ProbePaths({ sources, clock, unansweredMax: 10, retryMs: 1_000 });
+  const paths = new ProbePaths({ sources, clock, unansweredMax: 10, retryMs });
   paths.setPeers(['b', 'c'].map((name) => ({ name, host: name, port: 1 })));
   const exchanges: Exchange[] = [];
   const unanswered: Unanswered[] = [];
@@ -75,6 +75,19 @@ describe('the choice of a path', () => {
       ['udp', 2],
       ['tcp', 10],
     ]);
+  });
+
+  it('retries a better path soon after a fallback, then less often', () => {
+    const { clock, paths, udp } = choosing(30_000);
+    udp.answers = false;
+    paths.probe('b', 10, 1);
+    const seconds = Array.from({ length: 100 }, (_, at) => at + 1).filter(() => {
+      const before = udp.asked.length;
+      clock.advance(1_000);
+      paths.probe('b', 4, 1);
+      return udp.asked.length > before;
+    });
+    expect(seconds).toEqual([1, 2, 4, 8, 16, 32, 62, 92]);
   });
 
   it('tolerates occasional loss', () => {
