@@ -5,13 +5,9 @@ import { ALERTS } from '../../../core/operations/alerts.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
 import type { Board, BoardList } from '../../../core/protocol/boards.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
-
-/** Requests with a link, valid or not, cause at most one read of the gateways in this time. */
-const REFRESH_MS = 1_000;
-/** While reads keep ending, a slow one does not hold up requests. After a pause, requests wait for it. */
-const SLOW_READ = { waitMs: 1_000, pauseMs: 15_000 };
+import { throttled } from './throttled.ts';
 
 /** The boards and alerts, read on demand. While no gateway responds, the last ones stay in force. */
 export class BoardFeed {
@@ -59,19 +55,4 @@ export class BoardFeed {
     if (this.#list !== undefined) return this.#list.boards;
     throw new LatticeError('COORDINATION_UNAVAILABLE', 'No gateway has returned the boards yet.');
   }
-}
-
-/** Shares one `load` among its callers, and ignores its failure. */
-export function throttled(clock: Clock, load: () => Promise<unknown>): () => Promise<void> {
-  let endedMs = Number.NEGATIVE_INFINITY;
-  let running: Promise<void> | undefined;
-  const end = (): void => {
-    [running, endedMs] = [undefined, clock.monotonicMs()];
-  };
-  return async () => {
-    const ageMs = clock.monotonicMs() - endedMs;
-    if (ageMs < REFRESH_MS) return;
-    running ??= load().then(end, end);
-    await (ageMs < SLOW_READ.pauseMs ? waitAtMost(clock, SLOW_READ.waitMs, running) : running);
-  };
 }

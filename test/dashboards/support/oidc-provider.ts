@@ -15,6 +15,7 @@ export async function startProvider(redirectUri: string, people: Record<string, 
   const provider = new Provider(issuer, {
     clients: [{ ...CLIENT, redirect_uris: [redirectUri], token_endpoint_auth_method: 'client_secret_post' }],
     claims: { profile: ['preferred_username'], email: ['email'], groups: ['groups'] },
+    ttl: { Interaction: 600, Grant: 600, Session: 600, AccessToken: 600, IdToken: 600 },
     pkce: { required: () => true },
     // The built-in pages load fonts from the internet.
     features: { devInteractions: { enabled: false } },
