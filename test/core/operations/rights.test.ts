@@ -84,6 +84,9 @@ POST /alerts/rules operator console alert.add
 POST /alerts/rules/:name operator console alert.edit
 DELETE /alerts/rules/:name operator console alert.remove
 POST /alerts/rules/:name/silence operator console alert.silence
+POST /alerts/rules/:name/ack operator console alert.ack
+POST /alerts/contacts operator console alert.contact.add
+DELETE /alerts/contacts/:name operator console alert.contact.remove
 DELETE /alerts/rules/:name/silence operator console alert.unsilence
 POST /alerts/rules/:name/test operator console alert.test
 GET /alerts/heartbeat reader console

@@ -288,9 +288,9 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await visit('/alerts/warm');
     await press(button('Acknowledge warm on freezer'));
     await type('Comment', '<b>On my way</b>');
+    await audit('alert');
     await page.keyboard.press('Enter');
     await page.getByText(/^Acknowledged by .*: <b>On my way<\/b>/).waitFor();
-    await audit('alert');
     await button('End 06:00-06:30 of warm').click();
     await page.getByText('Silenced for chest').waitFor({ state: 'detached' });
   });
@@ -323,7 +323,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.keyboard.press('Enter');
     await page.getByText(/Silenced until .*: defrosting/).waitFor();
     await press(button('Unsilence warm'));
-    await button('Silence warm').waitFor();
+    await button('Unsilence warm').waitFor({ state: 'detached' });
     await press(button('Remove warm'));
     await press(button('Remove rule'));
     await page.getByText('No rules yet').waitFor();

@@ -100,7 +100,7 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
           {
             label: 'Alert',
             class: 'wide',
-            cell: ({ rule, device, label = device, metric, state, severity, isSilenced, isFlapping, ack }) => (
+            cell: ({ rule, device, label = device, metric, state, severity, isSilenced, isFlapping }) => (
               <>
                 {state === 'firing' ? (
                   <Badge tone={toneOf([{ severity }])}>{FIRING[severity ?? 'critical']}</Badge>
@@ -109,18 +109,21 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
                 )}{' '}
                 {isFlapping && <Badge tone="warn">Flapping</Badge>} {isSilenced && <Badge>Silenced</Badge>}{' '}
                 <a href={`/alerts/${rule}`}>{rule}</a> on {metric ? `${label}: ${metricLabel(metric)}` : label}
-                {ack && (
-                  <p class="hint">
-                    Acknowledged {ack.by && `by ${ack.by}`} <Ago atMs={ack.atMs} />
-                    {ack.comment && `: ${ack.comment}`}
-                  </p>
-                )}
               </>
             ),
           },
-          mayOperate && {
+          {
             label: 'Answer',
-            cell: (alert) => alert.state === 'firing' && !alert.ack && <Acknowledge {...alert} />,
+            class: 'wide',
+            cell: ({ ack, ...alert }) =>
+              ack ? (
+                <>
+                  Acknowledged {ack.by && `by ${ack.by}`} <Ago atMs={ack.atMs} />
+                  {ack.comment && `: ${ack.comment}`}
+                </>
+              ) : (
+                alert.state === 'firing' && (mayOperate ? <Acknowledge {...alert} /> : 'Not acknowledged')
+              ),
           },
           { label: 'Condition', cell: ({ rule }) => <code>{conditions.get(rule)}</code> },
           {
