@@ -201,4 +201,13 @@ export const NO_NAMES = [
   'POST /dead-letters/replay',
   'POST /dead-letters/discard',
   'POST /gaps/acknowledge',
+  // A scope's patterns are stored as given, and matched by `visibility` at each use.
+  'user add',
+  'user set',
+  'user invite',
+  'sso allow',
+  'POST /users',
+  'POST /users/x',
+  'POST /invitations',
+  'POST /sso/allow',
 ];
