@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { Actor } from '../../../gateway/automations/core/actor.ts';
 import { Schedule } from '../../../gateway/automations/core/schedule.ts';
 
 /** The starts of the runs in the 48 hours from a day, in UTC. */
@@ -15,6 +16,15 @@ test.each([
   ['a day of the month or a weekday', '0 6 17 * mon', 'UTC', '2027-01-17', ['17T06:00', '18T06:00']],
 ])('runs once for %s', (_, cron, timeZone, day, expected) => {
   expect(starts(cron, timeZone, day)).toEqual(expected);
+});
+
+test("follows a change of the site's time zone", () => {
+  const actor = new Actor({} as never, 'UTC');
+  const rule = { between: ['06:00-07:00'] } as never;
+  const now = { nowMs: 0, wallMs: Date.parse('2027-01-17T06:30:00Z'), isTimeKnown: true };
+  expect(actor.timeOf(rule, now)?.isInWindow).toBe(true);
+  actor.setTimeZone('Europe/Berlin');
+  expect(actor.timeOf(rule, now)?.isInWindow).toBe(false);
 });
 
 test('finds a run that began before the first look', () => {

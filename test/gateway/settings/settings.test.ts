@@ -45,7 +45,10 @@ it('follows a model on every gateway, and never shortens the retention unconfirm
   const model: SettingsChange = {};
   const days = (value: unknown) => (typeof value === 'number' ? value : Number.POSITIVE_INFINITY);
   for (let step = 0; step < 60; step++) {
-    const change = { timeZone: pick(null, 'Asia/Tokyo', 'Europe/Berlin'), retentionDays: pick(null, 7, 90, 'forever') };
+    const change = {
+      timeZone: pick(null, 'Asia/Tokyo', 'Europe/Berlin'),
+      retentionDays: pick<number | 'forever' | null>(null, 7, 90, 'forever'),
+    };
     const confirm = pick(true, false);
     const outcome = await set({ ...change, confirm }).then(
       () => 'saved',
