@@ -99,6 +99,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['dead-letter replay --all', /^0 stored/, 3],
   ['dead-letter discard --all', /^0 discarded/, 3],
   // The repair job fails if its schedule comes up while node-1 is down.
+  ['site set --retention forever', /Retention +forever/],
+  ['site show', /Retention +forever.*gateway-1 .*unavailable/s],
   ['jobs list', /rollups/, [0, 1]],
   ['jobs run ledger-verify', /ledger-verify/],
   ['backups --schedule off --keep 3', /Schedule +off.*keeping 3/],

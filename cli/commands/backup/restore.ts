@@ -45,7 +45,10 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
   });
   const command = options.singleNode || summary.hasNodes ? 'serve' : 'up --no-demo';
-  const text = `Restored ${contents}.\nAutomations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
+  const expiry = summary.retentionDays
+    ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
+    : '';
+  const text = `Restored ${contents}.\n${expiry}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
   return printResult(options.json, { ...summary, dataDir }, text);
 }
 

@@ -12,11 +12,13 @@ export class Summary {
   /** Where the readings are, if not in the backup. */
   externalStore: string | undefined;
   readings = 0;
+  /** Undefined if readings do not expire. */
+  retentionDays: number | undefined;
   keys = 0;
   alertRules = 0;
   retained = 0;
   readonly files: string[] = [];
-  #defaultPolicy: string | undefined;
+  #defaultPolicy: { name: string; durationS: number } | undefined;
 
   async *track(activity: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
     const show = (text: string): void => replaceLine(process.stderr, text);
@@ -46,10 +48,12 @@ export class Summary {
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
     if (record.type === 'key' && record.key.startsWith(alertRuleKey(''))) this.alertRules++;
     if (record.type === 'retained') this.retained++;
-    if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault)?.name;
+    if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault);
     // Counts only the default retention policy; the others hold rollups of the same readings.
-    if (record.type === 'points' && record.policy === this.#defaultPolicy) {
-      this.readings += `\n${record.text}`.split(`\n${MEASUREMENTS.reading},`).length - 1;
+    if (record.type === 'points' && record.policy === this.#defaultPolicy?.name) {
+      const readings = `\n${record.text}`.split(`\n${MEASUREMENTS.reading},`).length - 1;
+      this.readings += readings;
+      if (readings > 0) this.retentionDays ??= this.#defaultPolicy.durationS / 86_400 || undefined;
     }
   }
 }

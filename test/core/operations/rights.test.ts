@@ -125,6 +125,10 @@ GET /rollouts reader console
 POST /rollouts operator rollout.start
 POST /rollouts/:id/halt operator console rollout.halt
 POST /rollouts/:id/resume operator console rollout.resume
+GET /settings reader console
+POST /settings admin console site.set
+POST /settings/preview operator console
+GET /settings/node reader console
 GET /backups reader console
 POST /backups admin console backups.set
 GET /v1/admin/site reader console

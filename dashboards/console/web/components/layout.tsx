@@ -68,7 +68,7 @@ export function ErrorMessage({ error }: { error: Error | undefined }) {
   return (
     <p class="fault" role="alert">
       <b class={error.message.includes('\n') ? 'lines' : undefined}>{error.message}</b>
-      {error instanceof ApiError && (
+      {error instanceof ApiError && error.code !== 'USAGE' && (
         <>
           {` ${error.remedy} `
             .split('`')
