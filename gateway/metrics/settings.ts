@@ -195,6 +195,8 @@ export class MetricSettings {
       // A device that still exists needs its past calibrations for its consumption.
       if ([...(shared.state.doc('device', doc.key)?.leaves() ?? [])].length > 0) continue;
       for (const { leaf, value } of [...doc.leaves()]) {
+        // A past formula decides who may see its stored results.
+        if (leaf.startsWith('=formula.')) continue;
         const last = versionsOf(value).at(-1);
         if (last?.[1] === null && last[0] < nowMs() - CLEARED_AGE_MS_MAX)
           shared.write({ collection: METRIC_COLLECTION, key: doc.key, leaf }, undefined);

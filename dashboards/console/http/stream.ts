@@ -129,7 +129,7 @@ export class StreamHub {
       if (changed.length > 0) delta.rows = changed;
       stream.matched = list.matched;
       stream.orderKey = orderKey;
-      stream.states = new Map(rows.map(({ id, state }) => [id, state]));
+      stream.states = new Map(rows.map((row) => [row.id, stateOf(row)]));
       stream.revision = devices.revision;
       stream.checkedMs = now.monotonicMs;
       this.#onShown([...stream.states.keys()]);
@@ -139,6 +139,11 @@ export class StreamHub {
 
   /** Whether the row is new to this stream or has changed since it was sent. */
   #isNew(stream: Stream, row: DeviceRow): boolean {
-    return stream.states.get(row.id) !== row.state || this.#model.devices.revisionOf(row.id) > stream.revision;
+    return stream.states.get(row.id) !== stateOf(row) || this.#model.devices.revisionOf(row.id) > stream.revision;
   }
+}
+
+/** What can change in a row without a new revision: its state with time, and its visible metrics when another device moves. */
+function stateOf({ state, values }: DeviceRow): string {
+  return `${state} ${Object.keys(values).length}`;
 }

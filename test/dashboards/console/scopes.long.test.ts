@@ -167,13 +167,11 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
     await auditPage(page, 'staff home');
     await page.getByRole('link', { name: 'bench', exact: true }).click();
     await page.locator('.chart[data-metric=twice] canvas').waitFor();
-    await page.screenshot({ path: '.artifacts/s-device.png', fullPage: true });
     const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
     expect(await links.allInnerTexts()).toEqual(['Home', 'Boards', 'Devices', 'Explore', 'Alerts', 'Account']);
     for (const link of (await links.all()).reverse()) {
       await link.click();
       await page.locator('main', { hasText: /bench|grower/ }).waitFor();
-      await page.screenshot({ path: `.artifacts/s-${await link.innerText()}.png` });
     }
     expect(faults).toEqual([]);
   });
@@ -181,9 +179,10 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
   it('follows a move and a rename on the open page', async () => {
     await change('/devices/home/freezer/label', { location: 'Greenhouse' });
     await expect.poll(async () => (await tiles()).sort()).toEqual(['bench', 'fan', 'freezer']);
-    expect(await exported(grower)).toContain('borrowed');
+    await page.getByText('Borrowed', { exact: true }).waitFor();
     await change('/devices/home/freezer/label', { location: 'Cold room' });
     await expect.poll(tiles).toEqual(['bench', 'fan']);
+    await page.getByText('Borrowed', { exact: true }).waitFor({ state: 'detached' });
     await change('/devices/home/freezer/rename', { to: 'freezr' });
     await expect.poll(tiles).toHaveLength(3);
     await expect.poll(() => exported(grower)).toContain('borrowed');

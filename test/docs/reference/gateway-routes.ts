@@ -98,7 +98,7 @@ function routeOf(op: Operation): [string, Route] {
   const { summary, query, headers, body, status, responseType = 'application/json' } = op;
   const route: Route = {
     summary,
-    access: ACCESS[op.access],
+    access: op.staff ? 'staff' : ACCESS[op.access],
     ...(query && { query }),
     ...(headers && { headers }),
     ...(body && {

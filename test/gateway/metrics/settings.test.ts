@@ -75,9 +75,11 @@ test('forgets long-cleared settings only of devices that are gone', async () => 
   shared.write({ collection: 'device', key: 'home/d', leaf: 'availability' }, 'online');
   for (const offset of [5, null]) await settings.change(['d', 'gone'].map((name) => [`home/${name}`, 'e', { offset }]));
   await settings.change([['home/other', 'e', { min: 0 }]]);
+  for (const formula of ['e@d', null]) await settings.change([['home/gone', 'f', { formula }]]);
   time.nowMs += 31 * DAY_MS;
   await settings.removeDevice('home', 'other');
   expect(['d', 'gone'].map((name) => settings.calibrations(`home/${name}`, 'e').length)).toEqual([2, 0]);
+  expect([...settings.formulaVersions('home')]).toMatchObject([{ device: 'gone', formula: 'e@d' }]);
 });
 
 test("moves settings with a device, keeps the target's own, and clears a removed device's", async () => {
