@@ -11,7 +11,7 @@ it.each([
   ['device r', 'rotate remove rename'],
   ['time --w', '--watch'],
   ['completion ', 'bash zsh fish'],
-  ['user add grafana --role ', 'reader operator client'],
+  ['user add grafana --role ', 'reader staff operator client'],
   ['user add --role = o', 'operator'],
   ['sim --data score --de', '--devices'],
   ['store import ', ''],
