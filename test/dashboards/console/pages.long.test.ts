@@ -298,7 +298,9 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   it('shows a reader no control that changes anything', async () => {
     const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
     const cookies = await browser.context.cookies();
-    await press(button('Log out'));
+    // Logging out would end the session, which the next test needs.
+    await browser.context.clearCookies();
+    await visit('/');
     await page.fill('#username', 'rita');
     await page.fill('#password', JSON.parse(added.stdout).password);
     await page.keyboard.press('Enter');
