@@ -67,9 +67,6 @@ function serve(route: Route, site: Site): void {
   });
   route(SETTINGS.set, async ({ body }, request) => {
     assertApplies(body);
-    // These two decide which requests count as local.
-    if (config.admin?.localOnly && ('publicUrl' in body || 'trustedProxies' in body))
-      adminAccess(config).assertAdmin(request);
     const log = adminAccess(config).required(auditLogOf(site.admin), 'agreement');
     const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
     if (body.timeZone !== undefined) await site.cluster.leaderTasks?.backups?.setTimeZone(view.settings.timeZone);
