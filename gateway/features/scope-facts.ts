@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { FACTS_ACCOUNT, type ScopeFacts } from '../../core/auth/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { OnDemandTimer } from '../../core/time/index.ts';
 import { changeAccount } from '../admin/index.ts';
 import { brokersOf } from '../config.ts';
@@ -34,12 +34,16 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
     // A gateway that was down must not replace the record with its saved copy.
     const isBehind = !facts || state.shared.isCatchingUp || (cluster.agreement && !devices.labels.isLoaded);
     if (scoped.size > 0 && isBehind) return retry.arm();
+    const beforeMs = directory.updatedMs(FACTS_ACCOUNT);
     try {
       if (!isDeepStrictEqual(facts, written) || (isLeader && !isDeepStrictEqual(facts, recorded()))) await write(facts);
       failures = 0;
     } catch (error) {
       cause = messageOf(error);
-      if (++failures >= FAILURES_MAX && recorded()) await write(undefined).catch(() => {});
+      // Gateways see a change together, and losing the race to write it is no fault.
+      const isRace = codeOf(error) === 'PUBLISH_REFUSED' && directory.updatedMs(FACTS_ACCOUNT) > beforeMs;
+      failures = isRace ? 0 : failures + 1;
+      if (failures >= FAILURES_MAX && recorded()) await write(undefined).catch(() => {});
       retry.arm();
     }
   });
