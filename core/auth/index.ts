@@ -64,7 +64,6 @@ export {
   type ScopeRule,
   type Sees,
   sameAccess,
-  scopeFactsSchema,
   scopeSchema,
   scopeText,
   visibility,

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { scopeFactsSchema } from '../auth/index.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, type Convention, type Explanation, HTTP_KIND_NAMES, type HttpKindName } from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';
@@ -141,12 +140,6 @@ export const DEVICES = {
     scope: 'filter',
     query: z.object({ revision: z.coerce.number().int().optional() }),
     response: protocol.deviceLabelsSchema,
-  }),
-  scopeFacts: operation('GET /scope-facts', 'The locations, formulas and renames that decide what a scope covers.', {
-    ...QUICK_READ,
-    scope: 'refuse',
-    query: z.object({ revision: z.string().optional().describe('If it is still current, `facts` is omitted.') }),
-    response: z.object({ revision: z.string(), facts: scopeFactsSchema.optional() }),
   }),
   decode: operation('POST /decode', 'Show how a message would be decoded.', {
     access: 'reader',

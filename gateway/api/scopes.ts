@@ -1,12 +1,9 @@
-import { randomUUID } from 'node:crypto';
 import type { FastifyInstance } from 'fastify';
 import { admitsScope, type ScopeFacts, type Sees, visibility } from '../../core/auth/index.ts';
 import { filterRecords } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { DEVICES } from '../../core/operations/devices.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { describeError } from './errors.ts';
-import { router } from './router.ts';
 
 export interface ScopesApi {
   site: string;
@@ -28,13 +25,6 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
     // The response is the same whether or not the device exists.
     return reply.code(404).send({ code: 'NOT_FOUND', what: 'None of your devices has that name.' });
   });
-  if (scopes === undefined) return;
-  let last: { revision: string; facts: ScopeFacts } | undefined;
-  router(app)(DEVICES.scopeFacts, async ({ query }) => {
-    const facts = await scopes.facts();
-    if (last?.facts !== facts) last = { revision: randomUUID(), facts };
-    return query.revision === last.revision ? query : last;
-  });
 }
 
 /** The part of an entry of the own site that a user sees. */
@@ -42,11 +32,7 @@ export function visibleEntry(entry: DeviceEntry, sees: Sees): DeviceEntry | unde
   if (!sees(entry.device)) return undefined;
   const has = (metric: string): boolean => sees(entry.device, metric);
   return {
-    ...filterRecords(
-      entry,
-      ['metrics', 'units', 'labels', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'],
-      has,
-    ),
+    ...filterRecords(entry, ['metrics', 'units', 'labels', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'], has),
     ...(entry.issues && { issues: entry.issues.filter(({ field }) => has(field)) }),
   };
 }

@@ -1,4 +1,4 @@
-import { type Scope, scopeSchema, scopeText, visibility } from '../../../core/auth/index.ts';
+import { type Scope, scopeSchema, scopeText } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
@@ -27,11 +27,12 @@ export function accessText({ role, scope }: { role: string; scope?: Scope | unde
 /** Warns of each location that no device has, since it may be misspelled. Says nothing without a gateway. */
 export async function warnOfLocations(endpoints: Endpoints, scope: Scope | undefined): Promise<void> {
   if (!scope?.locations.length) return;
-  const facts = (await callGateways(endpoints, DEVICES.scopeFacts).catch(() => undefined))?.facts;
+  const labels = (await callGateways(endpoints, DEVICES.labels).catch(() => undefined))?.labels;
+  if (labels === undefined) return;
+  const known = [...new Set(labels.flatMap(([, { location }]) => location ?? []))];
   for (const location of scope.locations) {
-    const sees = visibility({ locations: [location], devices: [] }, facts);
-    if (facts === undefined || facts.locations.some(([device]) => sees(device))) continue;
-    const near = nearNames(location, [...new Set(facts.locations.map(([, each]) => each))], false);
+    if (known.some((each) => each.localeCompare(location, 'en', { sensitivity: 'accent' }) === 0)) continue;
+    const near = nearNames(location, known, false);
     process.stderr.write(`Warning: No device has the location ${location}; \`lattice device set\` sets one.${near}\n`);
   }
 }

@@ -47,7 +47,6 @@ POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call
 POST /devices/:site/:device/label operator console device.set
 GET /device-labels reader console
-GET /scope-facts reader console
 POST /data/delete operator console data.delete
 POST /devices/:site/:device/rename operator console device.rename
 POST /devices/:site/:device/merge operator console device.merge
