@@ -97,7 +97,7 @@ export function downtimeEvents(
     // A recurring silence does not hide an outage that happens to end in it.
     return downMs >= limitMs && !isSilenced({ silences: rule.silences }, 'site', toMs);
   });
-  const events = toEachDestination(outlasted, keys, notificationOf);
+  const events = toEachDestination(outlasted, keys, notificationOf, downMs);
   if (events.length === 0 && downMs < HISTORY_MS_MIN) return [];
   const notification = notificationOf({ id: 'downtime', name: 'site', when: 'site down' });
   return [{ notification, isSilenced: false, isReminder: false, targets: [] }, ...events];

@@ -251,7 +251,8 @@ export class Excursions {
       atMs,
       summary: `${name}: ${when} held during an outage, for ${span}${others}.${peak === undefined ? '' : ` ${peak.text}.`}`,
     } as const;
-    return { notification, isSilenced, isReminder: false, targets: isSilenced ? [] : targetsOf(rule) };
+    const firingMs = Math.max(...excursions.map(({ fromMs, toMs }) => toMs - fromMs)) - rule.forMs;
+    return { notification, isSilenced, isReminder: false, targets: isSilenced ? [] : targetsOf(rule, firingMs) };
   }
 }
 

@@ -70,7 +70,7 @@ function mergeAlerts(rule: Rule, { base, local, shared }: Versions): Operation[]
       own?.sinceMs === other.sinceMs &&
       (own.escalatedMs ?? 0) > (other.escalatedMs ?? 0)
     )
-      merged.set(device, { ...other, escalatedMs: own.escalatedMs });
+      merged.set(device, { ...other, escalatedMs: own.escalatedMs, escalatedHash: own.escalatedHash });
     if (!isOwn) continue;
     if (own === undefined) merged.delete(device);
     else merged.set(device, own);

@@ -72,7 +72,8 @@ export interface EventRecord {
 
 export const contactTarget = (name: string): Target => `contact/${name}`;
 
-export function targetsOf(rule: Pick<Rule, 'destinations'> & Audience, escalatedMs = 0): Target[] {
+/** By default with every escalation contact, as for an event that nobody can acknowledge. */
+export function targetsOf(rule: Pick<Rule, 'destinations'> & Audience, escalatedMs?: number): Target[] {
   const own = rule.destinations.map((_, at): Target => `to/${at}`);
   return ['mqtt', ...own, ...contactsOf(rule, escalatedMs).map(contactTarget)];
 }

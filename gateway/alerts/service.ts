@@ -186,7 +186,7 @@ export class AlertService {
       count: 0,
       summary: `This is a test of the rule ${name} (${when})`,
     };
-    const results = targetsOf(rule, Number.POSITIVE_INFINITY).map((target) => {
+    const results = targetsOf(rule).map((target) => {
       const destination = targets.labelOf(target, name);
       return targets.send(target, { notification, sequence: 0 }, signal).then(
         (ok) => ({ destination, ok }),

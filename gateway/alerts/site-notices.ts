@@ -2,7 +2,7 @@ import type { SiteKeyRing } from '../../core/auth/index.ts';
 import type { AlertNotification } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { decryptDestinations } from './channels/index.ts';
-import { isSilenced, type Rule } from './core/index.ts';
+import { contactsOf, isSilenced, type Rule } from './core/index.ts';
 import { eventId, type NewEvent } from './evaluator.ts';
 import type { Mirror } from './mirror.ts';
 import { contactTarget, type Target } from './records.ts';
@@ -19,6 +19,7 @@ export function toEachDestination(
   rules: Rule[],
   keys: SiteKeyRing,
   notificationOf: (rule: Named) => AlertNotification,
+  escalatedMs?: number,
 ): NewEvent[] {
   const reached = new Set<string>();
   const isNodeDown = ({ condition }: Rule): number => Number(condition.kind === 'node down');
@@ -29,8 +30,7 @@ export function toEachDestination(
       for (const [at, destination] of destinationsOf(rule, keys).entries()) {
         if (reached.size < reached.add(JSON.stringify(destination)).size) targets.push(`to/${at}`);
       }
-      for (const name of rule.contacts ?? [])
-        if (reached.size < reached.add(name).size) targets.push(contactTarget(name));
+      for (const name of contactsOf(rule, escalatedMs)) if (reached.size < reached.add(name).size) targets.push(contactTarget(name));
       // Marks it as a reminder, which the history omits.
       return targets.length === 0
         ? []
@@ -77,7 +77,7 @@ export class UnconfirmedNotice {
     this.#open ??= { dueMs: clock.monotonicMs() + UNCONFIRMED_MS, sinceMs: Math.floor(clock.wallMs()) };
     if (this.#open.rules !== undefined || clock.monotonicMs() < this.#open.dueMs) return [];
     const rules = [...mirror.rules.values()];
-    const reaching = rules.filter(({ destinations, contacts = [] }) => destinations.length + contacts.length > 0);
+    const reaching = rules.filter((rule) => rule.destinations.length + contactsOf(rule).length > 0);
     if ((reaching.length > 0 ? reaching : rules).some(({ condition }) => condition.kind === 'automation fault'))
       return [];
     // A silence was meant for its rule's condition, so it only counts while another rule reaches somebody.

@@ -47,5 +47,7 @@ export function encryptDestinations(destinations: readonly AlertDestination[], k
 export function decryptDestinations(secret: string, keys: SiteKeyRing): AlertDestination[] {
   const destinations = decryptSecret(PURPOSE, secret, keys);
   if (destinations !== undefined) return destinations as AlertDestination[];
-  throw new DeliveryError('the destination was encrypted with an unknown site key; add the rule again with --replace');
+  throw new DeliveryError(
+    'the destination was encrypted with an unknown site key; add the rule or contact again with --replace',
+  );
 }

@@ -1,8 +1,9 @@
 import type { AlertAck } from '../../../core/protocol/alert-rules.ts';
+import { fnv1a } from '../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../core/time/index.ts';
 import type { Level } from './comparison.ts';
 import { type Flap, isSteady, swung } from './flapping.ts';
-import { type Rule as AlertRule, CLOCK_STEP_MS } from './rule.ts';
+import { type Rule as AlertRule, CLOCK_STEP_MS, contactsOf } from './rule.ts';
 import { isSilenced, type Silences } from './silences.ts';
 import { subjectOf } from './subject.ts';
 
@@ -51,10 +52,12 @@ export interface Alert {
   flap?: Flap | undefined;
   /** When a muted alert was notified. This and the fields below end with the firing. */
   unmutedMs?: number;
-  ack?: AlertAck;
+  ack?: AlertAck | undefined;
   reminders?: number | undefined;
   /** The `afterMs` of the last escalation. */
   escalatedMs?: number | undefined;
+  /** A hash of the contacts up to there, since their names would not fit the KV values. */
+  escalatedHash?: number | undefined;
 }
 
 export type Alerts = ReadonlyMap<string, Alert>;
@@ -249,7 +252,8 @@ function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transiti
   const members: Member[] = [];
   for (const [device, alert] of alerts) {
     if (!alert.isMuted || alert.end !== undefined || isSilenced(rule, device, nowMs)) continue;
-    const unmuted = { ...alert, isMuted: false, group: undefined, unmutedMs: Math.floor(nowMs) };
+    // An acknowledgement during a defrost says nothing about a freezer that stays warm after it.
+    const unmuted = { ...alert, isMuted: false, group: undefined, ack: undefined, unmutedMs: Math.floor(nowMs) };
     alerts.set(device, unmuted);
     members.push([device, unmuted]);
   }
@@ -262,15 +266,19 @@ function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transiti
 function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
   const { repeatMs, escalations = [] } = rule;
   if (!isSettled || (repeatMs === undefined && escalations.length === 0)) return [];
+  const hashUpTo = (ms: number): number => fnv1a(contactsOf({ escalations }, ms).sort().join());
   const due = [...alerts].flatMap(([key, alert]): { member: Member; followUp: FollowUp }[] => {
     const { phase, end, ack, group, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = alert;
     if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
     const waitedMs = heldMs(rule, group ?? unmutedMs ?? firedAtMs, nowMs, clockStep);
-    const steps = escalations.filter(({ afterMs }) => escalatedMs < afterMs && afterMs <= waitedMs);
+    // After an edit of the steps that have passed, they are taken again.
+    const doneMs = escalatedMs > 0 && alert.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
+    const steps = escalations.filter(({ afterMs }) => doneMs < afterMs && afterMs <= waitedMs);
     if (steps.length > 0) {
       const afterMs = Math.max(...steps.map((each) => each.afterMs));
       const escalatedTo = [...new Set(steps.map(({ contact }) => contact))];
-      return [{ member: [key, { ...alert, escalatedMs: afterMs }], followUp: { afterMs, escalatedTo } }];
+      const escalated = { ...alert, escalatedMs: afterMs, escalatedHash: hashUpTo(afterMs) };
+      return [{ member: [key, escalated], followUp: { afterMs, escalatedTo } }];
     }
     const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);
     if (reminder <= 0 || reminder === alert.reminders) return [];

@@ -87,6 +87,32 @@ describe('an unacknowledged alert', () => {
     },
   );
 
+  it('escalates to a contact that an edit puts in a step that has passed', async () => {
+    const destination = { channel: 'webhook', url: owner.url } as const;
+    await site.settle(site.service.contacts.add({ name: 'deputy', destination }, 'ada'));
+    await site.add(ESCALATING);
+    await report(0, 35 * S);
+    const escalations = [{ afterMs: 30 * S, contact: 'deputy' }];
+    await site.settle(site.service.edit('rule', alertRuleChangeSchema.parse({ escalations }), 'ada'));
+    await site.pass(5 * S);
+    expect(site.sent.flatMap(({ escalatedTo = [] }) => escalatedTo)).toEqual(['owner', 'deputy']);
+  });
+
+  it.each([
+    [20, 0],
+    [60, 1],
+  ])('that was missed and lasted %d s escalates %d times', async (lastedS, times) => {
+    await site.add(ESCALATING);
+    site.stepClock(7_200 * S);
+    await site.pass(S);
+    site.send('freezer', { temperature: 0 }, { waitedMs: (1_800 + lastedS) * S });
+    site.send('freezer', { temperature: -20 }, { waitedMs: 1_800 * S });
+    await site.pass(10 * S);
+    await until();
+    expect(site.sent).toMatchObject([{ isPast: true }]);
+    expect(owner.notifications).toHaveLength(times);
+  });
+
   it('queues no reminders for a destination that is down', async () => {
     await site.add({ when: WARM, repeatMs: 10 * S });
     site.isBrokerUp = false;
@@ -167,7 +193,7 @@ describe('a contact', () => {
   });
 });
 
-it('notifies after a recurring silence, and counts the escalation from then', async () => {
+it('notifies after a recurring silence, and counts the escalation from then, despite an earlier ack', async () => {
   site.timeZone = 'Asia/Kolkata';
   site.stepClock(Date.parse('2031-01-01T06:00:00+05:30') - site.clock.wallMs());
   await site.add(ESCALATING);
@@ -175,6 +201,7 @@ it('notifies after a recurring silence, and counts the escalation from then', as
   await site.settle(site.service.moveDevice('old', 'freezer', 'ada'));
   await site.settle(site.service.unsilence('rule', 'ada'));
   await report(0, 55 * S);
+  await ack();
   expect(kinds()).toEqual([]);
   await site.pass(25 * S);
   expect(kinds()).toEqual(['firing']);
@@ -217,7 +244,7 @@ it('lets a scoped user see, acknowledge and silence only their own devices', asy
 });
 
 it.each(['restarts', 'stays down'])("reports a brief breach beyond a rule's limit if its gateway %s", async (fate) => {
-  await site.add({ when: WARM });
+  await site.add(ESCALATING);
   site.service.engine.mirror.isFull = () => true;
   await report(0, S);
   await report(-20, S);
@@ -226,4 +253,6 @@ it.each(['restarts', 'stays down'])("reports a brief breach beyond a rule's limi
   await site.pass(70 * S);
   expect(site.sent).toMatchObject([{ state: 'firing', devices: ['freezer'] }, { state: 'resolved' }]);
   expect(site.service.engine.mirror.overflows.size).toBe(0);
+  await until();
+  expect(owner.states).toEqual(['firing', 'resolved']);
 });

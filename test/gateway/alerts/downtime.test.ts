@@ -67,14 +67,15 @@ describe('downtimeEvents', () => {
     ...rule('muted', 'node down', 'c'),
     silences: [{ device: '*', untilMs: START_MS + 1, by: 'ada' }],
   };
-  const rules = [rule('thaw', 'temperature > 0', 'a', 'b'), rule('nodes', 'node down', 'a'), silenced];
+  const thaw = { ...rule('thaw', 'temperature > 0', 'a', 'b'), escalations: [{ afterMs: 6 * MINUTE, contact: 'o' }] };
+  const rules = [thaw, rule('nodes', 'node down', 'a'), silenced];
 
   it.each([
     [3_000, []],
     [20_000, ['site:']],
     [MINUTE, ['site:', 'nodes:mqtt,to/0']],
     [5 * MINUTE, ['site:', 'nodes:mqtt,to/0', 'thaw:to/1']],
-    [undefined, ['site:', 'nodes:mqtt,to/0', 'thaw:to/1']],
+    [undefined, ['site:', 'nodes:mqtt,to/0', 'thaw:to/1,contact/o']],
   ])('tells each destination once of an outage of %s ms', (downMs, expected) => {
     const downtime: Downtime = { fromMs: STOP_MS, toMs: START_MS, downMs, summary: '' };
     const events = downtimeEvents(downtime, { site: 'home', rules, keys });
