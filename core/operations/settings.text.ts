@@ -24,14 +24,17 @@ export function settingRows({ settings }: SettingsView, nodes: readonly NodeUsag
 }
 
 export function notesOf({ state, saved, overrides }: SettingsView): string[] {
-  const then = ({ name }: Override) =>
-    saved[name] ? ` The saved value, ${valueText(saved[name])}, then applies.` : '';
-  return [...overrides.map((each) => overrideText(each) + then(each)), ...(state === 'current' ? [] : [OUTDATED])];
+  return [...overrides.map((each) => overrideText(each, saved)), ...(state === 'current' ? [] : [OUTDATED])];
 }
 
-export function overrideText({ name, value, key, node }: Override): string {
+export function overrideText({ name, value, key, node }: Override, { [name]: saved }: SettingsView['saved']): string {
   const where = key.endsWith('readingsDays') ? `${key}, or lattice up --keep-days` : key;
-  return `${SETTING_LABELS[name]} is fixed at ${valueText(value)} by settings.yaml on ${node} (${where}). To change it here, remove it there and restart that node.`;
+  const loss =
+    Number(saved) < Number(value)
+      ? ' and deletes older readings at once; to keep them, first run `lattice site set --retention default`'
+      : '';
+  const then = saved ? ` The saved value, ${valueText(saved)}, then applies${loss}.` : '';
+  return `${SETTING_LABELS[name]} is fixed at ${valueText(value)} by settings.yaml on ${node} (${where}). To change it here, remove it there and restart that node.${then}`;
 }
 
 export function expiringText({ beforeMs, values, devices = 0, hasRollups, timeZone }: Expiring): string {

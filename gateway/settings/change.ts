@@ -13,9 +13,9 @@ const FORMER_ZONES_MAX = 8;
  * Returns the new retention if it is shorter than the present one. Throws USAGE if settings.yaml names another value. The same value
  * is accepted, so that it can move out of the file without a gap.
  */
-export function checkChange({ settings, overrides }: SettingsView, change: SettingsChange): number | undefined {
+export function checkChange({ settings, saved, overrides }: SettingsView, change: SettingsChange): number | undefined {
   const override = overrides.find(({ name, value }) => (change[name] ?? value) !== value);
-  if (override !== undefined) throw new LatticeError('USAGE', overrideText(override));
+  if (override !== undefined) throw new LatticeError('USAGE', overrideText(override, saved));
   const [before, after] = [settings.retentionDays, change.retentionDays];
   return typeof after === 'number' && (typeof before !== 'number' || after < before) ? after : undefined;
 }

@@ -1,3 +1,4 @@
 export { changeSettings, checkChange } from './change.ts';
 export { LiveSettings } from './live-settings.ts';
+export { KEYS as SETTING_KEYS } from './record.ts';
 export { countBefore, growthPerDay } from './storage.ts';

@@ -2,6 +2,7 @@ import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { alertRuleKey } from '../../../gateway/alerts/index.ts';
+import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import type { BackupRecord } from './archive.ts';
 
 export class Summary {
@@ -47,13 +48,16 @@ export class Summary {
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
     if (record.type === 'key' && record.key.startsWith(alertRuleKey(''))) this.alertRules++;
+    // The restored site also applies it to an external store, which may have been given a longer one since.
+    if (record.type === 'key' && record.key === SETTING_KEYS.value('retentionDays') && this.externalStore)
+      this.retentionDays = Number(record.value) || undefined;
     if (record.type === 'retained') this.retained++;
     if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault);
     // Counts only the default retention policy; the others hold rollups of the same readings.
     if (record.type === 'points' && record.policy === this.#defaultPolicy?.name) {
       const readings = `\n${record.text}`.split(`\n${MEASUREMENTS.reading},`).length - 1;
       this.readings += readings;
-      if (readings > 0) this.retentionDays ??= this.#defaultPolicy.durationS / 86_400 || undefined;
+      if (readings > 0) this.retentionDays ??= (this.#defaultPolicy?.durationS ?? 0) / 86_400 || undefined;
     }
   }
 }

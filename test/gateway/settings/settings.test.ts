@@ -82,7 +82,7 @@ it("yields to another node's settings.yaml until the key or the node is removed"
   await start('b', { retention: { readingsDays: 365 } });
   await until(() => expect(a.current.retentionDays).toBe(365));
   expect(notesOf(a.view()).join()).toMatch(/fixed at 365 days by settings.yaml on b.*saved value, 7 days/);
-  await expect(set({ retentionDays: 'forever' })).rejects.toThrow('settings.yaml on b');
+  await expect(set({ retentionDays: 'forever' })).rejects.toThrow(/settings.yaml on b.*7 days.*deletes older/);
   expect((await start('a', { members: ['a'] })).view().overrides).toEqual([]);
   await set({ retentionDays: 365 });
   await start('b');

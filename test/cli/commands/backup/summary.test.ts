@@ -2,6 +2,16 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { Summary } from '../../../../cli/commands/backup/summary.ts';
 
+it('reports the saved retention of an external store', async () => {
+  const records = [
+    { type: 'site', externalStore: 'InfluxDB' },
+    { type: 'key', key: 'lattice/site/values/retentionDays', value: '30' },
+  ];
+  const summary = new Summary();
+  await Readable.from(summary.track('', Readable.from(records))).toArray();
+  expect(summary.retentionDays).toBe(30);
+});
+
 it.each([
   [0, undefined],
   [30 * 86_400, 30],

@@ -33,7 +33,7 @@ export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; o
   };
   const field = (name: SettingName) => {
     const override = view.overrides.find((each) => each.name === name);
-    if (override !== undefined) return <p key={name}>{overrideText(override)}</p>;
+    if (override !== undefined) return <p key={name}>{overrideText(override, view.saved)}</p>;
     const value = edits[name] ?? [view.settings[name]].flat().join(', ');
     const props = { label: SETTING_LABELS[name], hint: HINTS[name], value };
     const edit = (text: string) => setEdits((old) => ({ ...old, [name]: text }));
