@@ -1,8 +1,16 @@
 import { mergeSessions, type SessionEntry, sessionListSchema } from '../../core/auth/index.ts';
-import type { Coordinator } from '../cluster/coordination/index.ts';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import type { Coordinator, KeyValue } from '../cluster/coordination/index.ts';
 
 const PREFIX = 'lattice/users/v1/sessions/';
 const TIMEOUT_MS = 1_000;
+
+/** For a restore: ends a key's sessions and drops invitations, since either may have been revoked or used after the backup. */
+export function withoutLogins(entry: KeyValue): KeyValue[] {
+  if (!entry.key.startsWith(PREFIX)) return entry.key.startsWith('lattice/users/') ? [] : [entry];
+  const sessions = tryParseJson(entry.value, sessionListSchema) ?? [];
+  return [{ ...entry, value: JSON.stringify(sessions.map((session) => ({ ...session, isEnded: true }))) }];
+}
 
 /** Merges a console's copy of a user's sessions into the KV store, and returns what is stored. */
 export async function storeSessions(

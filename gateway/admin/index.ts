@@ -2,7 +2,7 @@ export { changeAccount, listAccounts, listKeyUse } from './accounts.ts';
 export { Boards } from './boards.ts';
 export { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 export { adminConfigSchema } from './config.ts';
-export { storeSessions } from './console-sessions.ts';
+export { storeSessions, withoutLogins } from './console-sessions.ts';
 export { describeSite } from './describe.ts';
 export { issueDeviceCertificate } from './device-certificates.ts';
 export { kindGrants } from './device-kinds.ts';

@@ -13,6 +13,8 @@ interface Invitation {
   user: ListedUser & { invitedUntilMs: number };
   hash: string;
   by: string;
+  /** When the sender's account last changed. Any later change voids the invitation for good. */
+  byMs: number;
   /** When an account of this name last changed. Any later change voids the invitation, so it cannot undo a removal. */
   accountMs: number;
 }
@@ -21,10 +23,11 @@ const hashOf = (code: string): string => createHash('sha256').update(code).diges
 
 /** One-use invitations in the KV store, one for each username. A code has 128 random bits, and only its hash is stored. */
 export function invitations(group: Coordinator, clock: Clock, directory: AccountDirectory) {
-  const isOpen = ({ user, by, accountMs }: Invitation): boolean =>
+  const isOpen = ({ user, by, byMs, accountMs }: Invitation): boolean =>
     clock.wallMs() < user.invitedUntilMs &&
     clock.wallMs() > user.invitedUntilMs - 2 * VALID_MS &&
     directory.updatedMs(user.username) === accountMs &&
+    directory.updatedMs(by) === byMs &&
     directory.users.get(by)?.role === 'operator';
   const load = async () =>
     (await group.range({ prefix: PREFIX })).keyValues.map((each) => ({
@@ -44,13 +47,8 @@ export function invitations(group: Coordinator, clock: Clock, directory: Account
       if (all.filter(isOpen).length >= INVITATIONS_MAX)
         throw new LatticeError('QUOTA_EXCEEDED', `A site can have at most ${INVITATIONS_MAX} open invitations.`);
       const [{ username }, code, expiresMs] = [user, generatePassword(), Math.round(clock.wallMs()) + VALID_MS];
-      const accountMs = directory.updatedMs(username);
-      const invitation: Invitation = {
-        user: { ...user, invitedUntilMs: expiresMs },
-        hash: hashOf(code),
-        by,
-        accountMs,
-      };
+      const accounts = { by, byMs: directory.updatedMs(by), accountMs: directory.updatedMs(username) };
+      const invitation: Invitation = { user: { ...user, invitedUntilMs: expiresMs }, hash: hashOf(code), ...accounts };
       await group.put(PREFIX + username, JSON.stringify(invitation));
       return { path: `/invite?${new URLSearchParams({ code, username })}`, expiresMs };
     },

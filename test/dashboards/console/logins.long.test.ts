@@ -143,6 +143,8 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     const reset = await call('POST', '/users/deputy/password');
     await eventually(() => logIn(mesh, { username: 'deputy', password: reset.body.password }));
     expect(await statusOf(deputy)).toBe(401);
+    await call('POST', '/users/deputy', { role: 'operator' });
+    expect(await accept(link)).toBe(400);
   });
 
   it("keeps commands working after the operator's password is changed in the console", async () => {
