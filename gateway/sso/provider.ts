@@ -43,7 +43,7 @@ export async function discover({ issuer, clientId, clientSecret, groupsClaim }: 
         claims = { ...(await oidc.fetchUserInfo(client, tokens.access_token, claims.sub).catch(fail)), ...claims };
       const { sub: subject, preferred_username, email, [groupsClaim]: groups } = claims;
       const name = String(preferred_username || email || subject);
-      return { issuer, subject, name, groups: Array.isArray(groups) ? groups.map(String) : [] };
+      return { issuer, subject, name, groups: [groups ?? []].flat().map(String) };
     },
   };
 }

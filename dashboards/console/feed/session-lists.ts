@@ -24,6 +24,7 @@ interface Copy {
   /** Whether the KV store lacks some of it. */
   isPending: boolean;
   triedMs: number;
+  hasFailed?: boolean;
   watchers: Set<() => void>;
   running?: Promise<void> | undefined;
   timer?: Timer | undefined;
@@ -111,14 +112,15 @@ export class SessionLists {
     const exchange = async (isLocal: boolean): Promise<void> => {
       const body = { username, sessions: copy.isPending ? copy.sessions : [], isLocal };
       const stored = await gateways.read(USERS.mergeSessions, { body });
-      this.#hasStore = true;
+      [this.#hasStore, copy.hasFailed] = [true, false];
       this.#merge(username, stored, !isDeepStrictEqual(mergeSessions(copy.sessions, stored), stored));
     };
     // Without a quorum, a gateway's own copy may still know of an ended session.
-    copy.running ??= Promise.resolve(clock.monotonicMs() - copy.triedMs >= STALE_MS && exchange(true))
+    const isStale = copy.hasFailed || clock.monotonicMs() - copy.triedMs >= STALE_MS;
+    copy.running ??= Promise.resolve(isStale && exchange(true))
       .then(() => exchange(false))
       .catch((error: unknown) => {
-        this.#hasStore = codeOf(error) !== 'CONFIG_INVALID';
+        [this.#hasStore, copy.hasFailed] = [codeOf(error) !== 'CONFIG_INVALID', true];
         log.debug({ reason: messageOf(error) }, 'failed to merge sessions');
       })
       .then(() => {

@@ -8,10 +8,10 @@ import type { GatewayClient } from '../feed/gateways.ts';
 import { checked } from './checked.ts';
 import { escapeHtml } from './html.ts';
 import { delegationOf, type Login, type User } from './login.ts';
+import { SCOPE } from './scopes.ts';
 import type { Sessions } from './sessions.ts';
 
 const ACCEPTS_MAX = 8;
-const OPEN = { config: { scope: 'open' } } as const;
 
 export const inviteQuery = z.object({ username: z.string().regex(/^[\w.-]{1,64}$/), code: z.string().max(64) });
 export const inviteForm = z.object({ password: z.string().max(256), stay: z.string().optional() });
@@ -42,7 +42,7 @@ export function accountRoutes({ site, gateways, login, sessions }: Parts, invite
   };
 
   return async (scope) => {
-    scope.get('/api/account/sessions', OPEN, async (request) => {
+    scope.get('/api/account/sessions', SCOPE.open, async (request) => {
       const { all, current } = await own(request);
       return all.map(({ id, browser, openedMs, isLong }) => ({
         id,
@@ -52,27 +52,26 @@ export function accountRoutes({ site, gateways, login, sessions }: Parts, invite
         isCurrent: id === current?.id,
       }));
     });
-    scope.post('/api/account/sessions/end', OPEN, async (request) => {
+    scope.post('/api/account/sessions/end', SCOPE.open, async (request) => {
       const [{ id }, { username, all, current }] = [checked(endBody, request.body), await own(request)];
       const ended = all.filter((each) => (id === undefined ? each.id !== current?.id : each.id === id));
       return { isEverywhere: await sessions.end(username, ended) };
     });
-    scope.post('/api/account/password', OPEN, async (request, reply) => {
+    scope.post('/api/account/password', SCOPE.open, async (request, reply) => {
       const isLong = sessions.find(request.headers.cookie)?.entry.isLong ?? false;
       login.keepConnection(request);
-      const { updatedMs, missed } = await write(
-        USERS.changePassword,
-        request,
-        checked(USERS.changePassword.body, request.body),
-      );
+      const body = checked(USERS.changePassword.body, request.body);
+      const { updatedMs, missed } = await write(USERS.changePassword, request, body);
       await login.open(request, reply, (request.user as User).username, { isLong, updatedMs });
       return { missed };
     });
 
     // Only the form's POST uses an invitation, since chat programs fetch every link for a preview.
-    scope.get('/invite', OPEN, async ({ query }, reply) => invitePage(reply, checked(inviteQuery, query).username));
+    scope.get('/invite', SCOPE.open, async ({ query }, reply) =>
+      invitePage(reply, checked(inviteQuery, query).username),
+    );
     const accepts = quotasOf(scope).of('invitations being accepted', ACCEPTS_MAX);
-    scope.post('/invite', OPEN, async (request, reply) => {
+    scope.post('/invite', SCOPE.open, async (request, reply) => {
       const { stay, ...body } = { ...checked(inviteQuery, request.query), ...checked(inviteForm, request.body) };
       if (!accepts.takeUntilClosed(reply.raw, request.ip))
         throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many requests are in flight.');

@@ -89,10 +89,11 @@ function entryOf(request: FastifyRequest, names: readonly string[], { current }:
   if (isChange && origin !== url?.origin && !isSameOrigin(origin, host))
     throw refusal('Cross-origin requests are not allowed.');
   const isProxied = isForwarded(request.raw);
-  const isPublic = url !== null && (isProxied || host === url.host);
+  const hasOwnPort = host?.endsWith(`:${request.socket.localPort}`);
+  const isPublic = url !== null && (isProxied || (host === url.host && !hasOwnPort));
   return {
     isSecure: (origin ?? (isPublic ? url.protocol : (request.protocol ?? ''))).startsWith('https'),
     isLocal: url === null && current?.trustedProxies.length === 0 && isLocalRequest(request.raw),
-    warning: url === null && isProxied && host?.endsWith(`:${request.socket.localPort}`) ? advice : undefined,
+    warning: url === null && isProxied && hasOwnPort ? advice : undefined,
   };
 }

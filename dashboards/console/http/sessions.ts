@@ -54,10 +54,7 @@ export class Sessions {
       'base64url',
     );
     const cookie = this.#setCookie(`${body}.${this.#sign(body)}`, lifetimeMs(isLong) / 1_000, isSecure);
-    await this.lists.change(
-      username,
-      this.#signed(cookie).map(({ entry }) => entry),
-    );
+    for (const { entry } of this.#signed(cookie)) await this.lists.change(username, [entry]);
     return cookie;
   }
 
@@ -69,10 +66,8 @@ export class Sessions {
 
   /** Returns false if the other nodes learn of it only later, when there is a quorum. */
   async end(username: string, entries: SessionEntry[]): Promise<boolean> {
-    await this.lists.change(
-      username,
-      entries.map((entry) => ({ ...entry, isEnded: true })),
-    );
+    const ended = entries.map((entry) => ({ ...entry, isEnded: true }));
+    await this.lists.change(username, ended);
     return this.lists.flush(username);
   }
 
@@ -88,10 +83,11 @@ export class Sessions {
     return this.find(cookieHeader);
   }
 
+  /** A browser can have a cookie of each name; the later login counts. */
   find(cookieHeader: string | undefined): Session | undefined {
-    return this.#signed(cookieHeader).find(({ username, entry }) =>
-      this.of(username).some(({ id }) => id === entry.id),
-    );
+    return this.#signed(cookieHeader)
+      .sort((a, b) => b.entry.openedMs - a.entry.openedMs)
+      .find(({ username, entry }) => this.of(username).some(({ id }) => id === entry.id));
   }
 
   /** The user's valid sessions, newest first. */

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { FastifyPluginAsync } from 'fastify';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SSO, SSO_CALLBACK_PATH } from '../../../core/operations/sso.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
@@ -9,11 +9,13 @@ import type { ProxySettings } from './entry.ts';
 import { escapeHtml } from './html.ts';
 import type { Login } from './login.ts';
 import { pageUrlOf } from './page-url.ts';
+import { SCOPE } from './scopes.ts';
 
 const BEGIN_PATH = '/login/sso';
 export const SSO_PATHS = [BEGIN_PATH, SSO_CALLBACK_PATH];
 const ATTEMPT_S = 15 * 60;
 const IN_FLIGHT_MAX = 16;
+const UNAVAILABLE = 'Single sign-on is unavailable right now. Try again later, or use a password.';
 /** The password form must not wait for a gateway. */
 const BUTTON_WAIT_MS = 1_000;
 
@@ -43,27 +45,27 @@ export function ssoRoutes({ gateways, settings, login }: Parts): FastifyPluginAs
   const cookieName = (): string => `${isSecure() ? '__Host-' : ''}lattice_sso`;
   const cookie = (value: string, maxAgeS: number): string =>
     `${cookieName()}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${maxAgeS}${isSecure() ? '; Secure' : ''}`;
-  const open = { config: { scope: 'open' } } as const;
   let inFlight = 0;
   /** Every failure leads back to the password form. */
   async function step<T>(call: () => Promise<T>): Promise<T> {
     try {
-      if (++inFlight > IN_FLIGHT_MAX) throw new Error('Too many logins are in progress; try again.');
+      if (++inFlight > IN_FLIGHT_MAX) throw new Error(UNAVAILABLE);
       return await call();
     } catch (error) {
-      throw new LatticeError('AUTH_FAILED', messageOf(error));
+      // Other errors can name the site's addresses, and this visitor is not logged in.
+      throw new LatticeError('AUTH_FAILED', /^(SSO_|USAGE)/.test(codeOf(error)) ? messageOf(error) : UNAVAILABLE);
     } finally {
       inFlight--;
     }
   }
   return async (app) => {
-    app.get<{ Querystring: { next?: unknown } }>(BEGIN_PATH, open, async ({ query }, reply) => {
+    app.get<{ Querystring: { next?: unknown } }>(BEGIN_PATH, SCOPE.open, async ({ query }, reply) => {
       const verifier = randomBytes(32).toString('base64url');
       const { url } = await step(() => gateways.read(SSO.begin, { body: { verifier } }));
       const next = Buffer.from(pageUrlOf(query.next)).toString('base64url');
       return reply.header('set-cookie', cookie(`${verifier}.${next}`, ATTEMPT_S)).redirect(url, 303);
     });
-    app.get(SSO_CALLBACK_PATH, open, async (request, reply) => {
+    app.get(SSO_CALLBACK_PATH, SCOPE.open, async (request, reply) => {
       const [, verifier, next = ''] =
         new RegExp(`(?:^|; )${cookieName()}=([\\w-]{43})\\.([\\w-]*)`).exec(request.headers.cookie ?? '') ?? [];
       if (!verifier) throw new LatticeError('AUTH_FAILED', 'This login has expired, or began in another browser.');

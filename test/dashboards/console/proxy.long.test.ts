@@ -18,7 +18,7 @@ const POLL = { timeout: 30_000, interval: 100 };
 /** Chromium resolves this to loopback, and the console does not know it. */
 const HOST = 'farm.localhost';
 const PEOPLE = {
-  namesake: { preferred_username: 'operator', groups: ['growers'] },
+  namesake: { preferred_username: 'operator', groups: 'growers' },
   stranger: { preferred_username: 'stranger', groups: ['visitors'] },
 };
 

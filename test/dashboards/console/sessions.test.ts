@@ -11,6 +11,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../../../dashboards/console/feed/gateways.ts';
 import { SessionLists } from '../../../dashboards/console/feed/session-lists.ts';
 import { Sessions } from '../../../dashboards/console/http/sessions.ts';
+import { withoutLogins } from '../../../gateway/admin/console-sessions.ts';
 
 const DAY_MS = 86_400_000;
 const SECRET = 'a-site-key-for-sessions';
@@ -18,10 +19,10 @@ const userOf = async (node: Sessions, cookie: string) => (await node.load(cookie
 
 function testSite() {
   const clock = new VirtualClock();
-  const kv = { stored: [] as SessionEntry[], isUp: true, calls: 0 };
+  const kv = { stored: [] as SessionEntry[], isUp: true, hasQuorum: true, calls: 0 };
   const read = async (_op: unknown, { body }: { body: { sessions: SessionEntry[]; isLocal: boolean } }) => {
     kv.calls++;
-    if (!kv.isUp) throw new Error('no gateway');
+    if (!kv.isUp || !(kv.hasQuorum || body.isLocal)) throw new Error('unavailable');
     if (!body.isLocal) kv.stored = mergeSessions(kv.stored, body.sessions);
     return kv.stored;
   };
@@ -105,6 +106,38 @@ it('keeps a logout without gateways across a restart, passes it on later, and su
   kv.isUp = false;
   for (const name of ['sessions.json', 'sessions.json.mirror']) writeFileSync(join(dataDir, name), 'damaged');
   expect(await userOf(await start(dataDir), ended)).toBeUndefined();
+});
+
+it('takes the later of two logins in one browser', async () => {
+  const { start, pass } = testSite();
+  const node = await start();
+  const first = await node.open('operator');
+  await pass(1);
+  expect(await userOf(node, `${first}; ${await node.open('ada', true)}`)).toBe('ada');
+});
+
+it('learns of a logout from a gateway that starts late and has no quorum', async () => {
+  const { kv, start } = testSite();
+  const [node, other] = [await start(), await start()];
+  const cookie = await node.open('ada');
+  await node.close(cookie);
+  kv.isUp = kv.hasQuorum = false;
+  await other.load(cookie);
+  kv.isUp = true;
+  await other.lists.flush('ada');
+  expect(await userOf(other, cookie)).toBeUndefined();
+});
+
+it('restores no session and no invitation from a backup', async () => {
+  const { kv, start, pass } = testSite();
+  const cookie = await (await start()).open('ada', false, true);
+  await pass(0);
+  const entry = { value: JSON.stringify(kv.stored), createRevision: 1, modRevision: 1, version: 1, leaseId: '' };
+  const keys = ['lattice/users/v1/sessions/ada', 'lattice/users/v1/invitations/ada', 'other'];
+  const [sessions, ...rest] = keys.flatMap((key) => withoutLogins({ ...entry, key }));
+  expect(rest).toEqual([{ ...entry, key: 'other' }]);
+  kv.stored = JSON.parse(sessions?.value ?? '');
+  expect(await userOf(await start(), cookie)).toBeUndefined();
 });
 
 it.each([1, 2, 3])('matches a set of open sessions after outages and restores (seed %i)', async (seed) => {
