@@ -30,7 +30,8 @@ export function toEachDestination(
       for (const [at, destination] of destinationsOf(rule, keys).entries()) {
         if (reached.size < reached.add(JSON.stringify(destination)).size) targets.push(`to/${at}`);
       }
-      for (const name of contactsOf(rule, escalatedMs)) if (reached.size < reached.add(name).size) targets.push(contactTarget(name));
+      for (const name of contactsOf(rule, escalatedMs))
+        if (reached.size < reached.add(name).size) targets.push(contactTarget(name));
       // Marks it as a reminder, which the history omits.
       return targets.length === 0
         ? []
