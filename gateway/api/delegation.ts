@@ -8,6 +8,7 @@ import {
   verifyDelegation,
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { waitAtMost } from '../../core/time/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
 import { type AuditParts, beginAudit } from './audit.ts';
 import { describeError } from './errors.ts';
@@ -23,6 +24,7 @@ type Parts = AuditParts & { authenticator: Authenticator };
 
 /** An audit entry lists at most this many of a request's ids, and only counts the rest. */
 const IDS_LISTED_MAX = 100;
+const AUDIT_WAIT_MS = 2_000;
 
 /** Lets the console act for its users, on the routes that it may use. Add it after the hook that authenticates. */
 export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts: Parts): void {
@@ -53,18 +55,22 @@ export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts:
   });
   app.addHook('preHandler', async (request) => {
     const { audit, isSelfAudited } = request.routeOptions.config.operation ?? {};
-    if (!request.delegation || audit === undefined || isSelfAudited) return;
-    failures.set(request, await beginAudit(parts, request, detailsOf(request)));
+    if (audit === undefined || isSelfAudited) return;
+    const begin = async () => failures.set(request, await beginAudit(parts, request, detailsOf(request)));
+    if (request.delegation) await begin();
+    // Staff cannot write their own entry, and must be able to stop a pump without a quorum.
+    else if (request.identity?.role === 'staff') await waitAtMost(parts.clock, AUDIT_WAIT_MS, begin()).catch(() => {});
   });
   app.addHook('onError', async (request, _reply, error) => failures.get(request)?.(error));
 }
 
 function detailsOf({ params, body }: FastifyRequest): Act['details'] {
-  const { ids, weight } = (body ?? {}) as Act['details'];
+  const { ids, weight, state } = (body ?? {}) as Act['details'];
   return {
     ...(params as Record<string, string>),
     ...(ids !== undefined && { ids }),
     ...(Array.isArray(ids) && { ids: ids.slice(0, IDS_LISTED_MAX), count: ids.length }),
     ...(weight !== undefined && { weight }),
+    ...(typeof state === 'string' && { state: state.slice(0, 128) }),
   };
 }

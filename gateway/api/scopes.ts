@@ -23,7 +23,10 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
     const { site, device = '' } = request.params as Record<string, string>;
     if (rule !== 'device' || (site === scopes?.site && request.sees(device))) return undefined;
     // The response is the same whether or not the device exists.
-    return reply.code(404).send({ code: 'NOT_FOUND', what: 'None of your devices has that name.' });
+    const what = 'None of your devices has that name.';
+    const fault =
+      request.method === 'GET' ? { code: 'NOT_FOUND', what } : describeError(new LatticeError('USAGE', what));
+    return reply.code(404).send(fault);
   });
 }
 

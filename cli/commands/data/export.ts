@@ -2,7 +2,7 @@ import { extname, resolve } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
-import { EXIT, errnoOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways, errorOf, openAtGateways } from '../../../core/gateway-client/index.ts';
 import * as history from '../../../core/history/index.ts';
 import { type CsvDialect, csvDialect } from '../../../core/history/text-formats.ts';
@@ -59,7 +59,9 @@ export async function exportData(options: ExportOptions): Promise<number> {
   for (const flag of ['--semi-space-growth-factor=1', '--heap-growing-percent=30']) setFlagsFromString(flag);
   const endpoints = loadEndpoints(resolve(options.data));
   // Find a gateway that responds, because the export itself has no time limit.
-  await callGateways(endpoints, GATEWAY.status, { timeoutMs: PROBE_TIMEOUT_MS });
+  await callGateways(endpoints, GATEWAY.status, { timeoutMs: PROBE_TIMEOUT_MS }).catch((error: unknown) => {
+    if (codeOf(error) !== 'OUT_OF_SCOPE') throw error;
+  });
   const signal = shutdownSignal();
   const sink = await openSink(output);
   try {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { count, table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, type StoreEndpoint, storeTitle } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
@@ -186,6 +186,8 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
     Promise.allSettled(endpoints.brokers.map((broker) => brokerHealth(endpoints, broker, clock))),
     Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway))),
   ]);
+  for (const each of gateways)
+    if (each.status === 'rejected' && codeOf(each.reason) === 'OUT_OF_SCOPE') throw each.reason;
   const gatewaysUp = fulfilled(gateways);
   const brokersUp = fulfilled(brokers);
   const { account, unowned } = meshAccount(gatewaysUp);

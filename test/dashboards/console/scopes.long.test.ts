@@ -1,9 +1,10 @@
 import mqtt, { type MqttClient } from 'mqtt';
 import type { Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { admitsScope, basicAuthHeader } from '../../../core/auth/index.ts';
 import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';
 import { APIS } from '../../docs/reference/routes.ts';
+import { Laptop } from '../../support/laptop.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { SITE_WIDE } from '../../support/site-wide-routes.ts';
@@ -174,6 +175,21 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
       await page.locator('main', { hasText: /bench|grower/ }).waitFor();
     }
     expect(faults).toEqual([]);
+  });
+
+  it('switches and exports from the command line, and is not told that the site is down', async () => {
+    const laptop = new Laptop();
+    onTestFinished(() => laptop.destroy());
+    const env = { LATTICE_PASSWORD: GROWER.password };
+    await laptop.run(`login ${mesh.endpoints.gateways[0]!.http} --username grower`, { env });
+    expect(await laptop.run('device switch fan off')).toMatchObject({ code: 0 });
+    expect(plug.toggles.at(-1)).toBe('OFF');
+    expect((await lattice('audit', 'list', '--data', mesh.dataDir)).stdout).toMatch(/device\.switch.*grower.*off/);
+    expect((await laptop.run('device switch freezer on')).stderr).toContain('None of your devices');
+    const { stdout } = await laptop.run('data export');
+    expect(stdout).toContain('bench');
+    expect(stdout).not.toMatch(TRACES);
+    expect(await laptop.run('status')).toMatchObject({ stdout: '', stderr: expect.stringContaining('OUT_OF_SCOPE') });
   });
 
   it('follows a move and a rename on the open page', async () => {
