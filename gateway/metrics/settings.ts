@@ -104,13 +104,15 @@ export class MetricSettings {
       .map((fromMs) => ({ ...this.#read(key, fromMs)?.settings.get(metric), fromMs }));
   }
 
-  /** The present formulas of a site's devices, and the past ones that are remembered. */
+  /** The present formulas of a site's devices, and the past ones. `?` stands for those that are no longer remembered. */
   *formulaVersions(site: string): Generator<{ device: string; metric: string; formula: string; sinceMs: number }> {
     for (const doc of this.#options.shared.state.docs(METRIC_COLLECTION)) {
       for (const { leaf, value } of doc.key.startsWith(`${site}/`) ? doc.leaves() : []) {
         const [device, metric] = [doc.key.slice(site.length + 1), leaf.slice('=formula.'.length)];
-        for (const [sinceMs, formula] of leaf.startsWith('=formula.') ? versionsOf(value) : [])
-          if (typeof formula === 'string') yield { device, metric, formula, sinceMs };
+        for (const [sinceMs, formula] of leaf.startsWith('=formula.') ? versionsOf(value) : []) {
+          if (sinceMs === 0) yield { device, metric, formula: '?', sinceMs };
+          else if (typeof formula === 'string') yield { device, metric, formula, sinceMs };
+        }
       }
     }
   }

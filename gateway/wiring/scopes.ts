@@ -60,7 +60,7 @@ function referencesOf(formula: string): readonly Reference[] {
   try {
     return parseExpression(formula).references;
   } catch {
-    // A later version's formula may read any device, so only the pattern `*` covers it.
+    // A forgotten formula, or a later version's, may read any device, so only the pattern `*` covers it.
     return [{ device: '?', metric: '?' }];
   }
 }

@@ -1,5 +1,6 @@
 import { cp } from 'node:fs/promises';
 import { expect, test, vi } from 'vitest';
+import { parseExpression } from '../../../core/expression/index.ts';
 import type { MetricSettings } from '../../../gateway/metrics/index.ts';
 import { folder, gateway } from '../cluster/crdt/gateways.ts';
 import { NOW_MS, settingsOf } from './site.ts';
@@ -80,6 +81,15 @@ test('forgets long-cleared settings only of devices that are gone', async () => 
   await settings.removeDevice('home', 'other');
   expect(['d', 'gone'].map((name) => settings.calibrations(`home/${name}`, 'e').length)).toEqual([2, 0]);
   expect([...settings.formulaVersions('home')]).toMatchObject([{ device: 'gone', formula: 'e@d' }]);
+});
+
+test('reports forgotten formulas as one that cannot be parsed, so that scopes hide their results', async () => {
+  const settings = settingsOf(await gateway('a', await folder()), { nowMs: NOW_MS });
+  const oldest = () => [...settings.formulaVersions('home')][0]!.formula;
+  for (let n = 0; n < 8; n++) await settings.change([['home/d', 'f', { formula: n ? `t + ${n}` : 't@hidden' }]]);
+  expect(oldest()).toBe('t@hidden');
+  await settings.change([['home/d', 'f', { formula: 't' }]]);
+  expect(() => parseExpression(oldest())).toThrow('?');
 });
 
 test("moves settings with a device, keeps the target's own, and clears a removed device's", async () => {
