@@ -5,7 +5,7 @@ import type { Coordinator, KeyValue } from '../cluster/coordination/index.ts';
 import { Committer } from './committer.ts';
 import { mergeChanges } from './merge.ts';
 import { Mirror } from './mirror.ts';
-import { HEAD_KEY, probeKey } from './records.ts';
+import { HEAD_KEY, probeKey, withoutAcks } from './records.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;
 /** Longer than an election takes. */
@@ -57,10 +57,10 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     const saved = await disk.load();
     this.#savedText = saved && JSON.stringify(saved);
     // The saved rules apply to the backlog that arrives before the KV store responds. They do not count as loaded.
-    mirror.load(saved?.records ?? [], 0);
+    mirror.load(saved?.records.map(withoutAcks) ?? [], 0);
     this.#options.onChange();
     if (saved?.base === undefined) this.#follow(signal);
-    else this.#detach(saved.base);
+    else this.#detach(saved.base.map(withoutAcks));
   }
 
   readonly transaction: Coordinator['transaction'] = async (transaction, options) => {

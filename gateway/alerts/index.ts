@@ -1,5 +1,5 @@
 export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { fillAlertMetrics } from './metrics.ts';
-export { ruleKey as alertRuleKey } from './records.ts';
+export { ruleKey as alertRuleKey, withoutAcks } from './records.ts';
 export { AlertService, type AlertServiceOptions } from './service.ts';
 export { deviceWarnings } from './warnings.ts';

@@ -1,5 +1,6 @@
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { type AlertDeliveries, type AlertNotification, fnv1a } from '../../core/protocol/index.ts';
-import type { Operation } from '../cluster/coordination/index.ts';
+import type { KeyValue, Operation } from '../cluster/coordination/index.ts';
 import {
   type Alert,
   type Alerts,
@@ -99,6 +100,14 @@ export function stateWrites(
     if (alerts === undefined) return { op: 'delete', range: { key } };
     return put(key, { ruleId: rule.id, when, alerts } satisfies Bucket);
   });
+}
+
+/** For a record of unknown age, from a disk or a backup: the alert may have recovered and fired again since its acknowledgement. */
+export function withoutAcks(record: KeyValue): KeyValue {
+  const bucket = record.key.startsWith(`${PREFIX}state/`) && (tryParseJson(record.value) as Bucket | undefined);
+  if (!bucket || !Array.isArray(bucket.alerts)) return record;
+  const alerts = bucket.alerts.map(([key, alert]) => [key, { ...alert, ack: undefined }]);
+  return { ...record, value: JSON.stringify({ ...bucket, alerts }) };
 }
 
 function bucketOf(device: string): number {

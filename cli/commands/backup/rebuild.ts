@@ -18,6 +18,7 @@ import {
   withNewNamespace,
 } from '../../../core/local-mesh/index.ts';
 import { withoutLogins } from '../../../gateway/admin/index.ts';
+import { withoutAcks } from '../../../gateway/alerts/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
@@ -57,7 +58,7 @@ export async function rebuildFolder(
       await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));
     if (record.type === 'retained') retained.push(decoded(record.data));
     if (record.type === 'state') state.push(decoded(record.data));
-    if (record.type === 'key') keys.push(...withoutLogins({ ...record, leaseId: '' }));
+    if (record.type === 'key') keys.push(...withoutLogins({ ...record, leaseId: '' }).map(withoutAcks));
     if (record.type === 'revision') revision = record.revision;
   }
   await write('gateway-1/state/checkpoint', Buffer.concat(state));

@@ -54,7 +54,7 @@ export function notificationOf(
     : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
   const note = flapping === undefined ? '' : flapping.isOver ? FLAPPING.over : FLAPPING.begun;
   const asOf = condition.kind === 'silent' || isGroup ? '' : ' (when the alert fired)';
-  const waiting = followUp === undefined ? '' : `${asOf}. Not acknowledged after ${duration(followUp.afterMs)}`;
+  const waiting = followUp === undefined ? '' : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
   const outcome = ack ? `acknowledged by ${ack.by}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : reason;
   return {
     id,
@@ -166,4 +166,9 @@ function groupText(
     return `${subject} recovered: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
   if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;
   return condition.kind === 'silent' ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
+}
+
+/** `duration` would round 90 minutes to 2 h. */
+function waitText(ms: number): string {
+  return ms % 3_600_000 === 0 ? `${ms / 3_600_000} h` : ms % 60_000 === 0 ? `${ms / 60_000} min` : duration(ms);
 }

@@ -122,6 +122,22 @@ describe('an unacknowledged alert', () => {
 });
 
 describe('an acknowledgement', () => {
+  it('is not trusted after a restart without a quorum, and returns with the quorum', async () => {
+    await site.add({ when: WARM, escalations: [{ afterMs: 60 * S, contact: 'owner' }] });
+    await report(0);
+    await ack();
+    await site.pass(10 * S);
+    for (const name of ['gateway-2', 'gateway-1']) await site.kill(name);
+    site.cutOff.add('gateway-1');
+    site.boot('gateway-1');
+    await report(0, 70 * S);
+    await until();
+    expect(owner.notifications).toMatchObject([{ summary: expect.stringContaining('Not acknowledged after 1 min') }]);
+    site.cutOff.clear();
+    await site.pass(30 * S);
+    expect((await view()).active).toMatchObject([{ ack: { by: 'ada' } }]);
+  });
+
   it('outlasts a restart and a rename, stays in the history, and covers only its firing', async () => {
     await site.add(ESCALATING);
     await expect(ack()).rejects.toMatchObject({ code: 'ALERT_NOT_FIRING' });
