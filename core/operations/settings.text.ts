@@ -29,11 +29,7 @@ export function notesOf({ state, saved, overrides }: SettingsView): string[] {
 
 export function overrideText({ name, value, key, node }: Override, { [name]: saved }: SettingsView['saved']): string {
   const where = key.endsWith('readingsDays') ? `${key}, or lattice up --keep-days` : key;
-  const loss =
-    Number(saved) < Number(value)
-      ? ' and deletes older readings at once; to keep them, first run `lattice site set --retention default`'
-      : '';
-  const then = saved ? ` The saved value, ${valueText(saved)}, then applies${loss}.` : '';
+  const then = saved ? ` The saved value, ${valueText(saved)}, then applies.` : '';
   return `${SETTING_LABELS[name]} is fixed at ${valueText(value)} by settings.yaml on ${node} (${where}). To change it here, remove it there and restart that node.${then}`;
 }
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import type { SettingsView, SiteSettings } from '../../core/operations/settings.ts';
+import { type SettingsView, type SiteSettings, savedSettingsSchema } from '../../core/operations/settings.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { type Coordinator, follow, type KeyValue, type ReadOptions } from '../cluster/coordination/index.ts';
 import { inForce, KEYS, overridesOf, PREFIX, recordOf, type SettingsConfig, type SettingsRecord } from './record.ts';
@@ -45,6 +45,7 @@ export class LiveSettings {
       current: async ({ records, isReload }) => {
         this.#apply([...records.values()], 'current');
         if (isReload && (records.get(key)?.value ?? '[]') !== own) await group.put(key, own, { signal });
+        await this.#raiseRetention(group, records.get(KEYS.value('retentionDays')));
       },
     });
     // `follow` has begun the same read, so it has applied the copy when this one ends.
@@ -83,6 +84,19 @@ export class LiveSettings {
     const record = read ?? this.record;
     const settings = inForce(record, this.#options.config, this.#options.defaultZone);
     return { state: read ? 'current' : this.state, settings, saved: record.saved, overrides: record.overrides };
+  }
+
+  /** Raises a shorter saved retention to that of settings.yaml, so that removing the key or this node deletes no readings. */
+  async #raiseRetention(group: Coordinator, saved: KeyValue | undefined): Promise<void> {
+    const { config, log } = this.#options;
+    const days = overridesOf(config).find(({ name }) => name === 'retentionDays')?.value;
+    if (saved === undefined || !(Number(saved.value) < Number(days))) return;
+    const { key, modRevision } = saved;
+    const value = JSON.stringify(savedSettingsSchema.shape.retentionDays.safeParse(days).data ?? 'forever');
+    const compare = [{ key, target: 'modRevision', op: '=', value: modRevision } as const];
+    const { signal } = this.#stopped;
+    await group.transaction({ compare, success: [{ op: 'put', key, value }], failure: [] }, { signal });
+    log?.warn({ fromDays: saved.value, days }, 'raised the saved retention to that of settings.yaml');
   }
 
   #apply(keyValues: KeyValue[], state: SettingsView['state']): void {

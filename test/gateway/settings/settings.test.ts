@@ -76,17 +76,19 @@ it('starts from its copy without a quorum, but confirms no retention', async () 
   await expect(b.read()).rejects.toThrow('no quorum');
 });
 
-it("yields to another node's settings.yaml until the key or the node is removed", async () => {
+it("yields to another node's settings.yaml and deletes nothing when the key is removed", async () => {
   const { a, start, set } = await site();
   await set({ retentionDays: 7, confirm: true });
   await start('b', { retention: { readingsDays: 365 } });
-  await until(() => expect(a.current.retentionDays).toBe(365));
-  expect(notesOf(a.view()).join()).toMatch(/fixed at 365 days by settings.yaml on b.*saved value, 7 days/);
-  await expect(set({ retentionDays: 'forever' })).rejects.toThrow(/settings.yaml on b.*7 days.*deletes older/);
+  await until(() => expect([a.current.retentionDays, a.record.saved.retentionDays]).toEqual([365, 365]));
+  expect(notesOf(a.view()).join()).toMatch(/fixed at 365 days by settings.yaml on b.*saved value, 365 days/);
+  await expect(set({ retentionDays: 'forever' })).rejects.toThrow(/settings.yaml on b/);
   expect((await start('a', { members: ['a'] })).view().overrides).toEqual([]);
-  await set({ retentionDays: 365 });
   await start('b');
   await until(() => expect(a.view()).toMatchObject({ overrides: [], settings: { retentionDays: 365 } }));
+  await start('b', { retention: { readingsDays: 400 } });
+  await until(() => expect(a.view().overrides).toHaveLength(1));
+  expect((await set({ retentionDays: 400 })).saved).toEqual({ retentionDays: 400 });
 });
 
 it('ignores a damaged value, and keeps the others', async () => {
