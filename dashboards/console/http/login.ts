@@ -27,6 +27,7 @@ export function delegationOf({ user, entry }: FastifyRequest): Delegation {
 /** The roles that may log in to the console; device and gateway accounts may not. */
 const ROLES: readonly string[] = ['operator', 'staff', 'reader', 'console'];
 const RECORD_WAIT_MS = 5_000;
+const GRACE_MS = 1_000;
 
 const BUILT_IN_ROLES = new Map([
   [LOGIN_LINK_USER, 'operator'],
@@ -87,12 +88,15 @@ export class Login {
       const isValid = (): boolean => sameAccess(this.#named(sessions.find(cookie)?.username), user);
       // A proxy reuses its connection for other users, whose requests must not end with this session.
       authenticator.openLogins.add(request.socket, user.username, () => raw.writableFinished || isValid());
-      // Streams and downloads end with their session. A request that ends its own session still gets its response.
-      if (!raw.destroyed && !/^\/(logout|api\/account\/)/.test(request.url))
-        raw.once(
-          'close',
-          sessions.lists.watch(user.username, () => isValid() || raw.destroy()),
-        );
+      // The event stream ends with its session. Another response may finish, unless it is a download that outlasts the grace period.
+      const check = (hasBegun = false): void => {
+        if (raw.destroyed || raw.writableEnded || isValid()) return;
+        const { headersSent } = raw;
+        if (headersSent && request.routeOptions.url === '/api/stream') raw.end();
+        else if (hasBegun) raw.destroy();
+        else this.#options.clock.setTimer(GRACE_MS, () => check(headersSent));
+      };
+      if (!raw.destroyed) raw.once('close', sessions.lists.watch(user.username, check));
       return user;
     }
     const basic = parseBasicAuth(request.headers.authorization);

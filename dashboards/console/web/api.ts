@@ -36,7 +36,7 @@ interface RequestOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** A password change replaces the cookie. Until the page has loaded again, a 401 is for the old one. */
+/** A password change or logout replaces the cookie. Until the page has loaded again, a 401 is for the old one. */
 export const renewal = { isPending: false };
 
 let session: Promise<Session> | undefined;

@@ -2,11 +2,11 @@ import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { toneOf } from './alert-tone.ts';
 import { AlertsProvider, firingOf, useAlerts } from './alerts.tsx';
-import { request } from './api.ts';
+import { renewal, request } from './api.ts';
 import { withBase } from './base.ts';
 import { Card, Empty, ErrorMessage, Page } from './components/index.ts';
 import { count } from './format.ts';
-import { startLive, useIsDisconnected, useOverview } from './live.ts';
+import { startLive, stopLive, useIsDisconnected, useOverview } from './live.ts';
 import { AccountPage } from './pages/account/index.tsx';
 import { AlertsPage } from './pages/alerts/index.tsx';
 import { AutomationsPage } from './pages/automations/index.tsx';
@@ -124,6 +124,8 @@ function Logout() {
   const session = useSession();
   const logOut = (): void => {
     const leave = (): void => location.assign(withBase('/login'));
+    stopLive();
+    renewal.isPending = true;
     request('/logout', { method: 'POST' }).then(leave, () => location.reload());
   };
   return (

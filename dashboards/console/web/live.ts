@@ -24,10 +24,17 @@ const list = new Store({ search: '', order: [] as string[], matched: 0, rows: ne
 let wanted = NO_DEVICES;
 let stream: { source: EventSource; search: string } | undefined;
 let serverAheadMs = 0;
+let isStopped = false;
 
 export function startLive(): void {
   document.addEventListener('visibilitychange', connectSoon);
   connectSoon();
+}
+
+/** Call before logging out, or the server would end the stream and the page would report a lost connection. */
+export function stopLive(): void {
+  isStopped = true;
+  stream?.source.close();
 }
 
 /** The state of the mesh; undefined until the first event. */
@@ -84,7 +91,7 @@ export function useNow(): number {
 /** Deferred until after the render, so that a page change reconnects only once. */
 function connectSoon(): void {
   queueMicrotask(() => {
-    if (stream?.search === wanted && !document.hidden) return;
+    if (isStopped || (stream?.search === wanted && !document.hidden)) return;
     stream?.source.close();
     stream = document.hidden ? undefined : connect(wanted);
   });

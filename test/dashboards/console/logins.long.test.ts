@@ -83,13 +83,13 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     const streams = await Promise.all(
       [url, second.url].map((at) => fetch(`${at}/api/stream`, { headers: { cookie: phone.cookie } })),
     );
-    const ends = Promise.all(streams.map((stream) => stream.text().catch(() => 'cut')));
+    const ends = Promise.all(streams.map((stream) => stream.text()));
     await page.goto(`data:text/html,<a href="${url}/account">Open</a>`);
     await page.getByRole('link').click();
     await page.getByText('180 days').waitFor();
     await auditPage(page, 'account');
     await press('End');
-    expect(await ends).toEqual(['cut', 'cut']);
+    for (const text of await ends) expect(text).toContain('event: mesh');
     expect([await statusOf(phone), await statusOf(phone, second.url)]).toEqual([401, 401]);
   }, 60_000);
 
