@@ -85,6 +85,11 @@ describe('a store outage', () => {
 
 describe('the doctor', () => {
   it('names the hop of a gateway that hangs', async () => {
+    // A gateway may still be backing off after the store's outage, which would fail its own path too.
+    await eventually(async () => {
+      const { stdout } = await lattice('doctor', '--json', '--data', mesh.dataDir);
+      expect(JSON.parse(stdout).paths).toMatchObject(Array(6).fill({ ok: true }));
+    });
     const pid = await pidOf('gateway-2');
     await freeze(pid);
     try {
