@@ -56,7 +56,8 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
     await expect
       .poll(() => command(second, 'shards show'), { interval: 1_000 })
       .toMatch(/gateway-1 .*\b2[12]\b.*gateway-2 .*\b2[12]\b.*gateway-3 .*\b2[12]\b/s);
-    await command(first, 'kv put plan summer');
+    // The nodes may still be applying the new roster.
+    await eventually(() => command(first, 'kv put plan summer'));
   });
 
   it('has every reading after an etcd member and the store are killed', async () => {
