@@ -34,6 +34,8 @@ export interface DeviceSnapshot {
   units?: Record<string, string>;
   /** The labels that the user has set, and otherwise the original names of renamed metrics. */
   labels?: Record<string, string>;
+  /** The words for true and false, as `open/closed`, that the user has set or else the device has declared. */
+  states?: Record<string, string>;
   /** Each metric's role (diagnostic, counter or state) by name. Ordinary measurements have no entry. */
   roles?: Record<string, protocol.FieldRole>;
   /** The kinds of number that the user has set or the device declares. The others are guessed from their names. */

@@ -322,3 +322,4 @@ export {
   traceViewSchema,
 } from './trace.ts';
 export { negotiateVersion, type VersionRange, versionMismatch, versionTranscript } from './versions.ts';
+export { metricLabel, statesOfClass, stateWord, valueWord } from './words.ts';

@@ -198,6 +198,8 @@ export interface DeviceRow {
   units?: Readonly<Record<string, string>>;
   /** The labels that an operator has given to metrics. */
   labels?: Readonly<Record<string, string>>;
+  /** The words for true and false, for `stateWord`. */
+  states?: Readonly<Record<string, string>>;
   /** The roles that the device declares or an operator has set. `orderMetrics` derives the others from their names. */
   roles?: Readonly<Record<string, FieldRole | 'gauge'>>;
   /** The main metric's values over the last minutes, oldest first. */
