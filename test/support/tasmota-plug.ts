@@ -6,9 +6,15 @@ export class TasmotaPlug {
   /** Its changes of state. */
   readonly toggles: string[] = [];
   onToggle: () => void = () => {};
+  /** Publishes its present state. */
+  readonly report: () => Promise<unknown>;
+
+  private constructor(client: MqttClient, name: string) {
+    this.report = () => client.publishAsync(`stat/${name}/POWER`, this.toggles.at(-1) ?? 'OFF');
+  }
 
   static async attach(client: MqttClient, name: string): Promise<TasmotaPlug> {
-    const plug = new TasmotaPlug();
+    const plug = new TasmotaPlug(client, name);
     client.on('message', (topic, payload) => {
       if (!/\/POWER1?$/.test(topic)) return;
       const state = payload.toString();
@@ -19,7 +25,7 @@ export class TasmotaPlug {
       plug.onToggle();
     });
     await client.subscribeAsync(`cmnd/${name}/#`, { qos: 1 });
-    await client.publishAsync(`stat/${name}/POWER`, 'OFF');
+    await plug.report();
     return plug;
   }
 }

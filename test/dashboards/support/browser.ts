@@ -9,11 +9,13 @@ export interface Browser {
 }
 
 /** Debian's Chromium with a fresh profile. */
-export async function launchBrowser({ ignoreHTTPSErrors = false } = {}): Promise<Browser> {
+export async function launchBrowser(
+  options: { ignoreHTTPSErrors?: boolean; timezoneId?: string } = {},
+): Promise<Browser> {
   const dir = mkdtempSync(join(tmpdir(), 'lattice-chromium-'));
   const context = await chromium.launchPersistentContext(dir, {
     executablePath: '/usr/bin/chromium',
-    ignoreHTTPSErrors,
+    ...options,
     headless: true,
     viewport: { width: 1280, height: 800 },
     args: [

@@ -5,7 +5,11 @@ import { expect } from 'vitest';
 export const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
 
 /** Audits the page for accessibility and overflow, in dark mode at phone width and in light mode at desktop width. */
-export async function auditPage(page: Page, name: string): Promise<void> {
+export async function auditPage(
+  page: Page,
+  name: string,
+  screenshot: 'window' | 'page' | 'none' = 'window',
+): Promise<void> {
   await page.evaluate(axe.source);
   for (const [colorScheme, width] of [
     ['dark', 360],
@@ -26,7 +30,9 @@ export async function auditPage(page: Page, name: string): Promise<void> {
         `${name}, ${colorScheme}`,
       )
       .toEqual([]);
+    if (screenshot === 'none') continue;
     await page.screenshot({
+      fullPage: screenshot === 'page',
       path: `${ARTIFACTS}console-${name.split('?')[0]!.replace(/\W+/g, '-')}-${colorScheme}.png`,
     });
   }
