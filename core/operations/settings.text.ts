@@ -6,6 +6,7 @@ export const SETTING_LABELS: Record<SettingName, string> = {
   retentionDays: 'Retention',
   publicUrl: 'Public URL',
   trustedProxies: 'Trusted proxies',
+  units: 'Units',
 };
 
 const OUTDATED = 'Too few nodes are online to confirm these settings, so they may be outdated.';
@@ -19,7 +20,11 @@ function valueText(value: string | number | string[] | undefined): string {
 
 export function settingRows({ settings }: SettingsView, nodes: readonly NodeUsage[]): [label: string, value: string][] {
   const ofStore = nodes.find((node) => node.storeRetentionDays)?.storeRetentionDays ?? "the store's own";
-  const shown = { ...settings, retentionDays: settings.retentionDays ?? ofStore };
+  const shown = {
+    ...settings,
+    units: settings.units === 'us' ? 'US' : 'metric',
+    retentionDays: settings.retentionDays ?? ofStore,
+  };
   return Object.entries(SETTING_LABELS).map(([name, label]) => [label, valueText(shown[name as SettingName])]);
 }
 

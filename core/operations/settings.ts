@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { isTimeZone } from '../protocol/index.ts';
+import { UNIT_SYSTEMS } from '../units/index.ts';
 
 /** A proxy may or may not strip the public URL's path, so it must not begin like one of the console's own. */
 const CONSOLE_PATH =
@@ -32,9 +33,11 @@ const timeZone = z
 const DAYS = 'must be from 1 to 36500 days, or forever';
 const retentionDays = z.union([z.number().min(1, DAYS).max(36_500, DAYS), z.literal('forever')], DAYS);
 
+const units = z.enum(UNIT_SYSTEMS, 'must be metric or us');
+
 /** The values that an operator can save. Every reader can see them, so none may be a secret. */
 export const savedSettingsSchema = z
-  .object({ timeZone, retentionDays, publicUrl, trustedProxies: z.array(proxy).max(32) })
+  .object({ timeZone, units, retentionDays, publicUrl, trustedProxies: z.array(proxy).max(32) })
   .partial();
 export type SavedSettings = z.output<typeof savedSettingsSchema>;
 export type SettingName = keyof SavedSettings;
@@ -62,6 +65,7 @@ export type SettingsView = z.output<typeof viewSchema>;
 
 const changeSchema = z.strictObject({
   timeZone: timeZone.nullish(),
+  units: units.nullish(),
   retentionDays: retentionDays.nullish(),
   publicUrl: publicUrl.nullish(),
   trustedProxies: savedSettingsSchema.shape.trustedProxies.nullish(),
@@ -91,7 +95,7 @@ const nodeSchema = z.object({
 export type NodeUsage = z.output<typeof nodeSchema>;
 
 export const SETTINGS = {
-  get: operation('GET /settings', "The site's time zone, retention, public URL and trusted proxies.", {
+  get: operation('GET /settings', "The site's time zone, units, retention, public URL and trusted proxies.", {
     console: true,
     scope: 'open',
     query: z.strictObject({ local: z.stringbool().optional().describe("Read this gateway's copy, without a quorum.") }),

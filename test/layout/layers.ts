@@ -9,7 +9,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['bytes', 'collections', 'errors', 'random', 'webhooks'],
     ['expression', 'files', 'serial'],
     ['command', 'config', 'protocol', 'time'],
-    ['auth', 'clock-sync', 'data-files', 'process', 'wal'],
+    ['auth', 'clock-sync', 'data-files', 'process', 'units', 'wal'],
     ['encryption', 'net'],
     ['tls'],
     ['accounts', 'gateway-client', 'store-client'],

@@ -13,6 +13,7 @@ import {
   valuesOf,
 } from '../../../core/protocol/index.ts';
 import type { Bucket, ImportedDevice } from '../../../core/store-client/index.ts';
+import { markedUnits } from '../../../core/units/index.ts';
 import { chartRolesOf, trendMetricOf } from './metric-order.ts';
 import { RateMeter } from './rates.ts';
 import { visibleRow } from './scoped.ts';
@@ -491,6 +492,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     ...(older.length > 0 && { older }),
     ...(device.units && { units: device.units }),
     ...(device.settings && settingsOf(device)),
+    ...markedUnits(device),
     ...rolesOf(device),
     spark: device.sparkMetric === undefined || spark.length < 2 ? null : { metric: device.sparkMetric, values: spark },
   };

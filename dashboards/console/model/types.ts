@@ -196,6 +196,8 @@ export interface DeviceRow {
   older?: string[];
   /** Units of the metrics that are not in the metric table. */
   units?: Readonly<Record<string, string>>;
+  /** The metrics in °C that do not convert as temperatures do. */
+  markedUnits?: Readonly<Record<string, string>>;
   /** The labels that an operator has given to metrics. */
   labels?: Readonly<Record<string, string>>;
   /** The words for true and false, for `stateWord`. */

@@ -1,4 +1,7 @@
-import { type Metric, metricOf } from '../../../core/protocol/metrics.ts';
+import { metricLabel, valueWord } from '../../../core/protocol/words.ts';
+import { display } from './units.ts';
+
+export { metricLabel };
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 
@@ -68,44 +71,22 @@ export interface ShownValue {
   symbol: string;
 }
 
-/** Words that firmware runs together or that are abbreviations. */
-const WORDS = new Map([
-  ['linkquality', 'link quality'],
-  ...['RSSI', 'SNR', 'LQI', 'CPU', 'RAM', 'MQTT', 'VOC', 'CO2', 'UV', 'Wi-Fi'].map(
-    (word) => [word.toLowerCase().replace('-', ''), word] as const,
-  ),
-]);
+type Reading = number | boolean | string | null;
 
-/** A metric's name in sentence case, however the device spells it: `energy_today`, `soilMoisture`, `DS18B20-1.temperature`. */
-export function metricLabel(metric: string): string {
-  const row = /[./]/.test(metric.replace(/\.\d+$/, '')) ? undefined : metricOf(metric);
-  if (row !== undefined) return `${row.label} ${/[_.](\d+)$/.exec(metric)?.[1] ?? ''}`.trimEnd();
-  const words = metric.split(/[_./]+|(?<=\p{Ll}{2})(?=\p{Lu})/u).filter(Boolean);
-  const text = words
-    .map((word) => WORDS.get(word.toLowerCase()) ?? (/^\p{Lu}\p{Ll}+$/u.test(word) ? word.toLowerCase() : word))
-    .join(' ');
-  // A first word with capitals of its own, such as pH, keeps its spelling.
-  return text.replace(/^\p{Ll}(?!\p{Lu})/u, (first) => first.toUpperCase()) || metric;
-}
-
-export function shown(metric: string, value: number | boolean | string | null, unit = ''): ShownValue {
-  const row: Metric | undefined = metricOf(metric);
+/** A stored value in the viewer's units. `states` are the words for true and false, such as `open/closed`. */
+export function shown(metric: string, value: Reading, unit?: string, states?: string): ShownValue {
   const label = metricLabel(metric);
   if (value === null) return { label, text: 'unavailable', symbol: '' };
   if (metric === 'uptime' && typeof value === 'number') return { label, text: duration(value * 1_000), symbol: '' };
-  if (typeof value === 'boolean') return { label, text: value ? 'on' : 'off', symbol: '' };
-  if (typeof value === 'string') return { label, text: value, symbol: '' };
-  const decimals = row?.decimals ?? (Number.isInteger(value) ? 0 : 2);
-  const text = new Intl.NumberFormat('en', { minimumFractionDigits: decimals, maximumFractionDigits: decimals }).format(
-    value,
-  );
-  // Checks the type of `unit`, since looking up a metric named `constructor` in the units object returns a function.
-  return { label, text, symbol: row?.symbol ?? (typeof unit === 'string' ? unit : '') };
+  const word = valueWord(metric, value, states);
+  if (word !== undefined || typeof value !== 'number') return { label, text: word ?? String(value), symbol: '' };
+  const { number, symbol } = display(metric, unit);
+  return { label, text: number(value), symbol };
 }
 
 /** Formats a value with its unit, such as "21.5 °C". */
-export function withUnit(metric: string, value: number | boolean | string | null, unit?: string): string {
-  const { text, symbol } = shown(metric, value, unit);
+export function withUnit(metric: string, value: Reading, unit?: string, states?: string): string {
+  const { text, symbol } = shown(metric, value, unit, states);
   return `${text} ${symbol}`.trimEnd();
 }
 

@@ -8,9 +8,10 @@ export function Value(props: {
   metric: string;
   value: number | boolean | string | null;
   unit?: string | undefined;
+  states?: string | undefined;
   label?: string | undefined;
 }) {
-  const { label, text, symbol } = shown(props.metric, props.value, props.unit);
+  const { label, text, symbol } = shown(props.metric, props.value, props.unit, props.states);
   return (
     <span class="value" data-metric={props.metric}>
       <small>{props.label ?? label}</small> <b>{text}</b>

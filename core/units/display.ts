@@ -1,0 +1,87 @@
+import { metricOf } from '../protocol/metrics.ts';
+
+/** `metric` shows every value as it is stored. */
+export const UNIT_SYSTEMS = ['metric', 'us'] as const;
+export type UnitSystem = (typeof UNIT_SYSTEMS)[number];
+
+/** Prefixes of a unit: the values are differences, or may be, and are then not converted. */
+export const MARKS = { difference: 'Δ', unclear: '?' };
+export const CELSIUS = /^(?:[°º] ?C|C|℃|Cel|degC|celsius)$/i;
+
+/** `size` is one US unit in the stored unit (NIST SP 811, appendix B), and `zero` is the stored unit's zero in the US unit. */
+type UsUnit = [stored: RegExp, symbol: string, size: number, decimals: number, zero?: number];
+
+// kPa is absent, because US growers also use it for vapour pressure deficit and soil tension.
+const US_UNITS: UsUnit[] = [
+  [CELSIUS, '°F', 5 / 9, 1, 32],
+  [/^m\/s$/, 'mph', 0.44704, 1],
+  [/^km\/h$/, 'mph', 1.609344, 1],
+  [/^mm$/, 'in', 25.4, 2],
+  [/^cm$/, 'in', 2.54, 1],
+  [/^m$/, 'ft', 0.3048, 2],
+  [/^km$/, 'mi', 1.609344, 2],
+  [/^(?:hPa|mbar)$/, 'inHg', 33.8638866667, 2],
+  [/^bar$/, 'psi', 0.0689475729317, 1],
+  [/^(?:l|lit(?:re|er)s?)$/i, 'gal', 3.785411784, 2],
+  [/^m[³3]$/, 'ft³', 0.028316846592, 1],
+  [/^kg$/, 'lb', 0.45359237, 2],
+];
+/** The end of a rate or an integral, as in `L/min` and `°C·d`. */
+const OVER_TIME = /[/·](?:s|min|h|d|day)$/;
+
+export interface Conversion {
+  symbol: string;
+  show(stored: number): number;
+  /** With the metric's decimals: "86.0". */
+  number(stored: number): string;
+  /** "86.0 °F". */
+  text(stored: number): string;
+  /** A setting, for a form or a sentence. Only the long fraction that a conversion leaves is rounded. */
+  field(stored: number): number;
+  /** Returns `original` if `typed` is what `field` made of it, so that saving an unchanged form changes nothing. */
+  store(typed: number, original?: number): number;
+}
+
+export interface DisplayUnit extends Conversion {
+  /** For a hysteresis, an offset, a rate or a sum: 5 °C more is 9 °F more, not 41. */
+  difference: Conversion;
+}
+
+/** How to show a metric's values and to read them from a form. The metric table's unit wins over `unit`, but not over its mark. */
+export function displayUnit(system: UnitSystem, metric: string, unit = ''): DisplayUnit {
+  const row = metricOf(metric);
+  const mark = Object.values(MARKS).find((each) => unit.startsWith(each) && CELSIUS.test(unit.slice(1)));
+  const stored = row?.symbol ?? unit.slice(mark?.length);
+  const us = system === 'us' && mark !== MARKS.unclear ? usUnitOf(stored) : undefined;
+  const [, symbol = stored, size = 1, decimals = row?.decimals, zero = 0] = us ?? [];
+  return { ...conversion(symbol, size, mark ? 0 : zero, decimals), difference: conversion(symbol, size, 0, decimals) };
+}
+
+function usUnitOf(unit: string): UsUnit | undefined {
+  const find = (text: string) => US_UNITS.find(([stored]) => stored.test(text));
+  const [base, time] = [find(unit.replace(OVER_TIME, '')), OVER_TIME.exec(unit)?.[0]];
+  return find(unit) ?? (base && [base[0], base[1] + time, base[2], base[3]]);
+}
+
+const formats: Intl.NumberFormat[] = [];
+
+function conversion(symbol: string, size: number, zero: number, decimals: number | undefined): Conversion {
+  // The fixed decimals also hide the error of a stored -17.7777777778 °C, which is 0 °F.
+  const show = (stored: number) => (size === 1 ? stored : Number((stored / size + zero).toFixed(8)) + 0);
+  const number = (stored: number) => {
+    const digits = decimals ?? (Number.isInteger(stored) ? 0 : 2);
+    formats[digits] ??= new Intl.NumberFormat('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
+    return formats[digits].format(show(stored));
+  };
+  const field = (stored: number) => {
+    const value = show(stored);
+    if (!/\.\d{6}/.test(String(value))) return value;
+    return Number(Math.abs(value) < 1 ? value.toPrecision(3) : value.toFixed(2));
+  };
+  const store = (typed: number, original?: number) => {
+    if (original !== undefined && typed === field(original)) return original;
+    // A reading that arrives in a US unit gets the same 12 digits, so it equals a limit of the same number.
+    return size === 1 ? typed : Number(((typed - zero) * size).toPrecision(12));
+  };
+  return { symbol, show, number, text: (stored) => `${number(stored)} ${symbol}`.trimEnd(), field, store };
+}

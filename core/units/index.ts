@@ -1,0 +1,2 @@
+export { markedUnit, markedUnits } from './differences.ts';
+export { type Conversion, type DisplayUnit, displayUnit, UNIT_SYSTEMS, type UnitSystem } from './display.ts';
