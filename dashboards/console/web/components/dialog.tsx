@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
 import { useAction } from '../hooks.ts';
+import { Form } from './form.tsx';
 import { ErrorMessage } from './layout.tsx';
 
 interface DialogProps {
@@ -32,15 +33,12 @@ export function FormDialog(
   props: DialogProps & { submitLabel: string; isDanger?: boolean; onSubmit: () => Promise<unknown> },
 ) {
   const action = useAction();
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    action.run(async () => {
-      if ((await props.onSubmit()) !== 'stay open') props.onClose();
-    });
+  const submit = async (): Promise<void> => {
+    if ((await props.onSubmit()) !== 'stay open') props.onClose();
   };
   return (
     <Dialog title={props.title} onClose={props.onClose}>
-      <form class="form" onSubmit={submit}>
+      <Form action={action} onSubmit={submit}>
         {props.children}
         <ErrorMessage error={action.error} />
         <div class="actions">
@@ -51,7 +49,7 @@ export function FormDialog(
             {props.submitLabel}
           </button>
         </div>
-      </form>
+      </Form>
     </Dialog>
   );
 }

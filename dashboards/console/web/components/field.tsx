@@ -1,8 +1,9 @@
 import type { ComponentChildren } from 'preact';
-import { useId } from 'preact/hooks';
+import { useContext, useId, useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import type { FieldName } from '../errors.ts';
+import { FormContext } from './form.tsx';
 
-interface FieldProps {
-  label: string;
+export interface FieldProps extends FieldName {
   hint?: ComponentChildren;
   error?: string | undefined;
 }
@@ -16,21 +17,31 @@ interface ControlProps {
 type Options<Value> = readonly (readonly [value: Value, label: ComponentChildren])[];
 
 /** Wraps a control with a label, hint and error. The control must accept the given props. */
-export function Field({
-  label,
-  hint,
-  error,
-  children,
-}: FieldProps & { children: (control: ControlProps) => ComponentChildren }) {
+export function Field(props: FieldProps & { children: (control: ControlProps) => ComponentChildren }) {
+  const { label, name, hint, children } = props;
   const id = useId();
+  const { fields, fault } = useContext(FormContext);
+  const self = useMemo(() => ({ label, name }), [label, name]);
+  const [corrected, setCorrected] = useState<Error>();
+  const own = fault?.field === self && fault.error !== corrected ? fault : undefined;
+  useLayoutEffect(() => {
+    fields?.add(self);
+    return () => void fields?.delete(self);
+  }, [self]);
+  useLayoutEffect(() => {
+    const control = own && document.getElementById(id);
+    control?.closest('details')?.setAttribute('open', '');
+    control?.focus();
+  }, [own?.error]);
+  const error = props.error ?? own?.text;
   const note = error ?? hint;
   return (
-    <div class="field">
+    <div class="field" onInput={() => setCorrected(fault?.error)}>
       <label for={id}>{label}</label>
       {children({ id, 'aria-describedby': note ? `${id}-note` : undefined, 'aria-invalid': error !== undefined })}
       {note && (
-        <p id={`${id}-note`} class={error === undefined ? 'hint' : 'field-error'}>
-          {note}
+        <p id={`${id}-note`} class={error === undefined ? 'hint' : 'field-error'} role={own && 'alert'}>
+          {error?.includes('\n') ? <span class="lines">{error}</span> : note}
         </p>
       )}
     </div>
@@ -47,7 +58,7 @@ interface TextFieldProps extends FieldProps {
   rows?: number;
 }
 
-export function TextField({ label, hint, error, onInput, rows, ...rest }: TextFieldProps) {
+export function TextField({ label, name, hint, error, onInput, rows, ...rest }: TextFieldProps) {
   const shared = {
     ...rest,
     autocomplete: 'off',
@@ -56,7 +67,7 @@ export function TextField({ label, hint, error, onInput, rows, ...rest }: TextFi
     onInput: (event: { currentTarget: { value: string } }) => onInput(event.currentTarget.value),
   } as const;
   return (
-    <Field label={label} hint={hint} error={error}>
+    <Field label={label} name={name} hint={hint} error={error}>
       {(control) =>
         rows === undefined ? <input {...control} {...shared} /> : <textarea {...control} {...shared} rows={rows} />
       }

@@ -1,8 +1,10 @@
 import type { ComponentChildren } from 'preact';
-import { useId, useLayoutEffect } from 'preact/hooks';
+import { useContext, useId, useLayoutEffect } from 'preact/hooks';
 import { ApiError } from '../api.ts';
+import { explain, plainText } from '../errors.ts';
 import type { Resource } from '../hooks.ts';
 import { useOverview } from '../live.ts';
+import { FormContext } from './form.tsx';
 
 export type Tone = 'ok' | 'warn' | 'bad' | 'idle';
 
@@ -64,18 +66,14 @@ export function Empty({ title, children }: { title: string; children?: Component
 }
 
 export function ErrorMessage({ error }: { error: Error | undefined }) {
+  const { fault } = useContext(FormContext);
   if (error === undefined) return null;
+  const { field, text } = fault?.error === error ? fault : explain(error);
+  if (field !== undefined) return null;
+  const { code, remedy = '' } = error instanceof ApiError && error.code !== 'USAGE' ? error : {};
   return (
-    <p class="fault" role="alert">
-      <b class={error.message.includes('\n') ? 'lines' : undefined}>{error.message}</b>
-      {error instanceof ApiError && error.code !== 'USAGE' && (
-        <>
-          {` ${error.remedy} `
-            .split('`')
-            .map((text, index) => (index % 2 === 1 ? <code key={index}>{text}</code> : text))}
-          <code>{error.code}</code>
-        </>
-      )}
+    <p class="fault" role="alert" title={code && `${code}: ${remedy}`}>
+      <b class={text.includes('\n') ? 'lines' : undefined}>{text}</b> {plainText(remedy).replaceAll('`', '')}
     </p>
   );
 }

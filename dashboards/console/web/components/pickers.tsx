@@ -1,0 +1,36 @@
+import { metricLabel } from '../../../../core/protocol/words.ts';
+import { orderMetrics } from '../../model/metric-order.ts';
+import type { DeviceList, DeviceRow } from '../../model/types.ts';
+import { useApi } from '../hooks.ts';
+import { type FieldProps, SelectField } from './field.tsx';
+
+type PickerProps = FieldProps & { value: string; onChange: (value: string) => void };
+
+/** The first 1,000 devices by label; undefined until they have loaded. */
+export function useDeviceRows(): DeviceRow[] | undefined {
+  return useApi<DeviceList>('/api/devices?sort=name&limit=1000', 10_000).data?.rows;
+}
+
+export function labelIn(row: DeviceRow | undefined, metric: string): string {
+  return row?.labels && Object.hasOwn(row.labels, metric) ? row.labels[metric]! : metricLabel(metric);
+}
+
+/** Also shows a value that is not on offer, and distinguishes equal labels. */
+export function Picker({ options, ...props }: PickerProps & { options: (readonly [string, string])[] }) {
+  const byLabel = Map.groupBy(options, ([, label]) => label);
+  const all = options.map(
+    ([id, label]) => [id, byLabel.get(label)?.length === 1 ? label : `${label} (${id})`] as const,
+  );
+  if (!all.some(([id]) => id === props.value)) all.unshift([props.value, props.value || 'Choose…']);
+  return <SelectField {...props} options={all} />;
+}
+
+export function DeviceField({ rows, ...props }: PickerProps & { rows: readonly DeviceRow[] }) {
+  return <Picker {...props} options={rows.filter(({ isHub }) => !isHub).map(({ id, name }) => [id, name])} />;
+}
+
+export function MetricField({ row, ...props }: PickerProps & { row: DeviceRow | undefined }) {
+  return (
+    <Picker {...props} options={row ? orderMetrics(row).map(({ metric }) => [metric, labelIn(row, metric)]) : []} />
+  );
+}

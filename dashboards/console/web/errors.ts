@@ -1,0 +1,54 @@
+/* The gateway words its refusals for the command line. This file rewords them for a page, and finds their field. */
+
+export interface FieldName {
+  label: string;
+  /** The request keys, flags (without dashes) and error codes that mean this field, separated by spaces. */
+  name?: string | undefined;
+}
+
+const FLAG = /(?<![^\s`(])--([a-z][a-z-]+)/g;
+/** The first fault of a schema, in each of the gateway's two formats. */
+const SCHEMA_FAULTS = [/^✖ (?<text>.+)\n +→ at (?<key>\w+)/, /^(?<key>[\w ]+)[\w.]*: (?<text>.+?)(?:; \w+: .*)?$/];
+
+function fieldFor(key: string | undefined, fields: readonly FieldName[]): FieldName | undefined {
+  return fields.find(
+    ({ label, name }) => key && [label, label.toLowerCase(), ...(name?.split(' ') ?? [])].includes(key),
+  );
+}
+
+/** Replaces flags with the labels of their fields, and omits the clauses that need a terminal. May be empty. */
+export function plainText(message: string, fields: readonly FieldName[] = []): string {
+  return message
+    .replace(/as in --[a-z-]+ /g, 'as in ')
+    .replace(FLAG, (flag, key: string) => fieldFor(key, fields)?.label.replace(/.+/, '“$&”') ?? flag)
+    .split(/(?<=\.)(?= [A-Z`])|(?=; |, or )/)
+    .map((clause) =>
+      clause.search(FLAG) < 0 && !/(`|: )lattice /.test(clause) ? clause : /^[;,].*\.$/.test(clause) ? '.' : '',
+    )
+    .join('')
+    .replace(/^[.;, ]+(?:or )?(.?)/, (_all, first: string) => first.toUpperCase());
+}
+
+/** An error's text, and the field that it is about, if any. */
+export function explain(
+  { message, code, field: label }: Error & { code?: string; field?: string },
+  fields: readonly FieldName[] = [],
+): { field: FieldName | undefined; text: string } {
+  const { key, text = '' } = SCHEMA_FAULTS.map((format) => format.exec(message)).find(Boolean)?.groups ?? {};
+  const keyed = fieldFor(key, fields);
+  if (keyed) {
+    const fault = text
+      .replace(/^Too \w+: expected \w+ to/, 'must')
+      .replace('>=', 'at least ')
+      .replace('<=', 'at most ');
+    return { field: keyed, text: `${keyed.label}${/^must/.test(fault) ? '' : ':'} ${fault.replace(/\.*$/, '.')}` };
+  }
+  const flags = [...message.matchAll(FLAG)].map(([, flag]) => flag);
+  const keys = [label, ...flags, code, code?.endsWith('_EXISTS') ? 'name' : undefined];
+  return {
+    field:
+      keys.map((each) => fieldFor(each, fields)).find(Boolean) ??
+      fields.find((each) => message.startsWith(`${each.label} `)),
+    text: plainText(message, fields) || message.replace(FLAG, '$1'),
+  };
+}

@@ -1,0 +1,49 @@
+/* Parses what people type. `field` is the label of the field that shows the error. */
+
+export class FieldError extends Error {
+  readonly field: string;
+
+  constructor(field: string, message: string) {
+    super(message);
+    this.field = field;
+  }
+}
+
+/** A lone capital M could be a month. */
+const UNITS_MS: [RegExp, number][] = [
+  [/^(ms|milliseconds?)$/i, 1],
+  [/^(s|secs?|seconds?)$/i, 1_000],
+  [/^m$/, 60_000],
+  [/^min(ute)?s?$/i, 60_000],
+  [/^(h|hrs?|hours?)$/i, 3_600_000],
+  [/^(d|days?)$/i, 86_400_000],
+  [/^(w|weeks?)$/i, 604_800_000],
+];
+const PART = /(\d*[.,]?\d+)\s*([a-z]+)(?:,? and |, |\s*)/gi;
+
+/** Accepts a decimal point or comma, and the field's own `unit` after the number. */
+export function numberOf(field: string, input: string, unit = ''): number {
+  const typed = input.trim().replace(/^[−–]/, '-');
+  const text = typed.endsWith(unit) ? typed.slice(0, typed.length - unit.length).trim() : typed;
+  const decimal = text.replace(',', '.');
+  if (/^[-+]?[1-9]\d{0,2},\d{3}$/.test(text))
+    throw new FieldError(field, `${text} can be read in two ways. Write ${text.replace(',', '')} or ${+decimal}.`);
+  if (/^[-+]?[\d.]+(e[-+]?\d+)?$/i.test(decimal) && Number.isFinite(+decimal)) return +decimal;
+  throw new FieldError(field, `${field} must be a number, such as -0.7 or 1500.`);
+}
+
+/** Parses `30s`, `10 minutes`, `1,5 h` or `1h30m`; only 0 may omit the unit. */
+export function durationMsOf(field: string, input: string): number {
+  const text = input.trim();
+  if (text === '0') return 0;
+  let ms = 0;
+  for (const [, amount = '', unit = ''] of text.matchAll(PART))
+    ms += numberOf(field, amount) * (UNITS_MS.find(([names]) => names.test(unit))?.[1] ?? Number.NaN);
+  if (text !== '' && text.replace(PART, '') === '' && Number.isFinite(ms)) return Math.round(ms);
+  throw new FieldError(field, `${field} must be a duration such as 10 minutes or 2 h.`);
+}
+
+/** Undefined for an empty field. */
+export function optional<T>(parse: (field: string, text: string) => T, field: string, text = ''): T | undefined {
+  return text.trim() === '' ? undefined : parse(field, text);
+}
