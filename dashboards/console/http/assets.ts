@@ -7,6 +7,7 @@ import { DECODERS, HTTP_KINDS } from '../../../core/inputs/index.ts';
 import { prebuilt } from '../../../core/prebuilt.ts';
 
 export interface Asset {
+  /** Base64 for a PNG image. */
   body: string;
   contentType: string;
   etag: string;
@@ -29,6 +30,8 @@ export function loadAssets(): Map<string, Asset> {
     ['/login.html', assetOf(read('login.html'), 'text/html; charset=utf-8')],
     ['/invite.html', assetOf(read('invite.html'), 'text/html; charset=utf-8')],
     ['/icon.svg', assetOf(read('icon.svg'), 'image/svg+xml')],
+    ['/icon.png', assetOf(readFileSync(join(WEB_DIR, 'icon.png'), 'base64'), 'image/png')],
+    ['/manifest.json', assetOf(read('manifest.json'), 'application/manifest+json')],
     ['/style.css', assetOf([uplot, ...sheets.map(read)].join('\n'), 'text/css; charset=utf-8')],
   ]);
 }

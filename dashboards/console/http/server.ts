@@ -42,6 +42,8 @@ const OPEN_PATHS: readonly string[] = [
   '/invite',
   '/style.css',
   '/icon.svg',
+  '/icon.png',
+  '/manifest.json',
   WALL_PATH,
   '/wall.js',
 ];
@@ -192,9 +194,9 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
         ? sendHtml(reply, (assets.get('/index.html') as Asset).body)
         : reply.callNotFound(),
     );
-  app.get(WALL_PATH, SCOPE.open, async (_request, reply) =>
-    sendHtml(reply, (assets.get('/index.html') as Asset).body.replace('/app.js', '/wall.js')),
-  );
+  // With the manifest, a board's link on a home screen would open the login page.
+  const wall = (assets.get('/index.html') as Asset).body.replace(/<link rel="manifest".*/, '');
+  app.get(WALL_PATH, SCOPE.open, async (_request, reply) => sendHtml(reply, wall.replace('/app.js', '/wall.js')));
   for (const path of ['/app.js', '/wall.js'])
     app.get(path, SCOPE.open, async (request, reply) => sendAsset(request, reply, await loadScript()));
   for (const [path, asset] of assets) {
@@ -262,7 +264,8 @@ function sendHtml(reply: FastifyReply, html: string): FastifyReply {
 function sendAsset(request: FastifyRequest, reply: FastifyReply, asset: Asset): FastifyReply {
   reply.header('cache-control', 'no-cache').header('etag', asset.etag);
   if (request.headers['if-none-match'] === asset.etag) return reply.code(304).send();
-  return reply.type(asset.contentType).send(asset.body);
+  const { contentType, body } = asset;
+  return reply.type(contentType).send(contentType === 'image/png' ? Buffer.from(body, 'base64') : body);
 }
 
 function loginPage(assets: ReadonlyMap<string, Asset>, site: string, message: string, next: string): string {
@@ -279,6 +282,7 @@ function securityHeaders(): Record<string, string> {
     "script-src 'self'",
     "style-src 'self'",
     "img-src 'self'",
+    "manifest-src 'self'",
     "connect-src 'self'",
     "form-action 'self'",
     "base-uri 'none'",

@@ -1,45 +1,45 @@
+import * as icons from 'lucide';
 import type { ComponentChildren, FunctionComponent } from 'preact';
-import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { toneOf } from './alert-tone.ts';
 import { AlertsProvider, firingOf, useAlerts } from './alerts.tsx';
 import { renewal, request } from './api.ts';
 import { withBase } from './base.ts';
-import { Card, Empty, ErrorMessage, Page } from './components/index.ts';
+import { Card, Empty, ErrorMessage, Icon, Page } from './components/index.ts';
 import { count } from './format.ts';
 import { startLive, stopLive, useIsDisconnected, useOverview } from './live.ts';
 import { AccountPage } from './pages/account/index.tsx';
 import { AlertsPage } from './pages/alerts/index.tsx';
 import { AutomationsPage } from './pages/automations/index.tsx';
 import { BoardsPage } from './pages/boards/index.tsx';
-import { ClusterPage } from './pages/cluster/index.tsx';
+import { SystemPage } from './pages/cluster/index.tsx';
 import { DevicesPage } from './pages/devices/index.tsx';
 import { ExplorePage } from './pages/explore/index.tsx';
 import { HomePage } from './pages/home/index.tsx';
 import { OVERVIEW_URL } from './pages/overview/index.tsx';
 import { SettingsPage } from './pages/settings/index.tsx';
-import { TopicsPage } from './pages/topics/index.tsx';
 import { startRouter, useUrl } from './router.ts';
 import { loadSession, useIsScoped, useSession } from './session.ts';
 
 /** The one list of pages, for routing and navigation. A path is one lower-case word; its page also handles the URLs below it. */
-const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
-  { path: '/', label: 'Home', View: HomePage },
-  { path: '/boards', label: 'Boards', View: BoardsPage },
-  { path: '/devices', label: 'Devices', View: DevicesPage },
-  { path: '/explore', label: 'Explore', View: ExplorePage },
-  { path: '/topics', label: 'Topics', View: TopicsPage },
-  { path: '/alerts', label: 'Alerts', View: AlertsPage },
-  { path: '/automations', label: 'Automations', View: AutomationsPage },
-  { path: '/cluster', label: 'Cluster', View: ClusterPage },
-  { path: '/settings', label: 'Settings', View: SettingsPage },
-  { path: '/account', label: 'Account', View: AccountPage },
+const PAGES: { path: string; label: string; icon: icons.IconNode; View: FunctionComponent }[] = [
+  { path: '/', label: 'Home', icon: icons.House, View: HomePage },
+  { path: '/boards', label: 'Boards', icon: icons.LayoutDashboard, View: BoardsPage },
+  { path: '/devices', label: 'Devices', icon: icons.Radio, View: DevicesPage },
+  { path: '/alerts', label: 'Alerts', icon: icons.Bell, View: AlertsPage },
+  { path: '/explore', label: 'Explore', icon: icons.ChartLine, View: ExplorePage },
+  { path: '/automations', label: 'Automations', icon: icons.Workflow, View: AutomationsPage },
+  { path: '/settings', label: 'Settings', icon: icons.Settings, View: SettingsPage },
+  { path: '/cluster', label: 'System', icon: icons.Server, View: SystemPage },
+  { path: '/account', label: 'Account', icon: icons.User, View: AccountPage },
 ];
 
 /** The pages that cover the whole site, which a user with a scope cannot read. */
-const SITE_PAGES = ['/topics', '/automations', '/cluster', '/settings'];
+const SITE_PAGES = ['/automations', '/cluster', '/settings'];
 
 function pageOf(pathname: string): (typeof PAGES)[number] | undefined {
-  return PAGES.find(({ path }) => pathname === path || pathname.startsWith(`${path}/`));
+  const first = `/${pathname.split('/')[1]}`;
+  return PAGES.find(({ path }) => path === (first === '/topics' ? '/cluster' : first));
 }
 
 export function App() {
@@ -69,13 +69,7 @@ export function App() {
       </a>
       <header class="top">
         <Brand />
-        <nav aria-label="Pages">
-          {PAGES.filter(isShown).map(({ path, label }) => (
-            <a key={path} href={path} aria-current={path === page?.path ? 'page' : undefined}>
-              {label}
-            </a>
-          ))}
-        </nav>
+        <Navigation pages={PAGES.filter(isShown)} current={page?.path} />
         <MeshState />
         <Logout />
       </header>
@@ -83,6 +77,28 @@ export function App() {
         <Boundary key={page?.path}>{session && <View />}</Boundary>
       </main>
     </AlertsProvider>
+  );
+}
+
+/** On a narrow screen it is a bar at the bottom, with the first four pages and a button for the others. */
+function Navigation({ pages, current }: { pages: typeof PAGES; current: string | undefined }) {
+  const url = useUrl();
+  const [openAt, setOpenAt] = useState<URL>();
+  const links = pages.map(({ path, label, icon }) => (
+    <a key={path} href={path} aria-current={path === current ? 'page' : undefined}>
+      <Icon of={icon} />
+      {label}
+    </a>
+  ));
+  return (
+    <nav aria-label="Pages">
+      {links.slice(0, 4)}
+      <button type="button" aria-expanded={openAt === url} onClick={() => setOpenAt(openAt === url ? undefined : url)}>
+        <Icon of={icons.Menu} />
+        Menu
+      </button>
+      {links.slice(4)}
+    </nav>
   );
 }
 

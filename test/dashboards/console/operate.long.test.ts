@@ -118,6 +118,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     expect(await publish('online', availability)).toBe(0);
     await audit('device');
 
+    await press(named('link', 'System'));
     await press(named('link', 'Topics'));
     const stored = page.locator('#topic-tree button:not([aria-expanded])', { hasText: /state\s*Stored/ });
     await expect.poll(async () => [await publish('{"temperature":-20}'), await stored.count()], POLL).toEqual([0, 1]);

@@ -177,7 +177,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await leader.waitFor();
     expect(await leader.textContent()).toContain('gateway-2');
     expect(await leader.getAttribute('aria-label')).toContain('up, leader');
-    await open('Cluster');
+    await open('System');
     await page.getByText('Leader gateway-2, term 7').waitFor();
     await eventually(async () =>
       expect(await page.locator('#nodes td[data-label=Role]').allTextContents()).toEqual([
@@ -203,7 +203,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const synchronize = (): void => {
       for (const { id, time } of meshClocks()) gateways.find((each) => each.id === id)!.time = time;
     };
-    await open('Cluster');
+    await open('System');
     await page.locator('#nodes').waitFor();
     expect(await page.locator('#time').count()).toBe(0);
     synchronize();
@@ -255,7 +255,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     serve('GET /rollouts', () => [rollout]);
     serve('POST /rollouts/shim-7/halt', () => Object.assign(rollout, { phase: 'halted' }));
     serve('POST /rollouts/shim-7/resume', () => Object.assign(rollout, { phase: 'done' }));
-    await open('Cluster');
+    await open('System');
     await open('Rollouts');
     await page.getByText('Wave 2 of 2: 8 of 20 updated, 2 failed').waitFor();
     for (const [action, state] of [

@@ -113,7 +113,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   });
 
   it('navigates by keyboard, with a title, the focus on the heading, and a back button', async () => {
-    for (const name of ['Devices', 'Home', 'Explore', 'Topics', 'Alerts', 'Cluster']) {
+    for (const name of ['Devices', 'Home', 'Explore', 'Alerts', 'System']) {
       const link = page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name });
       await press(link);
       await expect.poll(() => page.title()).toBe(`${name} · home · Lattice`);

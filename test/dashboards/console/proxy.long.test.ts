@@ -124,6 +124,8 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
       await expect.poll(() => link.getAttribute('aria-current'), POLL).toBe('page');
       expect(await page.content()).not.toMatch(/ (href|src)="\/(?!lattice\/(?!lattice))/);
     }
+    const { manifest } = await (await browser.context.newCDPSession(page)).send('Page.getAppManifest');
+    expect(manifest).toMatchObject({ startUrl: `${url}/`, scope: `${url}/`, icons: [{ url: `${url}/icon.png` }] });
     expect(faults).toEqual([]);
   });
 

@@ -12,9 +12,9 @@ const REFRESH_MS = 60_000;
 const BARS_MAX = 65;
 const PERIODS = [
   { every: '5m', name: '5 minutes', widthMs: 300_000, style: { timeStyle: 'short' } },
-  { every: '1h', name: 'hour', widthMs: 3_600_000, style: { timeStyle: 'short' } },
+  { every: '1h', name: 'hour', widthMs: 3_600_000, style: { weekday: 'short', hour: '2-digit', minute: '2-digit' } },
   { every: '1d', name: 'day', widthMs: DAY_MS, style: { day: 'numeric', month: 'short' } },
-  { every: '1mo', name: 'month', widthMs: (365 * DAY_MS) / 12, style: { month: 'short', year: '2-digit' } },
+  { every: '1mo', name: 'month', widthMs: (365 * DAY_MS) / 12, style: { month: 'short', year: 'numeric' } },
 ] as const;
 const AMOUNT = new Intl.NumberFormat('en', {
   maximumFractionDigits: 2,

@@ -124,6 +124,8 @@ function summary(line: Line, cursorMs: number | undefined, { format, bucketMs, f
   const { min, mean, max } = summaryOf(line);
   const style = {
     ...(toMs - fromMs > DAY_MS + 60_000 && ({ day: 'numeric', month: 'short' } as const)),
+    ...(new Date(fromMs).getFullYear() !== new Date().getFullYear() &&
+      ({ day: 'numeric', month: 'short', year: 'numeric' } as const)),
     ...(bucketMs <= DAY_MS / 24 && ({ hour: '2-digit', minute: '2-digit' } as const)),
   };
   const timed = ([timeMs, value]: Point): string =>

@@ -64,7 +64,7 @@ export function plotOptions({ width, height, styles, latest, onCursor }: PlotSet
       y: { range: (_plot, low, high) => (hasLanes ? [0, lanes().length] : padded(low, high, latest().limits)) },
     },
     axes: [
-      { ...axis, values: timeLabels, space: 80, size: 26 },
+      { ...axis, values: (_plot, times, _axis, _space, stepMs) => timeLabels(times, stepMs), space: 80, size: 34 },
       { ...axis, values: valueLabels, size: 54, space: 32, ...(hasLanes && laneAxis) },
     ],
     series: [{}, ...(hasLanes ? [{ points: { show: false } }] : styles.flatMap(seriesOf))],
@@ -110,14 +110,16 @@ function valueLabels(_plot: uPlot, values: number[]): string[] {
   return values.map((value) => value.toLocaleString('en', { notation, maximumSignificantDigits: 6 }));
 }
 
-/** 24-hour times, with the date at midnight. */
-function timeLabels(_plot: uPlot, times: number[], _axis: number, _space: number, stepMs: number): string[] {
-  return times.map((timeMs) => {
-    const date = new Date(timeMs);
+/** 24-hour times, with the date at midnight. An axis without a midnight starts with its date, and another year is named in full. */
+export function timeLabels(times: number[], stepMs: number, now = new Date()): string[] {
+  const clock = times.map((timeMs) => new Date(timeMs).toLocaleTimeString('en-GB'));
+  const year = times.some((timeMs) => new Date(timeMs).getFullYear() !== now.getFullYear()) ? 'numeric' : undefined;
+  return clock.map((time, at) => {
+    const date = new Date(times[at]!);
     if (stepMs >= 28 * DAY_MS) return date.toLocaleDateString('en-GB', { month: 'short', year: 'numeric' });
-    const time = date.toLocaleTimeString('en-GB');
-    if (stepMs >= DAY_MS || time === '00:00:00')
-      return date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' });
-    return stepMs < 60_000 ? time : time.slice(0, 5);
+    const day = () => date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short', year });
+    if (stepMs >= DAY_MS || time === '00:00:00') return day();
+    const needsDay = at === 0 && !clock.includes('00:00:00') && date.toDateString() !== now.toDateString();
+    return (stepMs < 60_000 ? time : time.slice(0, 5)) + (needsDay ? `\n${day()}` : '');
   });
 }

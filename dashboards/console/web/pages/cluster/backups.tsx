@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { BACKUPS } from '../../../../../core/operations/backups.ts';
 import { gateway } from '../../api.ts';
 import { Card, FormDialog, TextField } from '../../components/index.ts';
+import { dateAndTime } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 
@@ -32,7 +33,7 @@ export function Backups() {
             ? `Schedule: ${backups.schedule} (${backups.timeZone}), keeping ${backups.keep} in ${backups.folder} on ${backups.gateway} (${backups.host}).`
             : (error?.message ?? 'No backups are scheduled.')}
         </p>
-        {backups?.last && <p>{`Last backup: ${new Date(backups.last.atMs).toLocaleString()}, ${backups.last.file}`}</p>}
+        {backups?.last && <p>{`Last backup: ${dateAndTime(backups.last.atMs)}, ${backups.last.file}`}</p>}
         {problem && <p role="alert">{problem}</p>}
       </div>
       {edits && (

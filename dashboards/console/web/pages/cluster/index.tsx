@@ -4,6 +4,7 @@ import { Empty, Page } from '../../components/index.ts';
 import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { MeshOverview, OVERVIEW_URL } from '../overview/index.tsx';
+import { Topics } from '../topics/index.tsx';
 import { AuditLog } from './audit-log.tsx';
 import { Backups } from './backups.tsx';
 import { Clocks } from './clocks.tsx';
@@ -16,19 +17,20 @@ import { Shards } from './shards.tsx';
 const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: Overview }>[] }[] = [
   { path: OVERVIEW_URL, label: 'Overview', parts: [MeshOverview] },
   { path: '/cluster', label: 'Components', parts: [Nodes, Clocks, Shards] },
+  { path: '/topics', label: 'Topics', parts: [Topics] },
   { path: '/cluster/rollouts', label: 'Rollouts', parts: [Rollouts] },
   { path: '/cluster/dead-letters', label: 'Dead letters', parts: [Losses, DeadLetters] },
   { path: '/cluster/backups', label: 'Backups', parts: [Backups] },
   { path: '/cluster/audit-log', label: 'Audit log', parts: [AuditLog] },
 ];
 
-export function ClusterPage() {
+export function SystemPage() {
   const { pathname } = useUrl();
   const overview = useOverview();
-  const tab = TABS.find(({ path }) => path === pathname) ?? TABS[1]!;
+  const tab = TABS.find(({ path }) => path === pathname.replace(/\/$/, '')) ?? TABS[1]!;
   return (
-    <Page title="Cluster">
-      <nav class="tabs" aria-label="Cluster">
+    <Page title="System">
+      <nav class="tabs" aria-label="System">
         {TABS.map(({ path, label }) => (
           <a key={path} href={path} aria-current={path === tab.path ? 'page' : undefined}>
             {label}
@@ -38,7 +40,7 @@ export function ClusterPage() {
       {overview === undefined ? (
         <Empty title="Loading…" />
       ) : (
-        tab.parts.map((Part, index) => <Part key={index} overview={overview} />)
+        tab.parts.map((Part, index) => <Part key={tab.path + index} overview={overview} />)
       )}
     </Page>
   );

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { TopicsView } from '../../../feed/topic-watches.ts';
 import { api, queryString } from '../../api.ts';
-import { Card, Empty, Loaded, Page } from '../../components/index.ts';
+import { Card, Empty, Loaded } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { useOverview } from '../../live.ts';
@@ -13,7 +13,7 @@ import { isInternal, treeOf } from './tree.ts';
 
 const REFRESH_MS = 1_000;
 
-export function TopicsPage() {
+export function Topics() {
   const params = useUrl().searchParams;
   const filter = params.get('filter') || '#';
   const topic = params.get('topic') ?? undefined;
@@ -65,7 +65,11 @@ export function TopicsPage() {
     </form>
   );
   return (
-    <Page title="Topics" hint="Retained and live messages that your account may read." actions={form}>
+    <>
+      <div class="page-head">
+        <p class="hint">Retained and live messages that your account may read.</p>
+        <div class="actions">{form}</div>
+      </div>
       <Inputs hasRules />
       <div class="columns topic-columns">
         <Card title="Topic tree" id="topic-tree" actions={toggle}>
@@ -93,7 +97,7 @@ export function TopicsPage() {
           </Card>
         </div>
       </div>
-    </Page>
+    </>
   );
 }
 
