@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { getOrCreate } from '../collections/index.ts';
-import { deviceLabelSchema, matchesPattern } from '../protocol/index.ts';
+import { deviceLabelSchema, locationKey, matchesPattern } from '../protocol/index.ts';
 
 /** Keeps a scope within an HTTP header. */
 const ENTRIES_MAX = 20;
@@ -52,7 +52,7 @@ const indexes = new WeakMap<ScopeFacts, Index>();
 export function visibility(scope: Scope | undefined, facts: ScopeFacts | undefined): Sees {
   if (scope === undefined || facts === undefined) return () => scope === undefined;
   const { locations, inputs } = indexes.get(facts) ?? indexOf(facts);
-  const places = new Set<string | undefined>(scope.locations.map(folded));
+  const places = new Set<string | undefined>(scope.locations.map(locationKey));
   const covers = (device: string): boolean =>
     places.has(locations.get(device)) || scope.devices.some((pattern) => matchesPattern(pattern, device));
   return (device, metric) => {
@@ -72,15 +72,11 @@ export function visibility(scope: Scope | undefined, facts: ScopeFacts | undefin
 
 function indexOf(facts: ScopeFacts): Index {
   const index: Index = { locations: new Map(), inputs: new Map() };
-  for (const [device, location] of facts.locations) index.locations.set(device, folded(location));
+  for (const [device, location] of facts.locations) index.locations.set(device, locationKey(location));
   for (const [device, metric, read] of facts.formulas)
     getOrCreate(index.inputs, `${device}/${metric}`, () => []).push(...read);
   indexes.set(facts, index);
   return index;
-}
-
-function folded(text: string): string {
-  return text.normalize().toLowerCase();
 }
 
 type Access = { role: string; scope?: Scope | undefined } | undefined;

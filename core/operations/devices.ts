@@ -68,6 +68,14 @@ export interface Credentials {
   isLoopback: boolean;
 }
 
+export interface Battery extends protocol.DeviceLabel, Pick<DeviceSnapshot, 'device' | 'lastSeenMs'> {
+  metric: string;
+  /** From 0 to 100. Unless `isPercent`, it only ranks a flag, a level or a voltage. */
+  charge: number;
+  isPercent: boolean;
+  isLow: boolean;
+}
+
 export const DEVICES = {
   list: operation(
     'GET /devices',
@@ -142,6 +150,11 @@ export const DEVICES = {
     scope: 'filter',
     query: z.object({ revision: z.coerce.number().int().optional() }),
     response: protocol.deviceLabelsSchema,
+  }),
+  batteries: operation('GET /device-batteries', 'The 500 devices with the emptiest batteries, emptiest first.', {
+    scope: 'filter',
+    console: true,
+    response: z.object({ total: z.int(), batteries: z.array(objectOf<Battery>()) }),
   }),
   decode: operation('POST /decode', 'Show how a message would be decoded.', {
     access: 'reader',

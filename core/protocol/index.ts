@@ -140,6 +140,7 @@ export {
 } from './home-assistant.ts';
 export { KEY_OFFER_TOPIC, type KeyOffer, keyOfferSchema, releaseKeyStatement } from './key-offer.ts';
 export { type LinkGap, linkGapSchema } from './link-gap.ts';
+export { locationKey } from './locations.ts';
 export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';
 export {
   isCorrecting,

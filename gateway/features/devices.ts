@@ -1,6 +1,7 @@
 import { DEVICES } from '../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../core/process/index.ts';
 import { moveLabel, writeLabelPoints } from '../admin/index.ts';
+import { listBatteries } from '../alerts/batteries.ts';
 import { auditLogOf, deviceRoutes, router } from '../api/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
@@ -42,6 +43,11 @@ function start({
   return {
     routes(app) {
       deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
+      router(app)(DEVICES.batteries, async ({ sees }) => {
+        await devices.labels.load();
+        const { total, batteries } = await listBatteries(devices.entries(), sees);
+        return { total, batteries: batteries.map((each) => ({ ...each, ...devices.labels.labelOf(each.device) })) };
+      });
       router(app)(DEVICES.name, ({ params: { site, device }, sees }) => ({
         ownName: devices.ownName(device, site),
         warning: sees ? '' : devices.warning([`${site}/${device}`]),

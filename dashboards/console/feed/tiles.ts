@@ -1,9 +1,11 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import { readEvents, type TimeRange } from '../../../core/history/index.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
-import { bucketStart, type Clock } from '../../../core/time/index.ts';
+import { EXPORT } from '../../../core/operations/export.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
-import { trendMetricOf } from '../model/metric-order.ts';
+import { orderMetrics, trendMetricOf } from '../model/metric-order.ts';
 import type { DeviceDay, TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
 import type { SettingsFeed } from './settings.ts';
@@ -12,12 +14,13 @@ import type { StoreReader } from './store.ts';
 /** Midnight in every time zone falls on a quarter of an hour. */
 const BUCKET_MS = 900_000;
 const TREND_MS = 86_400_000;
+const EXPORT_MS_MAX = 30_000;
 
 export interface TileSources {
   site: string;
   devices: DeviceTable;
   store: Pick<StoreReader, 'extremes'>;
-  gateways: Pick<GatewayClient, 'read'>;
+  gateways: Pick<GatewayClient, 'read' | 'open'>;
   settings?: Pick<SettingsFeed, 'current' | 'refresh'>;
   clock: Clock;
 }
@@ -31,40 +34,76 @@ export class Tiles {
     this.#sources = sources;
   }
 
-  /** Omits unknown devices. While the store or the site's time zone is unavailable, the tiles have no `day`. */
-  async of(ids: readonly string[], sees?: Sees): Promise<TileData[]> {
+  /** Omits unknown devices. While the store or the site's time zone is unavailable, the tiles have only rows. */
+  async of(
+    ids: readonly string[],
+    sees?: Sees,
+    parts: ('day' | 'amounts')[] = ['day', 'amounts'],
+  ): Promise<TileData[]> {
     const { devices, clock } = this.#sources;
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const tiles = [...new Set(ids)].flatMap((id) => devices.row(id, now, sees) ?? []).map((row): TileData => ({ row }));
-    const byMetric = Map.groupBy(tiles, ({ row }) => {
-      const { metric, kind } = trendMetricOf(row) ?? {};
-      return kind === 'gauge' ? metric : undefined;
-    });
+    const nowMs = Math.floor(now.wallMs);
+    const today = this.#dayAt(nowMs);
     // The overview reports an outage, and the tiles still have their live values.
-    await this.#addDays(byMetric, Math.floor(now.wallMs)).catch(() => {});
+    await Promise.allSettled([
+      parts.includes('day') && today.then((range) => this.#addDays(tiles, range, nowMs)),
+      parts.includes('amounts') && today.then((range) => this.#addAmounts(tiles, range)),
+    ]);
     return tiles;
   }
 
-  async #addDays(byMetric: Map<string | undefined, TileData[]>, nowMs: number): Promise<void> {
-    const { site, store, gateways, settings } = this.#sources;
+  async #dayAt(nowMs: number): Promise<TimeRange> {
+    const { gateways, settings } = this.#sources;
     await settings?.refresh();
     // A gateway of release 0.3.0 has no settings, and names its zone only with the automations.
     this.#timeZone = settings?.current?.timeZone ?? this.#timeZone ?? (await gateways.read(AUTOMATIONS.view)).timeZone;
-    const today = periodsOf('1d', this.#timeZone).at(nowMs);
-    const fromMs = Math.min(today.fromMs, bucketStart(nowMs - TREND_MS, BUCKET_MS));
+    return periodsOf('1d', this.#timeZone).at(nowMs);
+  }
+
+  /** One export serves all tiles. Each takes only the counters of its row, which has no hidden metric. */
+  async #addAmounts(tiles: TileData[], { fromMs, toMs }: TimeRange): Promise<void> {
+    const wanted = tiles.flatMap((tile) =>
+      orderMetrics(tile.row).flatMap(({ metric, kind, group }) =>
+        kind === 'counter' && group === 'main' ? { tile, device: tile.row.id, metric } : [],
+      ),
+    );
+    if (wanted.length === 0) return;
+    const [device, metric] = [wanted.map((each) => each.device), wanted.map((each) => each.metric)];
+    const [from, to] = [fromMs, toMs].map((timeMs) => new Date(timeMs).toISOString());
+    const body = { device, metric, from, to, every: '1d', counter: true };
+    const response = await this.#sources.gateways.open(EXPORT.readings, {
+      body,
+      signal: AbortSignal.timeout(EXPORT_MS_MAX),
+    });
+    for await (const event of readEvents(response)) {
+      for (const [startMs, device, metric, , , , , amount, , notes] of event.type === 'rows' ? event.rows : []) {
+        const tile = wanted.find((each) => each.device === device && each.metric === metric)?.tile;
+        if (tile && startMs === fromMs && typeof amount === 'number')
+          tile.amounts = [...(tile.amounts ?? []), { metric, amount, notes: String(notes), toMs }];
+      }
+    }
+  }
+
+  async #addDays(all: TileData[], today: TimeRange, nowMs: number): Promise<void> {
+    const { site, store } = this.#sources;
+    const byMetric = Map.groupBy(all, ({ row }) => {
+      const { metric, kind } = trendMetricOf(row) ?? {};
+      return kind === 'gauge' ? metric : undefined;
+    });
+    const fromMs = Math.min(today.fromMs, nowMs - TREND_MS);
     for (const [metric, tiles] of byMetric) {
       if (metric === undefined) continue;
       const ids = tiles.map(({ row }) => row.id);
       const found = await store.extremes({ site, metric, fromMs, toMs: nowMs }, ids, BUCKET_MS);
       for (const tile of tiles) {
         const buckets = found.get(tile.row.id) ?? [];
-        const day: DeviceDay = { metric, ...today, trend: buckets.map(({ mean }) => mean) };
-        const sinceMidnight = buckets.filter(({ startMs }) => startMs >= today.fromMs);
-        if (sinceMidnight.length > 0) {
-          day.low = Math.min(...sinceMidnight.map(({ min }) => min));
-          day.high = Math.max(...sinceMidnight.map(({ max }) => max));
-        }
-        tile.day = day;
+        const since = (timeMs: number): DeviceDay['last24h'] => {
+          const values = buckets.flatMap(({ startMs, min, max }) => (startMs + BUCKET_MS > timeMs ? [min, max] : []));
+          return values.length > 0 ? { low: Math.min(...values), high: Math.max(...values) } : undefined;
+        };
+        const trend = buckets.map(({ mean }) => mean);
+        tile.day = { metric, ...today, ...since(today.fromMs), last24h: since(nowMs - TREND_MS), trend };
       }
     }
   }

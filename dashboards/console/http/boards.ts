@@ -17,7 +17,9 @@ import { SCOPE } from './scopes.ts';
 /** The routes that read the one series that `device` and `metric` name. */
 const SERIES_ROUTES = ['/api/history', '/api/history/consumption', '/api/history/alerts'];
 
-export const wallQuery = z.object({ days: z.stringbool().optional().describe("Add each tile's low, high and trend.") });
+export const wallQuery = z.object({
+  days: z.stringbool().optional().describe("Add each tile's low, high, trend and amounts."),
+});
 export const boardsQuery = wallQuery.extend({ id: z.string().optional().describe('Also return its pins, as `view`.') });
 
 /** Lets a request with a board's link read that board and its charts' series. Throws for everything else. */
@@ -51,13 +53,13 @@ export function boardRoutes({ boards, devices, tiles, demand, trends, clock }: B
     const tiled = present.flatMap(({ kind, device }) => (kind === 'tile' ? device : []));
     const [firing, script] = await Promise.all([boards.firing(user?.scope), loadScript(), demand.use()]);
     void trends.load(present.map(({ device }) => device));
-    const days = new Map(hasDays ? (await tiles.of(tiled, sees)).map(({ row, day }) => [row.id, day]) : []);
+    const days = new Map(hasDays ? (await tiles.of(tiled, sees)).map((tile) => [tile.row.id, tile]) : []);
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const pinView = (pin: Board['pins'][number]): PinView => {
       const { item } = pin;
       const row = pin.isRemoved ? undefined : devices.row(item.device, now, sees);
       if (row === undefined) return pin;
-      if (item.kind === 'tile') return { ...pin, tile: { row, day: days.get(row.id) } };
+      if (item.kind === 'tile') return { ...pin, tile: { ...days.get(row.id), row } };
       const own = <T>(all: Readonly<Record<string, T>> = {}) =>
         Object.hasOwn(all, item.metric) ? all[item.metric] : undefined;
       const kind = orderMetrics(row).find(({ metric }) => metric === item.metric)?.kind;

@@ -50,7 +50,8 @@ const OPEN_PATHS: readonly string[] = [
 
 export const listQuery = z.object({
   query: z.string().max(100).default(''),
-  show: z.enum(['all', 'online', 'silent', 'offline']).default('all'),
+  show: z.enum(['all', 'online', 'silent', 'offline', 'not-online']).default('all'),
+  tests: z.enum(['omit', 'last']).optional().describe('Where to list simulated devices without a location.'),
   limit: z.coerce.number().int().min(1).max(ROWS_MAX).default(ROWS_DEFAULT),
   ids: z.string().max(2_000).optional(),
   offset: z.coerce.number().int().min(0).default(0),

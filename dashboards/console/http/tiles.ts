@@ -9,14 +9,15 @@ const TILES_MAX = 100;
 
 export const tilesQuery = z.object({
   ids: z.string().refine((ids) => ids.split(',').length <= TILES_MAX, `must name at most ${TILES_MAX} devices`),
+  amounts: z.stringbool().optional().describe("Return the main counters' consumption today, instead of `day`."),
 });
 
 export function tileRoutes(tiles: Tiles, demand: Pick<Demand, 'use'>): FastifyPluginAsync {
   return async (scope) => {
     scope.get('/api/tiles', SCOPE.filter, async (request) => {
-      const { ids } = checked(tilesQuery, request.query);
+      const { ids, amounts } = checked(tilesQuery, request.query);
       await demand.use();
-      return tiles.of(ids.split(','), request.sees);
+      return tiles.of(ids.split(','), request.sees, [amounts ? 'amounts' : 'day']);
     });
   };
 }

@@ -248,20 +248,22 @@ export class DeviceTable {
 
   /** One page of matching rows. Ties are in natural id order. */
   list(
-    { query, ids, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView,
+    { query, ids, show, tests, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView,
     now: Instant,
     sees?: Sees,
   ): DeviceList {
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
     const retired = this.#retired();
-    const matches = this.#inOrder(sort, order, now).filter(
+    const states = show === 'not-online' ? ['silent', 'offline'] : [show];
+    let matches = this.#inOrder(sort, order, now).filter(
       (device) =>
         (chosen?.has(device.id) ?? !retired.has(device.id)) &&
         sees?.(device.id) !== false &&
         words.every((word) => device.text.includes(word)) &&
-        (show === 'all' || (hasPublished(device) && !isHub(device) && stateOf(device, now) === show)),
+        (show === 'all' || (hasPublished(device) && !isHub(device) && states.includes(stateOf(device, now)))),
     );
+    if (tests) matches = matches.filter((each) => !isTest(each)).concat(tests === 'last' ? matches.filter(isTest) : []);
     const rows = matches.slice(offset, offset + limit).map((device) => visibleRow(rowOf(device, now), sees));
     return { matched: matches.length, rows };
   }
@@ -273,10 +275,12 @@ export class DeviceTable {
 
   counts(now: Instant, sees?: Sees): Overview['devices'] {
     const retired = this.#retired();
-    const counts = { total: this.#devices.size, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
+    const counts: Overview['devices'] = { total: 0, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
     for (const device of this.#devices.values()) {
-      if (isHub(device) || retired.has(device.id) || sees?.(device.id) === false) counts.total--;
-      else if (hasPublished(device)) counts[stateOf(device, now)]++;
+      if (isHub(device) || retired.has(device.id) || sees?.(device.id) === false) continue;
+      counts.total++;
+      if (hasPublished(device)) counts[stateOf(device, now)]++;
+      if (isTest(device)) counts.tests = (counts.tests ?? 0) + 1;
     }
     return this.isLoading ? { ...counts, isLoading: true } : counts;
   }
@@ -415,7 +419,7 @@ function naturalKey(id: string): string {
 }
 
 function sortedBy(devices: readonly Device[], keyOf: (device: Device) => SortKey, order: 'asc' | 'desc'): Device[] {
-  collator ??= new Intl.Collator('en', { numeric: true });
+  collator ??= new Intl.Collator('en', { numeric: true, sensitivity: 'accent' });
   const { compare } = collator;
   const sign = order === 'asc' ? 1 : -1;
   return devices
@@ -439,6 +443,10 @@ function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDe
   return [id, label, location, meta?.name, meta?.area, meta?.model, meta?.manufacturer, meta?.source]
     .join('\n')
     .toLowerCase();
+}
+
+function isTest({ meta, details }: Device): boolean {
+  return meta?.manufacturer === SIMULATOR && !details.location;
 }
 
 function isHub({ hasMembers, seen, imported, availability }: Device): boolean {

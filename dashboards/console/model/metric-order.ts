@@ -80,11 +80,16 @@ export function trendMetricOf(row: Metrics): OrderedMetric | undefined {
   return main.find(({ kind }) => kind === 'gauge') ?? main.find(({ kind }) => kind === 'counter');
 }
 
-function rankOf(metric: string, kind: MetricKind): number {
-  const words = metric
+/** A metric's name in snake case, without its channel number. */
+export function nameWords(metric: string): string {
+  return metric
     .replace(/[_.]\d+$/, '')
     .replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]/gu, '_')
     .toLowerCase();
+}
+
+function rankOf(metric: string, kind: MetricKind): number {
+  const words = nameWords(metric);
   if (DETAIL.test(words)) return DETAIL_RANK;
   const rank = RANKS.findIndex((pattern) => pattern?.test(words) ?? true);
   return kind === 'text' && RANKS[rank] === undefined ? DETAIL_RANK : rank;

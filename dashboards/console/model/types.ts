@@ -146,7 +146,8 @@ export interface Overview {
   words: string[];
   /** Worst first. */
   problems: Problem[];
-  devices: { total: number; online: number; silent: number; offline: number; forgotten: number; isLoading?: true };
+  /** `tests` counts the simulated devices without a location, if there are any. */
+  devices: Record<DeviceState | 'total' | 'forgotten', number> & { tests?: number; isLoading?: true };
   readingsPerS: number;
   /** Unparsable messages since the console started. */
   unreadable: number;
@@ -216,6 +217,7 @@ export interface DeviceDay {
   /** The extremes of the stored readings; absent if there are none today. */
   low?: number;
   high?: number;
+  last24h?: { low: number; high: number } | undefined;
   /** Quarter-hour means over the last 24 hours, oldest first. */
   trend: number[];
 }
@@ -224,9 +226,11 @@ export interface DeviceDay {
 export interface TileData {
   row: DeviceRow;
   day?: DeviceDay | undefined;
+  /** The consumption of its main counters in the site's day, which ends at `toMs`. The notes are those of an export. */
+  amounts?: { metric: string; amount: number; notes: string; toMs: number }[] | undefined;
 }
 
-type DeviceShow = 'all' | DeviceState;
+type DeviceShow = 'all' | 'not-online' | DeviceState;
 
 export const DEVICE_SORTS = ['id', 'name', 'location', 'state', 'lastSeen', 'interval'] as const;
 export type DeviceSort = (typeof DEVICE_SORTS)[number];
@@ -237,6 +241,8 @@ export interface DeviceView {
   /** Only these ids, separated by commas. */
   ids?: string | undefined;
   show: DeviceShow;
+  /** Omits simulated devices without a location, or lists them last. */
+  tests?: 'omit' | 'last' | undefined;
   limit: number;
   offset?: number;
   /** Default: id. Devices without the value come last in either order. */

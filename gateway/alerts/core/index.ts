@@ -1,5 +1,5 @@
 export { acknowledge } from './acknowledge.ts';
-export { type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
+export { BATTERY_LOW, type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
 export { Cadence } from './cadence.ts';
 export { type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';

@@ -1,3 +1,5 @@
+import { locationKey } from '../../../core/protocol/index.ts';
+
 /*
  * The devices that a rule covers, as one comma-separated text: patterns, `!exclusions` and percent-encoded `@locations`, such as
  * `freezer-*,fridge,!freezer-9,@Cold%20room`. No name has a comma, so a 0.2.0 gateway, which reads the text as one pattern, matches
@@ -30,7 +32,7 @@ export function parseSelector(text: string): Selector {
 export function selects({ devices, exclude, locations }: Selector, name: string, location?: string): boolean {
   if (!devices.some((pattern) => matches(pattern, name))) return false;
   if (devices.includes(name) ? exclude.includes(name) : exclude.some((pattern) => matches(pattern, name))) return false;
-  return locations.length === 0 || locations.some((each) => folded(each) === folded(location ?? ''));
+  return locations.length === 0 || locations.some((each) => locationKey(each) === locationKey(location ?? ''));
 }
 
 /** The selector that treats `to` as this one treated `from`. In a merge, `to` never loses its coverage. */
@@ -59,8 +61,4 @@ export function matches(pattern: string, name: string): boolean {
     at = found + part.length;
   }
   return name.length - at >= tail.length && name.endsWith(tail);
-}
-
-function folded(text: string): string {
-  return text.normalize().toLowerCase();
 }

@@ -1,0 +1,35 @@
+import { DEVICES } from '../../../../../core/operations/devices.ts';
+import { distinctLocations, locationKey } from '../../../../../core/protocol/locations.ts';
+import { Segmented, TextField } from '../../components/index.ts';
+import { useGateway } from '../../hooks.ts';
+
+const CHOICES_MAX = 12;
+
+/** The locations that operators have set, and `own`, whose spellings win. */
+export function useLocations(own: readonly string[] = []): string[] {
+  const { labels = [] } = useGateway(DEVICES.labels, {}).data ?? {};
+  return distinctLocations([...own, ...labels.flatMap(([, { location }]) => location || [])]);
+}
+
+/** Offers the known locations as buttons. With too many to show, typing narrows them. */
+export function LocationField(props: { value: string; onInput: (value: string) => void; placeholder?: string }) {
+  const all = useLocations();
+  const typed = locationKey(props.value.trim());
+  const choices = all.filter((each) => all.length <= CHOICES_MAX || locationKey(each).includes(typed));
+  return (
+    <div class="location-field">
+      <TextField
+        label="Location"
+        hint="Rules and staff access for a location apply to its devices."
+        maxLength={100}
+        {...props}
+      />
+      <Segmented
+        label="Known places"
+        value={all.find((each) => locationKey(each) === typed)}
+        options={[...choices.slice(0, CHOICES_MAX).map((each) => [each, each] as const), ['', 'None']]}
+        onChange={props.onInput}
+      />
+    </div>
+  );
+}
