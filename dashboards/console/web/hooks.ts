@@ -91,15 +91,16 @@ export function useDebounced<Value>(value: Value, delayMs = 150): Value {
   return settled;
 }
 
-export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
+export function useWidth(): [RefObject<HTMLDivElement | null>, width: number, height: number] {
   const ref = useRef<HTMLDivElement>(null);
-  const [width, setWidth] = useState(0);
+  const [size, setSize] = useState<[number, number]>([0, 0]);
   useLayoutEffect(() => {
     const element = ref.current!;
-    const observer = new ResizeObserver(() => setWidth(element.clientWidth));
+    const measure = (): void => setSize([element.clientWidth, element.clientHeight]);
+    const observer = new ResizeObserver(measure);
     observer.observe(element);
-    setWidth(element.clientWidth);
+    measure();
     return () => observer.disconnect();
   }, []);
-  return [ref, width];
+  return [ref, ...size];
 }

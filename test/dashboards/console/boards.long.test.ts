@@ -115,7 +115,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
     });
     wall.on('response', (response) => void ([401, 403].includes(response.status()) && leaks.push(response.url())));
     await wall.goto(url);
-    await expect.poll(wallText, POLL).toMatch(/Cold <b>room<\/b>.*meter: .*fridge.*4\.5.*Today/s);
+    await expect.poll(wallText, POLL).toMatch(/Cold <b>room<\/b>.*meter: .*fridge.*4\.5.*24 h/s);
     await wall.locator('[data-kind=chart] canvas').waitFor();
     await expect.poll(wallText, POLL).toContain('Yesterday 12 kWh');
     expect(await wall.locator('a, .fault').count()).toBe(0);

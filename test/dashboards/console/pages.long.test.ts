@@ -214,7 +214,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.setViewportSize({ width: 390, height: 844 });
     for (const [path, item, loaded] of [
       ['/devices', 'tbody tr', 'tr[data-key=probe-5]'],
-      ['/', 'article', '[data-key=probe-5][data-stale=true] >> text=Today'],
+      ['/', 'article', '[data-key=probe-5][data-stale=true] >> text=24 h'],
     ] as const) {
       await visit(path);
       await page.locator(loaded).waitFor();

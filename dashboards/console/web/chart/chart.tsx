@@ -45,8 +45,8 @@ darkQuery.addEventListener('change', () => darkScheme.set(darkQuery.matches));
 
 /** Lines over time, broken where data is missing. The legend gives their statistics, or the values under the pointer. */
 export function Chart(props: ChartProps) {
-  const { lines, bucketMs, height = 180 } = props;
-  const [box, width] = useWidth();
+  const { lines, bucketMs } = props;
+  const [box, width, height] = useWidth();
   const plot = useRef<uPlot>(null);
   const latest = useRef(props);
   latest.current = props;
@@ -87,11 +87,11 @@ export function Chart(props: ChartProps) {
         tables.map(() => [0, NULL_EXPAND]),
       ),
     );
-  }, [props, width, isDark]);
+  }, [props, width, height, isDark]);
 
   return (
     <div class="plot-frame">
-      <div class="plot" style={{ height: `${height}px` }}>
+      <div class="plot" style={{ height: `${props.height ?? 180}px` }}>
         <div ref={box} role="img" aria-label={`Chart of ${props.label}`} />
         {isEmpty && <p class="note">{props.note ?? 'No readings in this time range.'}</p>}
       </div>

@@ -46,6 +46,7 @@ export function Spark({ values }: { values: readonly number[] }) {
   });
   return (
     <svg class="spark" viewBox={`0 0 ${width} ${height}`} preserveAspectRatio="none" aria-hidden="true">
+      <polygon points={`0,${height} ${points.join(' ')} ${width},${height}`} />
       <polyline vector-effect="non-scaling-stroke" points={points.join(' ')} />
     </svg>
   );

@@ -1,9 +1,8 @@
 import { useState } from 'preact/hooks';
-import { DEVICES } from '../../../../../core/operations/devices.ts';
 import type { ListedUser } from '../../../../../core/operations/users.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
-import { useGateway } from '../../hooks.ts';
 import { Checklist } from '../alerts/pickers.tsx';
+import { useLocations } from '../devices/locations.tsx';
 
 const ROLES = [
   ['staff', 'Staff: view, switch and answer alerts'],
@@ -27,8 +26,8 @@ export function AccessDialog({ label, user, onSubmit, onClose }: Props) {
   const [sees, setSees] = useState(user?.scope ? 'some' : 'all');
   const [locations, setLocations] = useState(user?.scope?.locations ?? []);
   const [names, setNames] = useState(user?.scope?.devices.join(', ') ?? '');
-  const known = useGateway(DEVICES.labels, {}).data?.labels?.flatMap(([, { location }]) => location || []) ?? [];
-  const all = [...new Set([...known, ...(user?.scope?.locations ?? [])])].sort();
+  // Every spelling in the scope keeps its checkbox, or one could not be revoked.
+  const all = [...new Set([...useLocations(user?.scope?.locations), ...(user?.scope?.locations ?? [])])];
   const isScoped = role !== 'operator' && sees === 'some';
   const submit = async (): Promise<unknown> => {
     const devices = names.split(/[\s,]+/).filter(Boolean);

@@ -28,8 +28,8 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
   const days = useResource(`${tiled} ${isDisconnected}`, loadDays, DAYS_REFRESH_MS).data?.pins;
   const content = ({ item, isRemoved, tile, series }: PinView) => {
     if (tile !== undefined) {
-      const day = days?.find((pin) => pin.tile?.row.id === item.device)?.tile?.day;
-      return <DeviceTile row={tile.row} day={day} alerts={view.alerts} site={site} isReadOnly={isReadOnly} />;
+      const figures = days?.find((pin) => pin.tile?.row.id === item.device)?.tile;
+      return <DeviceTile {...figures} row={tile.row} alerts={view.alerts} site={site} isReadOnly={isReadOnly} />;
     }
     if (series === undefined || item.kind === 'tile')
       return (

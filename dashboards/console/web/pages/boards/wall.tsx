@@ -8,6 +8,8 @@ import { BoardGrid, REFRESH_MS } from './grid.tsx';
 
 /** Covers a request that hangs, and a tablet that wakes up. */
 const STALE_MS = 10_000;
+const TEXT_PX_MIN = 13;
+const LINES_MIN = 24;
 
 /** Null once the link is refused, so that the last values are dropped. */
 async function load(): Promise<BoardView | null> {
@@ -21,6 +23,16 @@ async function load(): Promise<BoardView | null> {
   }
 }
 
+/** Sets the largest text size at which the board fits the screen. If none does, the page scrolls. */
+function fitToScreen(): void {
+  const root = document.documentElement;
+  const maxPx = Math.max(TEXT_PX_MIN, Math.min(innerWidth, innerHeight) / LINES_MIN);
+  for (let sizePx = maxPx; sizePx >= TEXT_PX_MIN; sizePx *= 0.95) {
+    root.style.fontSize = `${sizePx}px`;
+    if (root.scrollHeight <= root.clientHeight) return;
+  }
+}
+
 /** The whole page of a board's link. */
 export function Wall() {
   const { data: view, error } = useResource('wall', load, REFRESH_MS);
@@ -29,6 +41,11 @@ export function Wall() {
   useEffect(() => addEventListener('hashchange', () => location.reload()), []);
   // Nobody reloads a wall tablet after an upgrade.
   useEffect(() => void (view && view.version !== version.current && location.reload()), [view?.version]);
+  useEffect(() => {
+    const observer = new ResizeObserver(() => requestAnimationFrame(fitToScreen));
+    observer.observe(document.body);
+    return () => observer.disconnect();
+  }, [view?.pins.length, view?.alerts.length, error === undefined]);
   return (
     <main class="wall">
       {view ? (

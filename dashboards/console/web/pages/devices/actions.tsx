@@ -2,10 +2,11 @@ import { useState } from 'preact/hooks';
 import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Dialog, FormDialog, TextField } from '../../components/index.ts';
+import { Dialog, FormDialog } from '../../components/index.ts';
 import { navigate } from '../../router.ts';
 import { DeleteDataDialog, MoveDialog } from '../explore/edit-history.tsx';
 import { CredentialsView, type Kind, KindField, kindOf } from './credentials.tsx';
+import { LabelDialog } from './label-dialog.tsx';
 
 interface ActionProps {
   params: DeviceParams;
@@ -42,7 +43,7 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
       <button type="button" class="quiet" onClick={() => setOpen('remove')}>
         Remove
       </button>
-      {open === 'label' && <LabelDialog {...props} onClose={close} />}
+      {open === 'label' && <LabelDialog site={params.site} rows={[props.row ?? { id: name }]} onClose={close} />}
       {open === 'move' && <MoveDialog {...props} onClose={close} />}
       {open === 'delete' && <DeleteDataDialog {...props} onClose={close} />}
       {open === 'rotate' && <RotateDialog {...props} onRotated={setRotated} onClose={close} />}
@@ -66,31 +67,6 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
         </Dialog>
       )}
     </>
-  );
-}
-
-function LabelDialog({ params, name, row, onClose }: ActionProps & { onClose: () => void }) {
-  // Only edited fields are sent, so that concurrent changes to the other field survive.
-  const [edits, setEdits] = useState<{ label?: string; location?: string }>({});
-  const bind = (key: keyof typeof edits) => ({
-    maxLength: 100,
-    value: edits[key] ?? row?.[key] ?? '',
-    onInput: (value: string) => setEdits((old) => ({ ...old, [key]: value })),
-  });
-  return (
-    <FormDialog
-      title="Label and location"
-      submitLabel="Save"
-      onSubmit={() => gateway(DEVICES.label, { params, body: edits })}
-      onClose={onClose}
-    >
-      <TextField
-        label="Label"
-        hint={`Shown in place of ${name}. Topics and stored data keep that name.`}
-        {...bind('label')}
-      />
-      <TextField label="Location" {...bind('location')} />
-    </FormDialog>
   );
 }
 

@@ -102,7 +102,7 @@ function Added({ site, credentials }: { site: string; credentials: Credentials }
             {heard.map(({ id, values, units }) => (
               <div key={id}>
                 <a href={`/devices/${id}`}>Open {id}</a>
-                <Values values={values} units={units} max={12} />
+                <Values values={values} units={units ?? {}} max={12} />
               </div>
             ))}
             {heard.length === 0 && (

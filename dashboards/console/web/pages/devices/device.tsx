@@ -62,27 +62,19 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   return (
     <Page
       title={row?.name ?? name}
-      hint={row && <StateBadge row={{ ...row, lastSeenMs }} />}
+      hint={
+        row && (
+          <>
+            <StateBadge row={{ ...row, lastSeenMs }} /> {row.area}
+          </>
+        )
+      }
       actions={
         isOperator && (
           <DeviceActions params={params} name={name} row={row} kind={kindOf(entry?.input)} hasLogin={hasLogin} />
         )
       }
     >
-      <Card>
-        <div class="card-body device-facts">
-          <Facts
-            items={[
-              ['Name', name],
-              ['Location', row?.area ?? '–'],
-              ['Model', row?.model ?? entry?.input ?? '–'],
-              ['Last reading', <Ago key="ago" atMs={lastSeenMs ?? row?.importedUntilMs ?? null} />],
-              ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
-            ]}
-          />
-          {Object.keys(values).length > 0 && <Values values={values} units={units} labels={labels} />}
-        </div>
-      </Card>
       {seesAll && <UnfinishedEdits />}
       <SwitchCard params={params} />
       {seesAll && <Inputs account={ownName} />}
@@ -95,6 +87,20 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         units={units}
         labels={labels}
       />
+      <Card title="Details">
+        <div class="card-body device-facts">
+          <Facts
+            items={[
+              ['Name', name],
+              ['Location', row?.area ?? '–'],
+              ['Model', row?.model ?? entry?.input ?? '–'],
+              ['Last reading', <Ago key="ago" atMs={lastSeenMs ?? row?.importedUntilMs ?? null} />],
+              ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
+            ]}
+          />
+          {Object.keys(values).length > 0 && <Values {...row} values={values} units={units} labels={labels} />}
+        </div>
+      </Card>
       <MetricsCard
         params={params}
         name={name}

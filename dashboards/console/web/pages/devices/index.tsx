@@ -3,14 +3,16 @@ import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { AddDevice } from './add.tsx';
 import { DevicePage } from './device.tsx';
+import { DeviceHealth } from './health.tsx';
 import { DeviceList } from './list.tsx';
-import { ADD_DEVICE_URL } from './urls.ts';
+import { ADD_DEVICE_URL, HEALTH_URL } from './urls.ts';
 
 export function DevicesPage() {
   const { pathname } = useUrl();
   const site = useOverview()?.site;
   const name = pathname.slice('/devices/'.length);
   if (name === '') return <DeviceList />;
+  if (pathname === HEALTH_URL) return <DeviceHealth />;
   if (site === undefined) return <Empty title="Loading…" />;
   if (pathname === ADD_DEVICE_URL) return <AddDevice site={site} />;
   if (/^[\w.-]{1,64}$/.test(name)) return <DevicePage key={name} site={site} name={name} />;

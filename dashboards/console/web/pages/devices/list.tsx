@@ -1,17 +1,19 @@
 import { useState } from 'preact/hooks';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
-import { DEVICE_SORTS } from '../../../model/types.ts';
+import { DEVICE_SORTS, type DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Card, Empty, FormDialog, Page, Pager, Segmented, Spark, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useDevices, useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { LabelDialog } from './label-dialog.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { useDeviceSearch } from './search.tsx';
-import { ADD_DEVICE_URL } from './urls.ts';
+import { ADD_DEVICE_URL, HEALTH_URL } from './urls.ts';
 
 const PAGE_ROWS = 50;
+const SELECTED_MAX = 200;
 const VALUES_MAX = 4;
 const SHOWS = [
   ['all', 'All'],
@@ -23,15 +25,28 @@ const SHOWS = [
 export function DeviceList() {
   const params = useUrl().searchParams;
   const isOperator = useIsOperator();
-  const counts = useOverview()?.devices;
-  const { query, offset, change, input } = useDeviceSearch();
+  const { site = '', devices: counts } = useOverview() ?? {};
+  const { query, offset, change, turnTo, input } = useDeviceSearch();
   const show = SHOWS.find(([value]) => value === params.get('show'))?.[0] ?? 'all';
   const sort = DEVICE_SORTS.find((key) => key === params.get('sort')) ?? 'name';
   const order = params.get('order') === 'desc' ? 'desc' : 'asc';
   const { rows, matched, isLoading } = useDevices({ query, show, sort, order, offset, limit: PAGE_ROWS });
   const [isRemoving, setRemoving] = useState(false);
+  // Undefined unless the operator is selecting. A selection outlasts searching and paging.
+  const [selected, setSelected] = useState<DeviceRow[]>();
+  const [isEditing, setEditing] = useState(false);
+  const checkbox = (label: string, some: DeviceRow[]) => {
+    if (selected === undefined) return null;
+    const others = selected.filter(({ id }) => !some.some((row) => row.id === id));
+    const isChecked = some.length > 0 && selected.length - others.length === some.length;
+    const toggle = (): void => setSelected(isChecked ? others : [...others, ...some].slice(0, SELECTED_MAX));
+    return <input type="checkbox" aria-label={label} checked={isChecked} onChange={toggle} />;
+  };
   const actions = isOperator && (
     <>
+      <button type="button" class="quiet" onClick={() => setSelected(selected ? undefined : [])}>
+        {selected ? 'Stop selecting' : 'Edit several'}
+      </button>
       {rows.some(({ isSimulated }) => isSimulated) && (
         <button type="button" class="quiet" onClick={() => setRemoving(true)}>
           Remove simulated devices
@@ -51,7 +66,10 @@ export function DeviceList() {
       <Empty title={isLoading ? 'Loading…' : 'No device matches.'} />
     );
   return (
-    <Page title="Devices" actions={actions}>
+    <Page title="Devices" hint={<a href={HEALTH_URL}>Batteries and silent devices</a>} actions={actions}>
+      {isEditing && selected && (
+        <LabelDialog site={site} rows={selected} onSaved={() => setSelected([])} onClose={() => setEditing(false)} />
+      )}
       {isRemoving && (
         <FormDialog
           title="Remove all simulated devices?"
@@ -76,6 +94,15 @@ export function DeviceList() {
             onChange={(value) => change({ show: value === 'all' ? undefined : value })}
           />
         </div>
+        {selected && (
+          <div class="selection">
+            {checkbox('Select all on this page', rows)}
+            <span role="status">{selected.length} selected</span>
+            <button type="button" class="primary" disabled={selected.length === 0} onClick={() => setEditing(true)}>
+              Edit selected
+            </button>
+          </div>
+        )}
         <Table
           label="Devices"
           rows={rows}
@@ -87,9 +114,11 @@ export function DeviceList() {
             {
               label: 'Device',
               sortKey: 'name',
-              cell: ({ id, name }) => (
+              cell: (row) => (
                 <>
-                  <a href={`/devices/${id}`}>{name}</a> {name !== id && <span class="hint">{id}</span>}
+                  {checkbox(`Select ${row.name}`, [row])}
+                  <a href={`/devices/${row.id}`}>{row.name}</a>{' '}
+                  {row.name !== row.id && <span class="hint">{row.id}</span>}
                 </>
               ),
             },
@@ -98,7 +127,7 @@ export function DeviceList() {
             {
               label: 'Latest values',
               class: 'wide',
-              cell: (row) => <Values {...row} units={row.units} max={VALUES_MAX} />,
+              cell: (row) => <Values {...row} max={VALUES_MAX} />,
             },
             { label: 'Trend', class: 'no-phone', cell: ({ spark }) => spark && <Spark values={spark.values} /> },
             {
@@ -109,12 +138,7 @@ export function DeviceList() {
             },
           ]}
         />
-        <Pager
-          offset={offset}
-          limit={PAGE_ROWS}
-          total={matched}
-          onChange={(to) => change({ offset: to || undefined })}
-        />
+        <Pager offset={offset} limit={PAGE_ROWS} total={matched} onChange={turnTo} />
       </Card>
     </Page>
   );

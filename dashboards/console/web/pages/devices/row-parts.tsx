@@ -1,6 +1,7 @@
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { Badge, Value } from '../../components/index.ts';
+import { unitIn } from '../../units.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
 
@@ -15,24 +16,29 @@ export function StateBadge({ row: { state, lastSeenMs, importedUntilMs, isSimula
   );
 }
 
-export function Values({
-  values,
-  units,
-  labels,
-  roles,
-  max = Number.POSITIVE_INFINITY,
-}: Pick<DeviceRow, 'values' | 'roles'> & {
-  units: DeviceRow['units'] | undefined;
-  labels?: DeviceRow['labels'];
-  max?: number;
-}) {
-  const entries = orderMetrics({ values, roles }).map(({ metric }) => [metric, values[metric] ?? null] as const);
+type Metrics = Pick<DeviceRow, 'values' | 'roles' | 'units' | 'markedUnits' | 'labels' | 'states'>;
+
+export function RowValue({ row, metric }: { row: Metrics; metric: string }) {
+  const [label, states] = [unitOf(row.labels, metric), unitOf(row.states, metric)];
+  return (
+    <Value
+      metric={metric}
+      value={row.values[metric] ?? null}
+      unit={unitIn(row, metric)}
+      label={label}
+      states={states}
+    />
+  );
+}
+
+export function Values({ max = Number.POSITIVE_INFINITY, ...row }: Metrics & { max?: number }) {
+  const metrics = orderMetrics(row);
   return (
     <div class="values">
-      {entries.slice(0, max).map(([metric, value]) => (
-        <Value key={metric} metric={metric} value={value} unit={unitOf(units, metric)} label={unitOf(labels, metric)} />
+      {metrics.slice(0, max).map(({ metric }) => (
+        <RowValue key={metric} row={row} metric={metric} />
       ))}
-      {entries.length > max && <span class="hint">+{entries.length - max} more</span>}
+      {metrics.length > max && <span class="hint">+{metrics.length - max} more</span>}
     </div>
   );
 }

@@ -20,5 +20,9 @@ export function useDeviceSearch() {
       onInput={(event) => change({ query: event.currentTarget.value })}
     />
   );
-  return { query: useDebounced(typed), offset, change, input };
+  const turnTo = (to: number): void => {
+    change({ offset: to || undefined });
+    scrollTo(0, 0);
+  };
+  return { query: useDebounced(typed), offset, change, turnTo, input };
 }

@@ -1,8 +1,11 @@
+import { ChevronDown, ChevronRight } from 'lucide';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { DeviceDay, TileData } from '../../../model/types.ts';
+import { locationKey } from '../../../../../core/protocol/locations.ts';
+import type { DeviceRow, TileData } from '../../../model/types.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
 import { api, queryString } from '../../api.ts';
-import { Card, Empty, Page, Pager } from '../../components/index.ts';
+import { Card, Empty, Icon, Page, Pager } from '../../components/index.ts';
+import { count } from '../../format.ts';
 import { useDebounced, useResource, useWidth } from '../../hooks.ts';
 import { useDevices, useOverview } from '../../live.ts';
 import { navigate, useUrl } from '../../router.ts';
@@ -17,22 +20,46 @@ const DAYS_REFRESH_MS = 60_000;
 const NAMES = new Intl.Collator('en', { numeric: true });
 
 export function HomePage() {
-  const { hash } = useUrl();
+  const { hash, searchParams } = useUrl();
   // These anchors belong to the overview, which used to be at this address.
   useLayoutEffect(() => {
     if (hash === '#account' || hash === '#map') navigate(OVERVIEW_URL + hash, { replace: true });
   }, [hash]);
   const overview = useOverview();
   const alerts = firingOf(useAlerts().data);
-  const { query, offset, change, input } = useDeviceSearch();
-  const { matched, isLoading, ...page } = useDevices({ query, offset, sort: 'location', limit: PAGE_TILES });
+  const { query, offset, change, turnTo, input } = useDeviceSearch();
+  const { tests: testCount = 0, total = 0 } = overview?.devices ?? {};
+  const isFoldable = query === '' && (testCount === 0 || testCount < total);
+  const isUnfolded = searchParams.has('tests');
+  const tests = isFoldable ? (isUnfolded ? 'last' : 'omit') : undefined;
+  const { matched, isLoading, ...page } = useDevices({ query, offset, tests, sort: 'location', limit: PAGE_TILES });
   const rows = page.rows.filter(({ isHub }) => !isHub);
-  const days = useDays(rows.map(({ id, spark }) => [id, spark?.metric]));
+  // Two requests, since consumption takes longer on a large site.
+  const [days, amounts] = [useFigures(rows, false), useFigures(rows, true)];
   const [grid, width] = useWidth();
   const columns = Math.max(2, Math.floor(width / TILE_WIDTH_MIN));
   const isKnown = !isLoading && Boolean(overview?.listeningTo);
   const isEmpty = isKnown && query === '' && rows.length === 0 && matched === page.rows.length;
-  const places = [...Map.groupBy(rows, ({ area }) => area)];
+  const isTest = (row: DeviceRow) => isFoldable && row.isSimulated && !row.location;
+  const { own = [], folded = [] } = Object.groupBy(rows, (row) => (isTest(row) ? 'folded' : 'own'));
+  const places = [...Map.groupBy(own, ({ area }) => locationKey(area ?? ''))];
+  const hasFold = isFoldable && testCount > 0 && offset + PAGE_TILES >= total - testCount;
+  const tilesOf = (some: DeviceRow[]) =>
+    some
+      .toSorted((a, b) => NAMES.compare(a.name, b.name))
+      .map((row) => (
+        <DeviceTile
+          key={row.id}
+          row={row}
+          day={days.get(row.id)?.day}
+          amounts={amounts.get(row.id)?.amounts}
+          alerts={alerts}
+          site={overview?.site}
+          actions={<PinButton item={{ kind: 'tile', device: row.id }} />}
+        />
+      ));
+  const toggleFold = (): void =>
+    change(isUnfolded ? { tests: undefined } : { tests: 'shown', offset: offset || undefined });
   return (
     <Page title="Home" actions={input}>
       {overview && <Attention overview={overview} />}
@@ -43,48 +70,41 @@ export function HomePage() {
         </Card>
       )}
       <div class="places" ref={grid} style={{ gridTemplateColumns: `repeat(${columns}, minmax(0, 1fr))` }}>
-        {places.map(([area, here]) => (
-          <section key={area ?? ''} style={{ gridColumn: `span ${Math.min(here.length, columns)}` }}>
-            <h2 title={area ?? "Set a location with Edit on the device's page."}>{area ?? 'No location'}</h2>
-            {here
-              .toSorted((a, b) => NAMES.compare(a.name, b.name))
-              .map((row) => (
-                <DeviceTile
-                  key={row.id}
-                  row={row}
-                  day={days.get(row.id)}
-                  alerts={alerts}
-                  site={overview?.site}
-                  actions={<PinButton item={{ kind: 'tile', device: row.id }} />}
-                />
-              ))}
+        {places.map(([key, here]) => (
+          <section key={key} style={{ gridColumn: `span ${Math.min(here.length, columns)}` }}>
+            <h2 title={here[0]?.area ?? 'Set locations under Devices, Edit several.'}>
+              {here.map(({ area }) => area).sort()[0] ?? 'No location'}
+            </h2>
+            {tilesOf(here)}
           </section>
         ))}
+        {hasFold && (
+          <section class="fold">
+            <h2>
+              <button type="button" class="fold-toggle" aria-expanded={isUnfolded} onClick={toggleFold}>
+                <Icon of={isUnfolded ? ChevronDown : ChevronRight} /> Test devices ({count(testCount)})
+              </button>
+            </h2>
+            {tilesOf(folded)}
+          </section>
+        )}
       </div>
-      <Pager
-        offset={offset}
-        limit={PAGE_TILES}
-        total={matched}
-        onChange={(to) => {
-          change({ offset: to || undefined });
-          scrollTo(0, 0);
-        }}
-      />
+      <Pager offset={offset} limit={PAGE_TILES} total={matched} onChange={turnTo} />
     </Page>
   );
 }
 
-/** Loads the days of the devices shown in one request, and again when one of them gets another main metric. */
-function useDays(shown: [id: string, metric: string | undefined][]): Map<string, DeviceDay | undefined> {
-  const current = JSON.stringify(shown);
+/** Loads the days or the amounts of the devices shown in one request, and again when one of them gets another metric. */
+function useFigures(shown: DeviceRow[], amounts: boolean): Map<string, TileData> {
+  const current = JSON.stringify(shown.map(({ id, spark, values }) => [id, spark?.metric, Object.keys(values).length]));
   const settled = useDebounced(current);
   // The first load does not wait for the debounce.
   const key = settled === '[]' ? current : settled;
-  const path = `/api/tiles${queryString({ ids: shown.map(([id]) => id).join(',') })}`;
+  const path = `/api/tiles${queryString({ ids: shown.map(({ id }) => id).join(','), amounts: String(amounts) })}`;
   const load = (signal: AbortSignal): Promise<TileData[]> => api(path, { signal });
   const { data } = useResource(shown.length === 0 ? undefined : key, load, DAYS_REFRESH_MS);
   // Keeps the previous figures while the next load, so that the tiles do not jump.
   const last = useRef(data);
   last.current = data ?? last.current;
-  return new Map(last.current?.map(({ row, day }) => [row.id, day]));
+  return new Map(last.current?.map((tile) => [tile.row.id, tile]));
 }

@@ -5,21 +5,24 @@ import type { ActiveAlert } from '../../../../../core/protocol/alert-rules.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';
 import { toneOf } from '../../alert-tone.ts';
-import { Ago, Badge, Spark, Value } from '../../components/index.ts';
-import { shown } from '../../format.ts';
+import { Ago, Badge, Icon, Spark, Value } from '../../components/index.ts';
+import { metricLabel, shown } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { nowMs, useIsDisconnected } from '../../live.ts';
 import { useMayOperate } from '../../session.ts';
+import { unitIn } from '../../units.ts';
 import { outputOf, SwitchToggle } from '../automations/switch.tsx';
-import { StateBadge, unitOf } from '../devices/row-parts.tsx';
+import { RowValue, StateBadge, unitOf } from '../devices/row-parts.tsx';
+import { lookOf } from './looks.ts';
 
+const DAY_MS = 86_400_000;
 const OUTPUTS_REFRESH_MS = 30_000;
 /** With fewer stored points, as on a new site, the trend shows the last minutes instead of the last day. */
 const TREND_POINTS_MIN = 4;
 
 export interface DeviceTileProps extends TileData {
   /** Firing alerts; those of other devices are ignored. */
-  alerts?: readonly Pick<ActiveAlert, 'rule' | 'device' | 'isSilenced' | 'severity'>[] | undefined;
+  alerts?: readonly Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity'>[] | undefined;
   /** Needed for the switches. */
   site?: string | undefined;
   /** Shown under "More". */
@@ -28,8 +31,8 @@ export interface DeviceTileProps extends TileData {
   isReadOnly?: boolean;
 }
 
-export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = false }: DeviceTileProps) {
-  const { id, name, values, units, labels, lastSeenMs, importedUntilMs: atMs = lastSeenMs } = row;
+export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isReadOnly = false }: DeviceTileProps) {
+  const { id, name, values, lastSeenMs, importedUntilMs: atMs = lastSeenMs } = row;
   const metrics = useMemo(() => orderMetrics(row), [row]);
   const { main = [], other = [], diagnostic = [] } = Object.groupBy(metrics, ({ group }) => group);
   const maySwitch =
@@ -39,29 +42,31 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
   const isStale = useIsDisconnected() || row.state !== 'online';
   const [isOpen, setOpen] = useState(false);
   const firing = new Map(alerts.flatMap((alert) => (alert.device === id ? [[alert.rule, alert]] : [])));
-  const value = ({ metric }: OrderedMetric) => (
-    <Value
-      key={metric}
-      metric={metric}
-      value={values[metric] ?? null}
-      unit={unitOf(units, metric)}
-      label={unitOf(labels, metric)}
-    />
-  );
+  const value = ({ metric }: OrderedMetric) => <RowValue key={metric} row={row} metric={metric} />;
+  const look = (metric = '') =>
+    lookOf(metric, shown(metric, values[metric] ?? null, unitIn(row, metric), unitOf(row.states, metric)));
+  const [icon, hue] = look(main[0]?.metric);
   return (
     <article
       class="card device-tile"
       data-key={id}
+      data-hue={hue}
+      data-plain={!main.some(({ kind }) => kind === 'gauge')}
       data-stale={isStale}
       data-firing={toneOf([...firing.values()]) === 'bad'}
     >
-      <h3 title={name}>{isReadOnly ? name : <a href={`/devices/${id}`}>{name}</a>}</h3>
+      <header>
+        <h3 title={name}>{isReadOnly ? name : <a href={`/devices/${id}`}>{name}</a>}</h3>
+        <Icon of={icon} />
+      </header>
       <div class="main-values">
         {main.map((each) => {
           const output = outputs.data?.find((one) => outputOf(one) === each.metric);
+          const [icon, hue] = look(each.metric);
           return (
-            <div key={each.metric} data-kind={values[each.metric] === null ? 'text' : each.kind}>
-              {value(each)}
+            <div key={each.metric} data-hue={hue} data-kind={values[each.metric] === null ? 'text' : each.kind}>
+              <Icon of={icon} />
+              {each.kind === 'counter' ? <Amount row={row} amounts={amounts} metric={each.metric} /> : value(each)}
               {params && output && (
                 <SwitchToggle
                   row={output}
@@ -74,11 +79,13 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
           );
         })}
       </div>
-      {day !== undefined && <Today row={row} day={day} isNamed={day.metric !== main[0]?.metric} />}
+      {day !== undefined && (
+        <LastDay hue={look(day.metric)[1]} row={row} day={day} isNamed={day.metric !== main[0]?.metric} />
+      )}
       <div class="tile-foot">
         {[...firing].map(([rule, alert]) => (
           <Badge key={rule} tone={toneOf([alert])}>
-            {alert.isSilenced ? 'Silenced' : 'Alert'}: {rule}
+            {alert.isSilenced ? 'Silenced' : 'Alert'}: {alert.ruleLabel ?? rule}
           </Badge>
         ))}
         {row.state !== 'online' ? <StateBadge row={row} /> : row.isSimulated && <span>simulated</span>}
@@ -99,24 +106,33 @@ export function DeviceTile({ row, day, alerts = [], site, actions, isReadOnly = 
   );
 }
 
+/** A counter's consumption today. Its total is under "More". */
+function Amount({ row, amounts, metric }: TileData & { metric: string }) {
+  const { amount, notes = '' } = amounts?.find((each) => each.metric === metric && nowMs() < each.toMs) ?? {};
+  const name = (unitOf(row.labels, metric) ?? metricLabel(metric)).replace(/ (?:today|total)$/i, '');
+  const caveat = /doubtful/.test(notes) ? ', doubtful' : /estimated|gap|jump/.test(notes) ? ', about' : '';
+  return <Value metric={metric} value={amount ?? '–'} unit={unitIn(row, metric)} label={`${name} today${caveat}`} />;
+}
+
 /** `isNamed`: the figures are not those of the first value, so without a unit they need a label. */
-function Today({ row, day, isNamed }: { row: DeviceRow; day: DeviceDay; isNamed: boolean }) {
+function LastDay({ row, day, hue, isNamed }: { hue: string; row: DeviceRow; day: DeviceDay; isNamed: boolean }) {
   const { metric } = day;
   // Live readings extend the stored extremes until the next refresh.
-  const range = useMemo(() => ({ low: day.low, high: day.high }), [day]);
+  const range = useMemo(() => ({ ...day.last24h }), [day]);
   const live = row.older?.includes(metric) ? undefined : row.values[metric];
-  if (typeof live === 'number' && (row.tsMs ?? row.lastSeenMs ?? 0) >= day.fromMs) {
+  if (typeof live === 'number' && (row.tsMs ?? row.lastSeenMs ?? 0) >= nowMs() - DAY_MS) {
     range.low = Math.min(live, range.low ?? live);
     range.high = Math.max(live, range.high ?? live);
   }
-  const [low, high] = [range.low ?? 0, range.high ?? 0].map((each) => shown(metric, each, unitOf(row.units, metric)));
+  const [low, high] = [range.low ?? 0, range.high ?? 0].map((each) => shown(metric, each, unitIn(row, metric)));
   const trend = day.trend.length >= TREND_POINTS_MIN ? day.trend : row.spark?.values;
   return (
-    <div class="tile-day">
+    <div class="tile-day" data-hue={hue}>
       {trend && <Spark values={trend} />}
-      {range.low !== undefined && nowMs() < day.toMs && (
+      {range.low !== undefined && (
         <p>
-          Today <b>{low?.text}</b> to <b>{high?.text}</b> {high?.symbol || (isNamed && high?.label)}
+          <span title="Lowest and highest in the last 24 hours">24 h:</span> <b>{low?.text}</b> to <b>{high?.text}</b>{' '}
+          {high?.symbol || (isNamed && high?.label)}
         </p>
       )}
     </div>
