@@ -63,12 +63,13 @@ export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Disc
       ...scopeOf('homeassistant', account),
     };
     if (!isConfig) return decodeAnnounced(message);
-    declareEntities(message, (stateTopic, { steps, unit }, deviceClass) => {
+    declareEntities(message, (stateTopic, { steps, unit, words }, deviceClass) => {
       const owner = ownerOf(stateTopic);
       if (owner === undefined || isShared(owner)) return UNANNOUNCED.test(stateTopic);
       if (owner.input !== 'esphome') return true;
       const declaration = owner.key === route.key ? [unit, deviceClass] : [unit, deviceClass, true];
       scopeOf('esphome', owner.key).declared.set(owner.captures['path'] as string, unit && declaration);
+      scopeOf('esphome', owner.key).declared.set(`states/${owner.captures['path']}`, words);
       // Leave the topic to the ESPHome decoder only if the entity has no template, since real ESPHome nodes use none.
       return steps?.length === 1 && steps[0]?.[0] === 'value';
     });

@@ -19,6 +19,8 @@ export interface Field {
   replaces?: ((id: string) => boolean) | undefined;
   /** The device's own name for the field, shown beside the stored name. */
   label?: string | undefined;
+  /** What true and false mean, such as `open/closed`. */
+  states?: string | undefined;
   value: unknown;
   unit?: string | undefined;
   /** Default: guessed from the stored name. */
@@ -95,11 +97,12 @@ export function storeFields(report: Report, fields: readonly Field[], names: rea
   report.values = Object.create(null) as Record<string, unknown>;
   report.units = Object.create(null) as Record<string, string>;
   if (fields.some(({ isText }) => isText)) report.textNames = names.filter((_, at) => fields[at]?.isText);
-  for (const [at, { value, unit, role, label }] of fields.entries()) {
+  for (const [at, { value, unit, role, label, states }] of fields.entries()) {
     const name = names[at] as string;
     report.values[name] = value;
     if (unit !== undefined) report.units[name] = unit;
     if (role !== undefined) report.roles = Object.assign(report.roles ?? {}, { [name]: role });
+    if (states !== undefined) report.states = Object.assign(report.states ?? {}, { [fieldName(name)]: states });
     if (label !== undefined && label !== name)
       report.labels = Object.assign(report.labels ?? {}, { [fieldName(name)]: fieldName(label) });
   }

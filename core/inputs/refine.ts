@@ -20,13 +20,14 @@ export function refinementFinder({ rules }: InputsConfig): (topic: string) => In
  * in which they would be stored; only `units` replaces the unit that the decoder assumed.
  */
 export function refine(rule: InputRule, observation: Observation, access: Access): Observation {
-  const { values = {}, units = {}, roles = {}, textNames = [], labels = {} } = observation;
+  const { values = {}, units = {}, roles = {}, textNames = [], labels = {}, states = {} } = observation;
   const issues = [...(observation.issues ?? [])];
   const result = {
     values: table<unknown>(),
     units: table<string>(),
     roles: table<FieldRole>(),
     labels: table<string>(),
+    states: table<string>(),
   };
   const sentTexts = new Set(textNames);
   const texts: string[] = [];
@@ -48,6 +49,7 @@ export function refine(rule: InputRule, observation: Observation, access: Access
     if (field.unit) result.units[name] = field.unit;
     if (role !== undefined) result.roles[name] = role;
     if (label !== undefined) result.labels[name] = label;
+    if (own(states, source) && field.value === value) result.states[name] = states[source] as string;
     if (sentTexts.has(source)) texts.push(name);
   }
   const names = leaves.map(({ source }) => source);

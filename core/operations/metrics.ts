@@ -22,7 +22,7 @@ export const metricChangedSchema = metricViewSchema.extend({
 });
 export type MetricChanged = z.output<typeof metricChangedSchema>;
 
-const { scale, offset, min, max, unit, label, counter, kind, optional } = metricSettingSchema.shape;
+const { scale, offset, min, max, unit, label, states, counter, kind, optional } = metricSettingSchema.shape;
 const setRequestSchema = z.strictObject({
   metric: z.string().min(1).max(256),
   scale: scale.nullable(),
@@ -31,6 +31,7 @@ const setRequestSchema = z.strictObject({
   max: max.nullable(),
   unit: unit.nullable(),
   label: label.nullable(),
+  states: states.nullable(),
   counter: counter.nullable(),
   kind: kind.nullable(),
   optional: optional.nullable(),

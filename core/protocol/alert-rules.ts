@@ -81,6 +81,8 @@ const waitMsSchema = z
   .min(10_000, 'must be at least 10 s')
   .max(30 * DAY_MS, 'must be at most 30 days');
 const policy = {
+  /** The name that people see. Empty or absent: `name`. */
+  label: deviceLabelSchema.shape.label,
   /** Default: `warning` for `battery low`, otherwise `critical`. */
   severity: z.enum(ALERT_SEVERITIES).optional(),
   contacts: z.array(alertNameSchema).max(8).optional(),
@@ -219,6 +221,9 @@ export const alertRuleSchema = z.object({
 export type AlertRule = z.infer<typeof alertRuleSchema>;
 
 const aboutMetric = {
+  ruleLabel: z.string().optional(),
+  /** With the query parameter `units`: the summary in the owner's words and in those units. */
+  text: z.string().optional(),
   /** The field that the alert is about, if it is about one. */
   metric: z.string().optional(),
   /** The field has stopped arriving, although its device still reports. */
@@ -268,7 +273,7 @@ export const alertEventSchema = z.object({
 export type AlertEvent = z.infer<typeof alertEventSchema>;
 
 /** The payload on MQTT and of a JSON webhook. */
-export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true }).extend({
+export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true, ruleLabel: true, text: true }).extend({
   /** The idempotency key: the same in every attempt, from any gateway. */
   id: z.string(),
   site: z.string(),

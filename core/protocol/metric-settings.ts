@@ -13,6 +13,9 @@ export const metricSettingSchema = z
     max: z.number().describe('A higher value is unavailable.'),
     unit: text.max(32, 'must be at most 32 characters'),
     label: text,
+    states: text
+      .regex(/^([^/]+)\/(?!\1$)[^/]+$/, 'must be two different words, such as open/closed')
+      .describe('The words for true (1) and false (0). Default: from the device or the name.'),
     counter: z.boolean().describe('Whether the metric is a running total. Default: from its device or name.'),
     kind: z
       .enum(NUMBER_KINDS)

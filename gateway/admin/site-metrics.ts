@@ -148,6 +148,7 @@ function checkChange({ metric, value, settings }: MetricView, change: MetricChan
     refuse(
       `${metric} is ${typeof value === 'string' ? 'a text' : 'on or off'}, not a number; it can only get a label.`,
     );
+  if (typeof value === 'string' && isSet('states')) refuse(`${metric} is a text, which is shown as it is.`);
   if (isSet('kind') && isSet('counter')) refuse('Set either the kind or counter, not both.');
   const { min, max } = { ...settings, ...change };
   if (typeof min === 'number' && typeof max === 'number' && min > max)

@@ -42,7 +42,7 @@ const DESTINATIONS_MAX = 8;
 export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
 export type RuleChange = z.output<typeof alertRuleChangeSchema>;
 
-type Policy = Audience & Pick<RuleRecord, 'severity' | 'repeatMs'>;
+type Policy = Audience & Pick<RuleRecord, 'label' | 'severity' | 'repeatMs'>;
 type Silence = { device: string; between?: string };
 
 export interface RuleBookOptions {
@@ -125,6 +125,7 @@ export class RuleBook {
         devices = old.selector.devices,
         exclude = old.selector.exclude,
         locations = old.selector.locations,
+        label = old.label,
         severity = old.severity,
         contacts = old.contacts,
         repeatMs = old.repeatMs,
@@ -140,6 +141,7 @@ export class RuleBook {
         exclude,
         locations,
         destinations,
+        label,
         severity,
         contacts,
         repeatMs: repeatMs ?? undefined,
@@ -314,8 +316,8 @@ export function plain(details: object): Act['details'] {
   return JSON.parse(JSON.stringify(details));
 }
 
-function policyOf({ severity, contacts, repeatMs, escalations }: Policy): Policy {
-  return { severity, contacts, repeatMs, escalations };
+function policyOf({ label, severity, contacts, repeatMs, escalations }: Policy): Policy {
+  return { label: label || undefined, severity, contacts, repeatMs, escalations };
 }
 
 export function existing<T>(name: string, known: T | undefined): T {

@@ -29,6 +29,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
   return {
     name,
     when,
+    label: rule.label,
     until: rule.until,
     forMs,
     device,
@@ -56,6 +57,7 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
       if (phase === 'over' || (end !== undefined && !isFlapping)) continue;
       active.push({
         rule: rule.name,
+        ruleLabel: rule.label,
         ...subjectOf(key),
         ...(isFlapping && { isFlapping }),
         state: phase,

@@ -35,7 +35,11 @@ export function visibleEntry(entry: DeviceEntry, sees: Sees): DeviceEntry | unde
   if (!sees(entry.device)) return undefined;
   const has = (metric: string): boolean => sees(entry.device, metric);
   return {
-    ...filterRecords(entry, ['metrics', 'units', 'labels', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'], has),
+    ...filterRecords(
+      entry,
+      ['metrics', 'units', 'labels', 'states', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'],
+      has,
+    ),
     ...(entry.issues && { issues: entry.issues.filter(({ field }) => has(field)) }),
   };
 }

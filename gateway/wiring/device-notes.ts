@@ -119,7 +119,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       const issues = settings
         ? all?.filter((issue) => reading.issues?.includes(issue) || !isCorrecting(settings.get(issue.field)))
         : all;
-      if (issues ?? reading.units ?? reading.labels ?? reading.roles)
+      if (issues ?? reading.units ?? reading.labels ?? reading.roles ?? reading.states)
         devices.state?.noteFields(site, device, { ...reading, issues }, receivedMs);
     },
     noteBatch: (batch, from, to) => registry.noteBatch(batch, from, to),

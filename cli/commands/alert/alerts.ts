@@ -19,6 +19,7 @@ interface RuleOptions extends Options {
 
 interface SettingOptions extends Options, DestinationOptions {
   name: string;
+  label?: string;
   when?: string;
   until?: string;
   for?: number;
@@ -33,8 +34,8 @@ interface SettingOptions extends Options, DestinationOptions {
   escalate?: AlertRuleRequest['escalations'];
 }
 
-function policyOf({ severity, contact: contacts, repeat, escalate: escalations }: SettingOptions) {
-  return { severity, contacts, repeatMs: repeat === 0 ? null : repeat, escalations };
+function policyOf({ label, severity, contact: contacts, repeat, escalate: escalations }: SettingOptions) {
+  return { label, severity, contacts, repeatMs: repeat === 0 ? null : repeat, escalations };
 }
 
 export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {

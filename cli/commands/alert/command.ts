@@ -59,6 +59,7 @@ function ruleOptions(command: Command): Command {
       'how far back past the threshold a value must go to recover (default: depends on the metric)',
       hysteresisOf,
     )
+    .option('--label <text>', 'name to show in the console and in notifications')
     .addOption(new Option('--severity <level>', 'default: critical; warning for battery low').choices(ALERT_SEVERITIES))
     .option('--contact <name>', 'notify this contact (see `lattice alert contact`); repeatable', patterns)
     .option('--repeat <duration>', 'remind this often until acknowledged', (text) => (text ? durationOf(text) : 0))

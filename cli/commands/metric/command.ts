@@ -32,6 +32,7 @@ export function addMetricCommands(program: Command): void {
     .option('--max <number>', 'treat a higher corrected value as unavailable', number)
     .option('--unit <unit>', 'unit of the corrected value, for a metric that has none')
     .option('--label <text>', 'name to show in the console and Home Assistant')
+    .option('--states <on/off>', 'words to show for true (1) and false (0), such as open/closed')
     .addOption(kindOption('what the numbers mean, for consumption').conflicts('counter'))
     .addOption(new Option('--counter', 'like --kind total, or daily for a name such as energy_today'))
     .addOption(new Option('--no-counter', 'like --kind measurement'))

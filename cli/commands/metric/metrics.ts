@@ -35,10 +35,13 @@ export function setMetric(device: string, metric: string, options: Options): Pro
   return change(device, { metric, ...Object.fromEntries(SETTABLE.map((name) => [name, options[name]])) }, options);
 }
 
-export function clearMetric(device: string, metric: string, options: Options): Promise<number> {
+export async function clearMetric(device: string, metric: string, options: Options): Promise<number> {
   const named = SETTABLE.filter((name) => options[name] === true);
-  // Clearing `counter` clears the kind too, and a gateway of 0.3.0 rejects `kind`.
-  const cleared = (named.length > 0 ? named : SETTABLE.filter((name) => name !== 'kind')).map((name) => [name, null]);
+  // Clearing `counter` clears the kind too, and a gateway of 0.3.0 rejects `kind` and `states`.
+  const views = await callSite(options, METRIC_SETTINGS.list, { query: { device: deviceId(device) } }).catch(() => []);
+  const hasStates = views.some((view) => view.metric === metric && view.settings.states);
+  const all = SETTABLE.filter((name) => name !== 'kind' && (name !== 'states' || hasStates));
+  const cleared = (named.length > 0 ? named : all).map((name) => [name, null]);
   return change(device, { metric, ...Object.fromEntries(cleared) }, options);
 }
 

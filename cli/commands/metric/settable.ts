@@ -1,2 +1,13 @@
 /** The options of `metric set` and `metric clear`. */
-export const SETTABLE = ['scale', 'offset', 'min', 'max', 'unit', 'label', 'counter', 'kind', 'optional'] as const;
+export const SETTABLE = [
+  'scale',
+  'offset',
+  'min',
+  'max',
+  'unit',
+  'label',
+  'states',
+  'counter',
+  'kind',
+  'optional',
+] as const;

@@ -99,6 +99,7 @@ export function normaliseSample(sample: Sample, context: TimeContext): NormalRea
   const fields = new Fields(reading, sample);
   fields.addAll(values, false);
   if (labels !== undefined) reading.labels = { ...reading.labels, ...labels };
+  if (sample.states !== undefined) reading.states = sample.states;
   if (fields.count === 0 && reading.issues !== undefined) throw noMetrics(reading);
   if (takeTime(reading, 'time', time, context)) reading.timeQuality = 'est';
   if (isTimeRelative) reading.isTimeRelative = true;

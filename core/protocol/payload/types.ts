@@ -40,6 +40,8 @@ export interface Sample {
   units?: Record<string, string> | undefined;
   /** The device's own names for the fields, by stored name. */
   labels?: Record<string, string> | undefined;
+  /** The declared words for true and false, such as `open/closed`. */
+  states?: Record<string, string> | undefined;
   /** The fields' roles, by flattened name. */
   roles?: Record<string, FieldRole> | undefined;
   /** The flattened names of the fields whose strings are stored as text, without parsing. */
@@ -133,6 +135,8 @@ export interface NormalReading extends Reading {
   roles?: Record<string, FieldRole> | undefined;
   /** The original names of renamed fields. */
   labels?: Record<string, string> | undefined;
+  /** The declared words for true and false, such as `open/closed`. */
+  states?: Record<string, string> | undefined;
   issues?: FieldIssue[] | undefined;
 }
 

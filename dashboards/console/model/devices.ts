@@ -58,6 +58,7 @@ interface Device {
   lastValues: Decoded['values'];
   units?: Record<string, string>;
   roles?: DeviceRow['roles'] | undefined;
+  states?: DeviceRow['states'] | undefined;
   /** Defined while a gateway republishes all of the device's readings, with its metric settings applied. */
   settings?: Decoded['settings'];
   /** A summary of the device's imported history, shown until its first live reading. */
@@ -157,6 +158,7 @@ export class DeviceTable {
       meta,
       availability,
       settings,
+      states: entry.states,
       roles: kinds ? { ...roles, ...chartRolesOf(kinds, roles) } : roles,
     });
     this.#renamed(device);
@@ -469,10 +471,10 @@ function stateOf(device: Device, now: Instant): DeviceState {
 }
 
 /** The units and labels, with those that the user has set. */
-function settingsOf({ units, settings = {} }: Device): Pick<DeviceRow, 'units' | 'labels'> {
-  const texts = (option: 'unit' | 'label'): Record<string, string> =>
+function settingsOf({ units, states, settings = {} }: Device): Pick<DeviceRow, 'units' | 'labels' | 'states'> {
+  const texts = (option: 'unit' | 'label' | 'states'): Record<string, string> =>
     Object.fromEntries(Object.entries(settings).flatMap(([name, { [option]: text }]) => (text ? [[name, text]] : [])));
-  return { units: { ...units, ...texts('unit') }, labels: texts('label') };
+  return { units: { ...units, ...texts('unit') }, labels: texts('label'), states: { ...states, ...texts('states') } };
 }
 
 function rowOf(device: Device, now: Instant): DeviceRow {
@@ -499,7 +501,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
       device.imported && { values: device.imported.values, importedUntilMs: device.imported.importedUntilMs }),
     ...(older.length > 0 && { older }),
     ...(device.units && { units: device.units }),
-    ...(device.settings && settingsOf(device)),
+    ...((device.settings ?? device.states) && settingsOf(device)),
     ...markedUnits(device),
     ...rolesOf(device),
     spark: device.sparkMetric === undefined || spark.length < 2 ? null : { metric: device.sparkMetric, values: spark },

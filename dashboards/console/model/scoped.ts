@@ -9,7 +9,7 @@ export function visibleRow(row: DeviceRow, sees: Sees | undefined): DeviceRow {
   if (sees === undefined) return row;
   const has = (metric: string): boolean => sees(row.id, metric);
   return {
-    ...filterRecords(row, ['values', 'units', 'markedUnits', 'labels', 'roles'], has),
+    ...filterRecords(row, ['values', 'units', 'markedUnits', 'labels', 'states', 'roles'], has),
     ...(row.older && { older: row.older.filter(has) }),
     spark: row.spark && has(row.spark.metric) ? row.spark : null,
   };

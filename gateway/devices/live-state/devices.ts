@@ -35,6 +35,7 @@ import {
   RAW_PREFIX,
   ROLE_PREFIX,
   SEEN_LEAF,
+  STATES_PREFIX,
   TYPE_PREFIX,
   UNIT_PREFIX,
 } from './places.ts';
@@ -230,14 +231,17 @@ function notesOf(
     else if (leaf.startsWith(KIND_PREFIX)) kinds[leaf.slice(KIND_PREFIX.length)] = value as FieldRole;
     else if (leaf.startsWith(BATTERY_PREFIX))
       notes.batteries = { ...notes.batteries, [leaf.slice(BATTERY_PREFIX.length)]: value as BatteryScale };
+    else if (leaf.startsWith(STATES_PREFIX))
+      notes.states = { ...notes.states, [leaf.slice(STATES_PREFIX.length)]: value };
     else if (leaf.startsWith(LABEL_PREFIX))
       notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
   }
   const all = rolesOf(metrics, roles);
   if (settings !== undefined && settings.size > 0) notes.settings = Object.fromEntries(settings);
-  for (const [metric, { unit, label }] of settings ?? []) {
+  for (const [metric, { unit, label, states }] of settings ?? []) {
     if (unit !== undefined && knownMetric(metric) === undefined) notes.units = { ...notes.units, [metric]: unit };
     if (label !== undefined) notes.labels = { ...notes.labels, [metric]: label };
+    if (states !== undefined) notes.states = { ...notes.states, [metric]: states };
   }
   for (const metric of Object.keys({ ...roles, ...kinds, ...notes.settings })) {
     const kind = statedKindOf(metric, settings?.get(metric), kinds[metric] ?? roles[metric]);

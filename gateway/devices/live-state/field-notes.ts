@@ -12,6 +12,7 @@ import {
   metricLeaf,
   OUT_OF_RANGE_PREFIX,
   ROLE_PREFIX,
+  STATES_PREFIX,
   UNIT_PREFIX,
 } from './places.ts';
 
@@ -22,7 +23,7 @@ const TEXT_LENGTH_MAX = 200;
 const PENDING_MAX = 10_000;
 const issuesSchema = countedIssueSchema.array();
 
-export type FieldNote = Pick<NormalReading, 'units' | 'labels' | 'roles' | 'issues'>;
+export type FieldNote = Pick<NormalReading, 'units' | 'labels' | 'roles' | 'states' | 'issues'>;
 
 interface Leaves {
   get: (key: string, leaf: string) => unknown;
@@ -33,6 +34,7 @@ interface Pending {
   units: Record<string, string>;
   labels: Record<string, string>;
   roles: Record<string, string>;
+  states: Record<string, string>;
   issues: CountedIssue[] | undefined;
 }
 
@@ -49,12 +51,13 @@ export class FieldNotes {
   }
 
   /** `key`: site/device. */
-  note(key: string, { units, labels, roles, issues = [] }: FieldNote, lastMs: number): void {
-    const pending = this.#pending.get(key) ?? { units: {}, labels: {}, roles: {}, issues: undefined };
+  note(key: string, { units, labels, roles, states, issues = [] }: FieldNote, lastMs: number): void {
+    const pending = this.#pending.get(key) ?? { units: {}, labels: {}, roles: {}, states: {}, issues: undefined };
     this.#pending.set(key, pending);
     Object.assign(pending.units, units);
     Object.assign(pending.labels, labels);
     Object.assign(pending.roles, roles);
+    Object.assign(pending.states, states);
     this.issueCount += issues.length;
     for (const issue of issues.slice(0, ISSUES_MAX)) {
       const field = issue.field.slice(0, TEXT_LENGTH_MAX);
@@ -78,9 +81,10 @@ export class FieldNotes {
     for (const [key, counts] of this.#outOfRange)
       for (const [field, issue] of counts) this.#leaves.set(key, OUT_OF_RANGE_PREFIX + field, issue);
     this.#outOfRange.clear();
-    for (const [key, { units, labels, roles, issues }] of this.#pending) {
+    for (const [key, { units, labels, roles, states, issues }] of this.#pending) {
       this.#describe(key, UNIT_PREFIX, units);
       this.#describe(key, LABEL_PREFIX, labels);
+      this.#describe(key, STATES_PREFIX, states);
       for (const [name, role] of Object.entries(roles)) {
         if (!isNumberKind(role)) this.#describe(key, ROLE_PREFIX, { [name]: role });
         // Any later declaration replaces a declared kind.

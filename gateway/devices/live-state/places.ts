@@ -19,6 +19,7 @@ export const ISSUES_LEAF = '=issues';
 export const NAMES_LEAF = '=names';
 export const UNIT_PREFIX = '=u.';
 export const LABEL_PREFIX = '=l.';
+export const STATES_PREFIX = '=st.';
 export const ROLE_PREFIX = '=r.';
 /** A declared role that is a kind of number. It has its own leaf, because a console of 0.3.0 rejects a role that it does not know. */
 export const KIND_PREFIX = '=k.';

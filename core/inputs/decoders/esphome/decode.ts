@@ -38,7 +38,8 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   const isText = (STATES.test(path) && /^(?:on|off|unknown)$/i.test(String(value))) || undefined;
   // Under a custom topic prefix, do not convert by device class, so that a series stored by release 0.2.0 keeps its unit.
   const measured = converted(value, unit?.[0], unit?.[2] ? undefined : quantity);
-  return reportOf(report, [{ ...named, label: source, isText, ...measured }]);
+  const states = path.startsWith('binary_sensor/') ? declared.get<string>(`states/${path}`) : undefined;
+  return reportOf(report, [{ ...named, label: source, isText, states, ...measured }]);
 }
 
 function declareUnit({ key, declared }: RoutedMessage, json: unknown): void {

@@ -1,5 +1,5 @@
 import { assertNesting } from '../../../errors/index.ts';
-import { convertUnit, type FieldRole, spend } from '../../../protocol/index.ts';
+import { convertUnit, type FieldRole, spend, statesOfClass } from '../../../protocol/index.ts';
 import { asObject, asText, type JsonObject, metaOf, type Report } from '../../decoder.ts';
 import type { Step } from './extract.ts';
 import { parseTemplate } from './template.ts';
@@ -13,6 +13,8 @@ export interface Reader {
   steps: Step[] | null;
   /** The payloads for true and false. */
   states?: string[] | undefined;
+  /** What true and false mean, such as `open/closed`. */
+  words?: string | undefined;
   /** The field name; undefined if this reader gives the device's availability. */
   field?: string | undefined;
   label?: string | undefined;
@@ -143,9 +145,10 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
     const delayMs = Math.round(1_000 * Number(asText(config['off_delay'])));
     const offDelayMs =
       platform === 'binary_sensor' && Number.isSafeInteger(delayMs) && delayMs >= 0 ? delayMs : undefined;
+    const words = platform === 'binary_sensor' ? statesOfClass(deviceClass) : undefined;
     return states[0] === 'online'
       ? { ...reader, states }
-      : { ...reader, states, offDelayMs, field: id, role: marked ?? 'state' };
+      : { ...reader, states, words, offDelayMs, field: id, role: marked ?? 'state' };
   }
   if (deviceClass === 'enum' || config['options'] !== undefined)
     return { ...reader, field: id, type: 'text', role: marked ?? 'state' };

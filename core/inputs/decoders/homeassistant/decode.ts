@@ -46,7 +46,7 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
       // Keep a sensor's `on` or `off` as text; only binary sensors and switches are booleans.
       const isText =
         slot.type === 'text' || (typeof value === 'string' && typeof parseValue(value) === 'boolean') || undefined;
-      fields.push({ source: field, name, id, label, value: value ?? null, unit, role, isText });
+      fields.push({ source: field, name, id, label, value: value ?? null, unit, role, isText, states: slot.words });
       if (offDelayMs !== undefined && typeof value === 'boolean')
         missed.push(...setOffTimer(message, { device, field }, value ? offDelayMs : undefined));
       if (steps !== null && value !== undefined) continue;
