@@ -34,6 +34,7 @@ import { addLoginCommands } from './commands/login/command.ts';
 import { addMetricCommands } from './commands/metric/command.ts';
 import { addModbusCommands } from './commands/modbus/command.ts';
 import { addNodeCommands, addTokenCommands } from './commands/node/command.ts';
+import { addPriceCommands } from './commands/price/command.ts';
 import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
 import { addRolloutCommands } from './commands/rollout/command.ts';
@@ -122,6 +123,7 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Administration:');
   addSiteCommands(program);
+  addPriceCommands(program);
   addNodeCommands(program);
   addTokenCommands(program);
   addConfigCommands(program);

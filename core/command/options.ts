@@ -20,6 +20,11 @@ export const factor =
     return value;
   };
 
+export function decimal(text: string): number {
+  if (text.trim() !== '' && Number.isFinite(Number(text))) return Number(text);
+  throw new InvalidArgumentError('Give a number, such as -0.5.');
+}
+
 export const dataOption = (): Option => new Option('--data <dir>', 'data folder of the mesh').default('.lattice');
 export const jsonOption = (): Option => new Option('--json', 'machine-readable output').default(false);
 export const meshOptions = <C extends Command>(command: C): C =>

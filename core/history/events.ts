@@ -15,6 +15,8 @@ export interface ExportStart {
   /** The usual length of a period, if the rows are aggregates; a day for months. */
   everyMs?: number | undefined;
   devices: number;
+  /** The columns that were asked for, which follow AGGREGATE_COLUMNS. */
+  extra?: string[] | undefined;
 }
 
 /** `done` counts the finished devices. Only an export that has its `end` is complete. */
@@ -35,8 +37,7 @@ export function eventLine(event: ExportEvent): string {
 function parseEvent(line: string): ExportEvent {
   const { more, ...event } = JSON.parse(line) as ExportEvent & { more?: (number | null)[][] };
   if (event.type !== 'rows' || event.rows[0]?.length !== 1 + ROW_COLUMNS.length) return event;
-  for (const [at, row] of event.rows.entries())
-    row.push(...MORE_COLUMNS.map((_, column) => more?.[at]?.[column] ?? null));
+  for (const [at, row] of event.rows.entries()) row.push(...(more?.[at] ?? MORE_COLUMNS.map(() => null)));
   return event;
 }
 

@@ -2,9 +2,10 @@ import type { Sees } from '../auth/index.ts';
 import { nextTurn } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { counterKindOf, deviceId, guessedKindOf, isRawField, metricOf, type NumberKind } from '../protocol/index.ts';
-import { type Calibration, consumptionOf } from './consumption/index.ts';
+import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
+import { billOf, type Price, pricesOf, QUARTER_MS } from './costs/index.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
-import { exportMeans } from './means/index.ts';
+import { exportMeans, limitTotals } from './means/index.ts';
 import { nearNames } from './near-names.ts';
 import { type Periods, periodsOf } from './periods.ts';
 import { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
@@ -19,6 +20,10 @@ export interface ExportRequest extends Selection {
   kind?: NumberKind | undefined;
   onlyCounters?: boolean | undefined;
   approximate?: boolean | undefined;
+  cost?: boolean | undefined;
+  /** Limits in the metrics' unit. With one, the metrics are read as measurements. */
+  above?: number | undefined;
+  below?: number | undefined;
 }
 
 interface MetricFacts {
@@ -38,6 +43,8 @@ export interface ExportSite {
   /** What the site knows about a metric besides its name. */
   describe(device: string, metric: string): MetricFacts;
   calibrations?(device: string, metric: string): Calibration[];
+  /** Undefined if they cannot be read. */
+  prices?: readonly Price[] | undefined;
 }
 
 export interface Column {
@@ -55,6 +62,7 @@ const AGGREGATES_PER_EVENT = 500;
 const PATTERN_CHARS_PER_TURN = 100_000;
 /** At most this many metrics get a warning about their kind; the rows of all have a note. */
 const WARNINGS_MAX = 20;
+const TEMPERATURE = /^(?:(?:[°º] ?|deg)?[CF]|Cel|K)$/;
 const EXPIRED =
   'Older readings in this range have expired and are left out. An hourly export (--every 1h) still covers them.';
 
@@ -68,7 +76,10 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const names = new Set(stored);
   const wanted = request.device?.map((name) => (!names.has(name) && names.has(deviceId(name)) ? deviceId(name) : name));
   const { selected: devices, warnings } = await select('device', wanted, stored, stored);
-  yield { type: 'start', timeZone, everyMs: periods?.widthMs, devices: devices.length };
+  const [extra, limits] = [extraColumns(request), limitsOf(request)];
+  if (request.cost && site.prices === undefined) warnings.push('The prices cannot be read, so costs are unknown.');
+  yield { type: 'start', timeZone, everyMs: periods?.widthMs, devices: devices.length, ...(extra && { extra }) };
+  const units = new Set<string>();
   const [found, known] = [new Set<string>(), new Set<string>()];
   for (const [done, device] of devices.entries()) {
     yield { type: 'rows', done, rows: [] };
@@ -80,8 +91,11 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
     if (periods !== undefined) {
       for (const column of columns) {
         const rows: ExportRow[] = [];
-        const series = { ...column, ...range, device, approximate: request.approximate };
-        for await (const row of aggregated(site, series, periods, warnings)) {
+        const series = { ...column, ...range, device, limits, approximate: request.approximate, cost: request.cost };
+        if (limits.length > 0 && units.add(column.unit || column.metric).size > 1)
+          throw new LatticeError('USAGE', `One limit cannot serve ${[...units].join(' and ')}; choose one --metric.`);
+        const rowsOf = limits.length > 0 ? limitRows : column.kind === 'measurement' ? meanRows : counterRows;
+        for await (const row of rowsOf(site, series, periods, warnings)) {
           if (rows.push(row) < AGGREGATES_PER_EVENT) continue;
           yield { type: 'rows', done, rows: rows.splice(0) };
           // Neither the periods between two readings nor a fast client wait for I/O.
@@ -109,6 +123,21 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const patterns = request.metric ?? (kind === 'counter' ? ['*'] : []);
   const metrics = await select(kind, patterns, [...found], [...known].sort());
   yield { type: 'end', warnings: [...warnings, ...metrics.warnings] };
+}
+
+function limitsOf({ above, below }: ExportRequest) {
+  return Object.entries({ above, below }).flatMap(([side, value]) =>
+    value === undefined ? [] : { side, value, sign: side === 'above' ? 1 : -1 },
+  );
+}
+
+function extraColumns(request: ExportRequest): string[] | undefined {
+  const totals = limitsOf(request).flatMap(({ side }) => [`hours_${side}`, `degree_days_${side}`]);
+  if (totals.length === 0 && !request.cost) return undefined;
+  if (request.every === undefined) throw new LatticeError('USAGE', '--cost, --above and --below need --every.');
+  if (totals.length === 0) return ['cost', 'currency'];
+  if (request.metric?.length && !request.cost) return [...totals, 'hours_unknown'];
+  throw new LatticeError('USAGE', '--above and --below need --metric, and cannot be combined with --cost.');
 }
 
 /** Widens a range to whole periods. */
@@ -176,40 +205,62 @@ function columnsOf(
   });
 }
 
-async function* aggregated(
-  { source, timeZone, nowMs, calibrations }: ExportSite,
-  series: Column & FieldRange & Pick<ExportRequest, 'approximate'>,
+type Series = Column &
+  FieldRange &
+  Pick<ExportRequest, 'approximate' | 'cost'> & { limits: ReturnType<typeof limitsOf> };
+
+/** Hides the floating-point error of sums and differences. */
+const rounded = (amount: number, decimals = 8): number => Number(amount.toFixed(decimals)) + 0;
+
+async function* meanRows({ source, nowMs }: ExportSite, series: Series, periods: Periods): AsyncGenerator<ExportRow> {
+  const { device, metric, unit } = series;
+  const cost = series.cost ? [null, null] : [];
+  for await (const { fromMs, min, mean, max, count, coverage, notes } of exportMeans(source, series, periods, nowMs))
+    yield [fromMs, device, metric, min, mean, max, count, null, unit, notes.join(' '), null, null, coverage, ...cost];
+}
+
+async function* limitRows(site: ExportSite, series: Series, periods: Periods): AsyncGenerator<ExportRow> {
+  const { device, metric, unit } = series;
+  const means = exportMeans(site.source, series, periods, site.nowMs);
+  let next = await means.next();
+  for await (const period of limitTotals(site.source, series, periods, site.nowMs)) {
+    const { fromMs, toMs, beyond, knownHours, gapHours } = period;
+    while (!next.done && next.value.fromMs < fromMs) next = await means.next();
+    const own = !next.done && next.value.fromMs === fromMs ? next.value : undefined;
+    const { min = null, mean = null, max = null, count = 0, notes = [knownHours > 0 ? 'carried' : 'gap'] } = own ?? {};
+    const coverage = own?.coverage ?? rounded((knownHours * 3_600_000) / (toMs - fromMs), 4);
+    const note = [...new Set(period.isEstimated ? [...notes, 'estimated'] : notes)].join(' ');
+    const totals = beyond.flatMap(({ hours, degreeDays }) =>
+      knownHours > 0 ? [rounded(hours, 6), TEMPERATURE.test(unit) ? rounded(degreeDays, 6) : null] : [null, null],
+    );
+    totals.push(rounded(gapHours, 6));
+    yield [fromMs, device, metric, min, mean, max, count, null, unit, note, null, null, coverage, ...totals];
+  }
+}
+
+async function* counterRows(
+  { source, timeZone, calibrations, prices = [] }: ExportSite,
+  series: Series,
   periods: Periods,
   warnings: string[],
 ): AsyncGenerator<ExportRow> {
-  const { device, field, metric, unit, kind } = series;
-  // Rounding hides the floating-point error of sums and differences.
-  const rounded = (amount: number): number => Number(amount.toFixed(8)) + 0;
-  if (kind === 'measurement') {
-    for await (const { fromMs, min, mean, max, count, coverage, notes } of exportMeans(source, series, periods, nowMs))
-      yield [fromMs, device, metric, min, mean, max, count, null, unit, notes.join(' '), null, null, coverage];
-    return;
-  }
+  const { device, field, metric, unit } = series;
+  const kind = series.kind as ConsumptionQuery['kind'];
+  const own = series.cost ? pricesOf(prices, series) : undefined;
+  const bill = own && billOf(own, series, timeZone);
   const query = { ...series, kind, periods, timeZone, calibrations: calibrations?.(device, field) };
+  // A summary of an hour would straddle a rate that starts on the half hour.
+  if (own?.some(({ rates }) => rates.length > 0))
+    query.periods = { ...periods, stepMs: Math.min(periods.stepMs, QUARTER_MS) };
   let [isHidden, isDoubtful] = [false, false];
-  for await (const { fromMs, amount, exported, notes } of consumptionOf(source, query)) {
+  for await (const period of consumptionOf(source, { ...query, onShare: bill?.onShare })) {
+    const { fromMs, amount, exported, notes } = period;
     isHidden ||= amount === null;
     isDoubtful ||= notes.has('doubtful');
-    const flows = amount === null || exported === undefined ? [null, null] : [amount + exported, exported].map(rounded);
-    yield [
-      fromMs,
-      device,
-      metric,
-      null,
-      null,
-      null,
-      null,
-      amount && rounded(amount),
-      unit,
-      [...notes].join(' '),
-      ...flows,
-      null,
-    ];
+    const flows = amount === null || exported === undefined ? [null, null] : [amount + exported, exported];
+    const cost = bill?.close(period) ?? [];
+    const cells = [null, null, null, null, amount, unit, [...notes].join(' '), ...flows, null, ...cost];
+    yield [fromMs, device, metric, ...cells.map((cell) => (typeof cell === 'number' ? rounded(cell) : cell))];
   }
   if ((isHidden || isDoubtful) && warnings.length < WARNINGS_MAX) warnings.push(kindWarning(series, isHidden));
 }

@@ -29,7 +29,8 @@ export function localTime(timeMs: number, timeZone: string): string {
   return `${iso.slice(0, 10)} ${iso.slice(11, 19)}`;
 }
 
-export const columnsOf = ({ everyMs }: ExportStart): string[] => (everyMs ? AGGREGATE_COLUMNS : RAW_COLUMNS);
+export const columnsOf = ({ everyMs, extra = [] }: ExportStart): string[] =>
+  everyMs ? [...AGGREGATE_COLUMNS, ...extra] : RAW_COLUMNS;
 
 export interface CsvDialect {
   separator: ',' | ';';
@@ -64,7 +65,7 @@ export function csvCell(value: string | number | null, { separator, decimalMark 
 export function csvEncoder(start: ExportStart, columns = columnsOf(start), dialect: CsvDialect = RFC_4180): Encoder {
   const names = ['time', ...columns, 'time_utc'];
   // Columns that 0.3.0 lacks come last, so that the others keep their positions.
-  const rank = (at: number): number => Number(MORE_COLUMNS.includes(names[at] as string));
+  const rank = (at: number): number => Number([...MORE_COLUMNS, ...(start.extra ?? [])].includes(names[at] as string));
   const order = [...names.keys()].sort((one, other) => rank(one) - rank(other));
   const joined = (texts: string[]): string => `${order.map((at) => texts[at]).join(dialect.separator)}\n`;
   const line = ([timeMs, ...cells]: ExportRow): string =>

@@ -25,6 +25,9 @@ export const EXPORT = {
         counter: z.boolean().optional().describe('Whether the metrics are counters. Default: by their roles.'),
         kind: z.enum(NUMBER_KINDS).optional().describe("Overrides the metrics' own kinds."),
         onlyCounters: z.boolean().optional(),
+        cost: z.boolean().optional().describe("Add each counter's cost and currency."),
+        above: z.number().optional().describe("Add the hours and degree days above this limit, in the metric's unit."),
+        below: z.number().optional().describe('Likewise, below this limit.'),
         approximate: z
           .boolean()
           .optional()

@@ -11,6 +11,7 @@ import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
 import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
+import { PRICES } from './prices.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
 import { SSO } from './sso.ts';
@@ -36,6 +37,7 @@ const AREAS = [
   BACKUPS,
   EDITS,
   SETTINGS,
+  PRICES,
   SITE,
   SSO,
 ];

@@ -39,6 +39,7 @@ export interface ExportApi extends Pick<ExportSite, 'sees'> {
   /** Also for a device that has only imported history, and so no entry. */
   setting: (device: string, metric: string) => MetricSetting | undefined;
   calibrations: NonNullable<ExportSite['calibrations']>;
+  prices?: () => Promise<ExportSite['prices']>;
   clock: Clock;
 }
 
@@ -121,8 +122,9 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
   const describe: ExportSite['describe'] = (device, metric) =>
     factsOf(metric, api.device(device), api.setting(device, metric));
   try {
-    const nowMs = clock.wallMs();
-    for await (const event of exportEvents(request, { timeZone, describe, calibrations, source, nowMs, sees })) {
+    const prices = request.cost ? await api.prices?.() : undefined;
+    const site = { timeZone, describe, calibrations, source, nowMs: clock.wallMs(), sees, prices };
+    for await (const event of exportEvents(request, site)) {
       if (event.type === 'end') event.warnings.push(...readers.flatMap(({ warnings = [] }) => [...warnings]));
       yield event;
     }

@@ -9,6 +9,7 @@ import { dataExport } from './export.ts';
 import { inputs } from './inputs.ts';
 import { metrics } from './metrics.ts';
 import { polling } from './polling.ts';
+import { prices } from './prices.ts';
 import { prometheus } from './prometheus.ts';
 import { scopeFacts } from './scope-facts.ts';
 import { sensorList } from './sensor-list.ts';
@@ -31,6 +32,7 @@ export const FEATURES: readonly Feature[] = [
   users,
   prometheus,
   scopeFacts,
+  prices,
   dataExport,
   consumption,
   edits,

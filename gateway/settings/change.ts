@@ -2,12 +2,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
 import { overrideText } from '../../core/operations/settings.text.ts';
 import { SETTINGS, type SettingName, type SettingsChange, type SettingsView } from '../../core/operations/settings.ts';
-import { type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
-import type { Coordinator } from '../cluster/coordination/index.ts';
+import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
+import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
 import type { LiveSettings } from './live-settings.ts';
-import { KEYS } from './record.ts';
+import { KEYS, type SettingsRecord } from './record.ts';
 
 const FORMER_ZONES_MAX = 8;
+
+export type ChangeOptions = AuditLogOptions & { group: Coordinator; settings: LiveSettings };
+export const put = (key: string, value: unknown) => ({ op: 'put', key, value: JSON.stringify(value) }) as const;
 
 /**
  * Returns the new retention if it is shorter than the present one. Throws USAGE if settings.yaml names another value. The same value
@@ -22,12 +25,11 @@ export function checkChange({ settings, saved, overrides }: SettingsView, change
 
 /** Commits a change together with its audit entry. Throws as `checkChange` does, or REFUSED_FOR_SAFETY. */
 export async function changeSettings(
-  options: AuditLogOptions & { group: Coordinator; settings: LiveSettings },
+  options: ChangeOptions,
   { confirm, ...change }: SettingsChange,
   actor: Record<string, string>,
 ): Promise<SettingsView> {
-  const { settings, group, clock } = options;
-  const put = (key: string, value: unknown) => ({ op: 'put', key, value: JSON.stringify(value) }) as const;
+  const { settings, clock } = options;
   for (;;) {
     const record = await settings.read();
     if (checkChange(settings.view(record), change) !== undefined && !confirm)
@@ -48,17 +50,18 @@ export async function changeSettings(
       operations.push(put(KEYS.formerZones, [...record.formerZones, former].slice(-FORMER_ZONES_MAX)));
     }
     const before = Object.fromEntries(changed.map(([name]) => [name, old(name)]));
-    const { succeeded } = await auditedTransaction(
-      options,
-      { act: SETTINGS.set.audit, details: { ...after, before, ...actor } },
-      {
-        compare: [{ key: KEYS.head, target: 'modRevision', op: '=', value: record.headRevision }],
-        operations: [...operations, put(KEYS.head, '')],
-      },
-    );
-    if (!succeeded) continue;
-    // Raft saves its commit index only with the next entry. Without one, a node that restarts alone would forget the change.
-    await group.put(KEYS.head, '').catch(() => {});
-    return settings.view(await settings.read());
+    const act = { act: SETTINGS.set.audit, details: { ...after, before, ...actor } };
+    if (await commit(options, record, act, operations)) return settings.view(await settings.read());
   }
+}
+
+/** Returns false if the settings have changed since `record` was read. */
+export async function commit(options: ChangeOptions, record: SettingsRecord, act: Act, operations: Operation[]) {
+  const { succeeded } = await auditedTransaction(options, act, {
+    compare: [{ key: KEYS.head, target: 'modRevision', op: '=', value: record.headRevision }],
+    operations: [...operations, put(KEYS.head, '')],
+  });
+  // Raft saves its commit index only with the next entry. Without one, a node that restarts alone would forget the change.
+  if (succeeded) await options.group.put(KEYS.head, '').catch(() => {});
+  return succeeded;
 }

@@ -1,5 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
+import type { Price } from '../../core/history/index.ts';
+import { priceSchema } from '../../core/operations/prices.ts';
 import {
   type Override,
   overrideSchema,
@@ -15,6 +17,7 @@ export const KEYS = {
   value: (name: string) => `${PREFIX}values/${name}`,
   overrides: (gateway: string) => `${PREFIX}overrides/${gateway}`,
   formerZones: `${PREFIX}former-zones`,
+  prices: `${PREFIX}prices`,
   /** Written with every change, so that one that was checked against older settings fails and is tried again. */
   head: `${PREFIX}head`,
 };
@@ -37,6 +40,8 @@ export interface SettingsRecord {
   overrides: Override[];
   /** Oldest first. */
   formerZones: z.output<typeof formerZonesSchema>;
+  /** Undefined if they are damaged. */
+  prices: Price[] | undefined;
   headRevision: number;
 }
 
@@ -55,6 +60,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
       ...others.flatMap((id) => parse(KEYS.overrides(id), overrideSchema.array()) ?? []),
     ],
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
+    prices: find(KEYS.prices) ? parse(KEYS.prices, priceSchema.array()) : [],
     headRevision: find(KEYS.head)?.modRevision ?? 0,
   };
 }

@@ -1,14 +1,7 @@
-import { InvalidArgumentError } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
+import { decimal, meshOptions } from '../../../core/command/options.ts';
 import { withPreview } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
-
-function number(text: string): number {
-  if (text.trim() === '' || !Number.isFinite(Number(text)))
-    throw new InvalidArgumentError('Give a number, such as -0.5.');
-  return Number(text);
-}
 
 export function addDeleteCommands(data: Command): void {
   const help = `Shows what matches and asks first. With --metric or a value, the readings' other metrics stay. Rollups,
@@ -23,9 +16,9 @@ Examples:
   withPreview(selectionOptions(meshOptions(data.command('delete'))))
     .description('delete readings or single values')
     .details(`\n${help}`)
-    .option('--value <n>', 'only values equal to this', number)
-    .option('--above <n>', 'only values above this; needs --metric', number)
-    .option('--below <n>', 'only values below this; with --above, those outside the range', number)
+    .option('--value <n>', 'only values equal to this', decimal)
+    .option('--above <n>', 'only values above this; needs --metric', decimal)
+    .option('--below <n>', 'only values below this; with --above, those outside the range', decimal)
     .run(async (options) => (await import('./delete.ts')).dataDelete(options));
   meshOptions(data.command('edits'))
     .description('list unfinished and recent deletions, renames and merges')

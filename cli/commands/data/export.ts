@@ -49,7 +49,7 @@ export function showConsumption(options: ExportOptions): Promise<number> {
 
 /** Throws USAGE, UNREACHABLE, DISK_FAILED, or the store's error. */
 export async function exportData(options: ExportOptions): Promise<number> {
-  const { device, metric, from, to, every, counter, kind, onlyCounters } = options;
+  const { device, metric, from, to, every, counter, kind, onlyCounters, cost, above, below } = options;
   const output = options.output === '-' ? undefined : options.output;
   const format = formatOf({ ...options, output });
   const dialect = options.locale === undefined ? undefined : dialectOf(options.locale, format);
@@ -65,7 +65,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
   const signal = shutdownSignal();
   const sink = await openSink(output);
   try {
-    const body = { device, metric, from, to, every, counter, kind, onlyCounters };
+    const body = { device, metric, from, to, every, counter, kind, onlyCounters, cost, above, below };
     const response = await openAtGateways(endpoints, EXPORT.readings, { body, signal });
     const { rows, warnings } = await writeExport(history.readEvents(response), format, sink, dialect);
     if (rows === 0) warnings.push('No readings in this time range.');

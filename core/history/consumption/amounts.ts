@@ -43,7 +43,7 @@ export async function* sumAmounts(
       // The limit follows slowly, so that an error code does not hide the next one.
       largest = isSteep ? 1.1 * largest : Math.max(largest, size);
       open.amount += sum;
-      if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, sum);
+      if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, sum, timeMs + widthMs);
       if (Math.abs(timeMs - lastMs - spacingMs) < spacingMs / 10) intervalMs = spacingMs;
       [lastMs, spacingMs, lastCount] = [timeMs, timeMs - lastMs, count];
     }

@@ -9,7 +9,7 @@ import { sumAmounts } from './amounts.ts';
 import { type Consumption, countTotals, type TotalOptions, type TotalPages } from './totals.ts';
 import { WINDOW } from './window.ts';
 
-export type { Calibration, Consumption } from './totals.ts';
+export type { Calibration, Consumption, OnShare } from './totals.ts';
 export { WINDOW } from './window.ts';
 
 export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibrations' | 'isGuess' | 'onShare'> {

@@ -23,8 +23,8 @@ export interface Consumption extends TimeRange {
 /** A metric's scale, offset and formula from a time on. */
 export type Calibration = MetricSetting & { fromMs: number };
 
-/** Receives an amount that was consumed evenly over a time range. */
-export type OnShare = (fromMs: number, toMs: number, amount: number) => void;
+/** Receives an amount that was consumed evenly over a time range. Where the range is cut to an instant, `endMs` is its real end. */
+export type OnShare = (fromMs: number, toMs: number, amount: number, endMs: number) => void;
 
 export interface TotalOptions extends Omit<CounterOptions, 'scale'> {
   /** Oldest first. */
@@ -71,7 +71,7 @@ export async function* countTotals(
         if (verdict !== undefined && verdict !== 'unproven' && options.isGuess) open.amount = null;
         if (open.amount !== null) open.amount += amount * share * factor;
         const spreadToMs = toMs - fromMs > SPREAD_MS_MAX ? atMs : Math.min(toMs, open.toMs);
-        options.onShare?.(atMs, spreadToMs, amount * share * factor);
+        options.onShare?.(atMs, spreadToMs, amount * share * factor, Math.min(toMs, open.toMs));
         if (options.isNet) open.exported = (open.exported ?? 0) + Math.max(0, -amount * share * factor);
         if (verdict === 'falling') open.notes.add('doubtful');
         if (verdict === 'unproven' && amount === 0 && (options.isGuess || options.isNet)) open.notes.add('doubtful');

@@ -2,6 +2,7 @@ import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
+import type { Cost } from '../../../core/history/costs/prices.ts';
 import { readEvents } from '../../../core/history/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
@@ -32,7 +33,10 @@ export const historyQuery = rangeQuery.extend({
   points: z.coerce.number().int().min(10).max(2_000).default(300),
   values: z.enum(['numbers', 'text']).default('numbers').describe('With `text`, the response has `texts`.'),
 });
-export const consumptionQuery = rangeQuery.extend({ every: z.enum(['5m', '1h', '1d', '1mo']).default('1d') });
+export const consumptionQuery = rangeQuery.extend({
+  every: z.enum(['5m', '1h', '1d', '1mo']).default('1d'),
+  cost: z.stringbool().optional(),
+});
 
 interface HistoryOptions {
   site: string;
@@ -68,26 +72,35 @@ export function historyRoutes({ site, store, gateways, clock }: HistoryOptions):
       const body = { device: [device], metric: [metric], from, to, every: query.every, counter: true, approximate };
       const closed = new AbortController();
       reply.raw.once('close', () => closed.abort());
-      const response = await gateways.open(EXPORT.readings, { body, signal: closed.signal }, request.user?.scope);
+      const open = (cost?: boolean) =>
+        gateways.open(EXPORT.readings, { body: { ...body, cost }, signal: closed.signal }, request.user?.scope);
+      let response = await open(request.user ? query.cost : undefined);
+      // An older gateway refuses `cost`.
+      if (response.status === 400 && query.cost) response = await open();
       if (!response.ok) await readResponse(response);
       const found: Consumption = { timeZone: 'UTC', periods: [] };
+      const costs: Cost[] = [];
       for await (const event of readEvents(response)) {
         if (event.type === 'start') found.timeZone = event.timeZone;
         if (event.type === 'end' && event.warnings.length > 0) found.warnings = event.warnings;
         // USAGE means that nothing is stored yet. Its text lists other devices, so it must not be passed on.
         if (event.type === 'error' && event.code !== 'USAGE')
           throw new LatticeError(event.code as ErrorCode, event.detail);
-        for (const [timeMs, ofDevice, ofMetric, , , , , amount, , note, imported, exported] of event.type === 'rows'
-          ? event.rows
-          : []) {
+        for (const row of event.type === 'rows' ? event.rows : []) {
+          const [timeMs, ofDevice, ofMetric, , , , , amount, , note, imported, exported, , ...cost] = row;
           if (ofDevice !== device || ofMetric !== metric) continue;
-          const period = [timeMs, amount === null ? null : Number(amount), String(note)] as const;
+          costs.push(cost as Cost);
+          const period = [
+            timeMs,
+            amount === null ? null : Number(amount),
+            String(note).replace(/ ?no-price/, ''),
+          ] as const;
           found.periods.push(typeof imported === 'number' ? [...period, imported, Number(exported)] : [...period]);
         }
         if (found.periods.length > PERIODS_MAX)
           throw new LatticeError('USAGE', `The range has over ${PERIODS_MAX} periods.`);
       }
-      return found;
+      return costs.some(([, currency]) => currency) ? { ...found, costs } : found;
     });
   };
 }

@@ -1,3 +1,5 @@
+import type { Cost } from '../../../core/history/costs/prices.ts';
+
 /** GET /api/history */
 export interface History {
   device: string;
@@ -22,5 +24,7 @@ export interface Consumption {
   timeZone: string;
   /** Oldest first. The notes are those of an export. The amount is null if the kind is unknown; a net meter adds its flows. */
   periods: [startMs: number, amount: number | null, notes: string, imported?: number, exported?: number][];
+  /** With `cost`: one for each period, if any has a price. A board's link gets none. */
+  costs?: Cost[];
   warnings?: string[];
 }

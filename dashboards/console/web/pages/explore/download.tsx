@@ -24,12 +24,22 @@ const ROWS = [
   ['1mo', 'Monthly'],
 ] as const;
 
-interface Props {
+export interface DownloadProps {
   view: Pick<View, 'devices' | 'metrics' | 'range'>;
   known: ReadonlyMap<string, DeviceRow>;
 }
 
-export function DownloadCard(props: Props) {
+export function requestOf({ devices, metrics, range }: DownloadProps['view']) {
+  const { fromMs, toMs } = boundsOf(range);
+  return {
+    device: devices,
+    metric: metrics,
+    from: new Date(fromMs).toISOString(),
+    to: new Date(toMs + 1).toISOString(),
+  };
+}
+
+export function DownloadCard(props: DownloadProps) {
   const [every, setEvery] = useState<(typeof ROWS)[number][0]>('');
   return (
     <Card title="Download">
@@ -37,6 +47,7 @@ export function DownloadCard(props: Props) {
         <SelectField label="Rows" value={every} options={ROWS} onChange={setEvery} />
         <div class="actions">
           <DownloadButton {...props} every={every} />
+          {every && <DownloadButton {...props} every={every} cost />}
         </div>
       </div>
     </Card>
@@ -44,7 +55,7 @@ export function DownloadCard(props: Props) {
 }
 
 /** Saves the view as the CSV of `lattice data export` in the browser's locale, with each device's name and location. */
-export function DownloadButton({ view, known, every }: Props & { every?: string }) {
+export function DownloadButton({ view, known, every, cost }: DownloadProps & { every?: string; cost?: boolean }) {
   const [status, setStatus] = useState('');
   const action = useAction();
   const named = (row: ExportRow): ExportRow => [
@@ -53,8 +64,6 @@ export function DownloadButton({ view, known, every }: Props & { every?: string 
     known.get(row[1])?.area ?? '',
   ];
   const download = async (): Promise<void> => {
-    const { fromMs, toMs } = boundsOf(view.range);
-    const [from = '', to] = [fromMs, toMs + 1].map((timeMs) => new Date(timeMs).toISOString());
     // The browser moves blobs to disk as they grow.
     const parts: Blob[] = [];
     let encoder: Encoder | undefined;
@@ -67,20 +76,20 @@ export function DownloadButton({ view, known, every }: Props & { every?: string 
       rows += event.rows.length;
       setStatus(`${count(rows)} rows…`);
     };
-    const request = { device: view.devices, metric: view.metrics, from, to, every: every || undefined };
+    const request = { ...requestOf(view), every: every || undefined, cost: cost || undefined };
     const warnings = await runExport(request, onEvent).finally(() => setStatus(''));
     setStatus([rows === 0 ? 'No readings in this time range.' : `Saved ${count(rows)} rows.`, ...warnings].join(' '));
     if (rows === 0) return;
     const link = document.createElement('a');
     link.href = URL.createObjectURL(new Blob([BYTE_ORDER_MARK, encoder?.head ?? '', ...parts], { type: 'text/csv' }));
-    link.download = `lattice-${from.slice(0, 10)}.csv`;
+    link.download = `lattice-${request.from.slice(0, 10)}.csv`;
     link.click();
     setTimeout(() => URL.revokeObjectURL(link.href), REVOKE_MS);
   };
   return (
     <>
       <button type="button" class="quiet" aria-disabled={action.isBusy} onClick={() => action.run(download)}>
-        Download CSV
+        {cost ? 'Download with costs' : 'Download CSV'}
       </button>
       <span role="status">{status}</span>
       <ErrorMessage error={action.error} />

@@ -13,6 +13,7 @@ import { DownloadCard } from './download.tsx';
 import { DeleteDataDialog } from './edit-history.tsx';
 import { DevicePicker, MetricPicker } from './pickers.tsx';
 import { RangeBar } from './range-picker.tsx';
+import { Totals } from './totals.tsx';
 import { firstRange, rangeParams, type View, viewOf } from './view.ts';
 
 const REFRESH_MS = 10_000;
@@ -33,12 +34,14 @@ export function ExplorePage() {
     ),
   );
   const isReady = devices.length > 0 && metrics.length > 0;
+  // On a phone, a link opens at its chart. The pickers must not move while they are in use.
+  const [isChartFirst] = useState(isReady);
   // The kind of chart depends on the rows.
   const hasRows = data !== undefined || error !== undefined || devices.some((id) => known.has(id));
   return (
     <Page title="Explore">
       <ErrorMessage error={view.faults.length > 0 ? new Error(view.faults.join(' ')) : undefined} />
-      <div class="explore">
+      <div class={isChartFirst ? 'explore chart-first' : 'explore'}>
         <div class="stack">
           <DevicePicker view={view} known={known} />
           {devices.length > 0 && <MetricPicker view={view} known={known} />}
@@ -94,6 +97,7 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
           devices.map(({ id, label }) => <MetricChart key={id} {...props} device={id} kind={kind} label={label} />)
         )}
       </div>
+      {kind === 'gauge' && <Totals metric={metric} view={view} known={known} />}
       {spike && <DeleteDataDialog name={spike.device} initial={spike} onClose={() => setSpike(undefined)} />}
     </Card>
   );

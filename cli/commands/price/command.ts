@@ -1,0 +1,38 @@
+import { decimal, meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
+
+const TARGET = 'electricity, water, gas, or one counter as DEVICE:METRIC';
+
+export function addPriceCommands(program: Command): void {
+  const price = program
+    .command('price')
+    .description('set the prices that turn consumption into cost')
+    .details('\nExamples:\n  $ lattice price list\n  $ lattice data consumption --cost --every 1mo');
+  meshOptions(price.command('list'))
+    .description('list the prices')
+    .details('\nExamples:\n  $ lattice price list --json')
+    .run(async (options) => (await load()).listPrices(options));
+  meshOptions(price.command('set'))
+    .description('add a price, or replace the one with the same start date')
+    .argument('<target>', TARGET)
+    .argument('<amount>', 'price of one unit, such as 0.30', decimal)
+    .requiredOption('--currency <code>', 'such as EUR or USD')
+    .requiredOption('--from <date>', 'first day, such as 2026-01-01; it may be in the past')
+    .option('--per <unit>', "kWh, MWh, m3, L, gal or ft3 (default: kWh, m3, or else the counter's unit)")
+    .option('--rate <times=amount...>', "another price for a time of day, on the site's clock")
+    .details(`
+A price applies until the next one starts. A counter's own price wins over that of its quantity.
+
+Examples:
+  $ lattice price set electricity 0.30 --currency EUR --from 2026-01-01 --rate 22:30-06:00=0.18
+  $ lattice price set well:litres 2.10 --per m3 --currency EUR --from 2026-01-01`)
+    .run(async (options, target, amount) => (await load()).setPrice(options, target, amount));
+  meshOptions(price.command('remove'))
+    .description('remove a price; the one before it then applies')
+    .argument('<target>', TARGET)
+    .requiredOption('--from <date>', "the price's first day")
+    .details('\nExamples:\n  $ lattice price remove electricity --from 2026-01-01')
+    .run(async (options, target) => (await load()).removePrice(options, target));
+}
+
+const load = () => import('./price.ts');

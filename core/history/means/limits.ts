@@ -1,0 +1,100 @@
+import { LatticeError } from '../../errors/index.ts';
+import type { Periods } from '../periods.ts';
+import { ALL_TIME, type TimeRange } from '../selection.ts';
+import type { Source } from '../source.ts';
+import { type FieldRange, summariesOf } from '../summaries.ts';
+import { holdsOf } from './holds.ts';
+import { type ReadSummaries, timelineOf } from './timeline.ts';
+
+const HOUR_MS = 3_600_000;
+/** Limits the periods of a gap, which cost work without any data. */
+const GAP_PERIODS_MAX = 1_000_000;
+
+/** `sign` is 1 for the time above the value, and -1 for the time below it. */
+export interface Limit {
+  value: number;
+  sign: number;
+}
+
+interface LimitTotals extends TimeRange {
+  /** For each limit: the time beyond it, and the integral of the distance to it. */
+  beyond: (Limit & { hours: number; degreeDays: number })[];
+  knownHours: number;
+  /** Up to now. */
+  gapHours: number;
+  isEstimated: boolean;
+}
+
+/** Values that are spread evenly from `low` to `high`, for `weight` of the time. */
+type Spread = [low: number, high: number, weight: number];
+/** A gap has no values. */
+type Stretch = TimeRange & { values: Spread[]; isAssumed?: boolean };
+
+/** The totals of every period up to now, also of those without readings. An open range starts and ends with the readings. */
+export async function* limitTotals(
+  source: Source,
+  series: FieldRange & { limits: Limit[] },
+  periods: Periods,
+  nowMs: number,
+): AsyncGenerator<LimitTotals> {
+  let open: LimitTotals | undefined;
+  let atMs = series.fromMs;
+  for await (const stretches of stretchesOf(source, series, nowMs)) {
+    for (const stretch of stretches) {
+      if (atMs === ALL_TIME.fromMs) atMs = stretch.fromMs;
+      const endMs = Math.min(stretch.toMs, series.toMs);
+      if (endMs - atMs > GAP_PERIODS_MAX * periods.widthMs)
+        throw new LatticeError('QUERY_LIMIT', 'Over a million periods have no readings; use a longer --every.');
+      for (; atMs < endMs; atMs = Math.min(endMs, open.toMs)) {
+        if (open === undefined || atMs >= open.toMs) {
+          if (open !== undefined) yield open;
+          const { fromMs, toMs } = periods.at(atMs);
+          const beyond = series.limits.map((limit) => ({ ...limit, hours: 0, degreeDays: 0 }));
+          const gapHours = Math.max(0, Math.min(toMs, nowMs) - fromMs) / HOUR_MS;
+          open = { fromMs, toMs, beyond, knownHours: 0, gapHours, isEstimated: false };
+        }
+        const hours = (Math.min(endMs, open.toMs) - Math.max(atMs, stretch.fromMs)) / HOUR_MS;
+        if (hours > 0 && stretch.values.length > 0) add(open, stretch, hours);
+      }
+    }
+  }
+  if (open !== undefined) yield open;
+}
+
+function add(totals: LimitTotals, { values, isAssumed }: Stretch, hours: number): void {
+  totals.knownHours += hours;
+  totals.gapHours = Math.max(0, totals.gapHours - hours);
+  for (const limit of totals.beyond) {
+    for (const [low, high, weight] of values) {
+      const far = limit.sign > 0 ? high - limit.value : limit.value - low;
+      if (far <= 0) continue;
+      const share = Math.min(1, far / (high - low));
+      limit.hours += hours * weight * share;
+      limit.degreeDays += ((hours * weight * share) / 24) * (far - (share * (high - low)) / 2);
+      if (isAssumed || far <= high - low) totals.isEstimated = true;
+    }
+  }
+}
+
+/** Reads every value, since a summary hides when a limit was crossed. A rollup becomes two spreads that keep its mean. */
+async function* stretchesOf(source: Source, series: FieldRange, nowMs: number): AsyncGenerator<Stretch[]> {
+  const read: ReadSummaries = (range, stepMs) => summariesOf(source, { ...series, ...range }, stepMs);
+  for await (const holds of holdsOf(timelineOf(read, series, { stepMs: undefined, minutesMax: 0 }), nowMs)) {
+    yield holds.flatMap(
+      ({ summary: { timeMs, widthMs, min, max, sum, count, last }, untilMs, isAssumed }): Stretch[] => {
+        const endMs = Math.min(timeMs + widthMs, untilMs);
+        const held: Stretch = {
+          fromMs: endMs,
+          toMs: Math.max(untilMs, timeMs + 1),
+          values: [[last, last, 1]],
+          isAssumed,
+        };
+        if (widthMs === 0) return [held];
+        const mean = Math.max(min, Math.min(max, sum / count));
+        const lower: Spread = [min, mean, (max - mean) / (max - min) || 0];
+        return [{ fromMs: timeMs, toMs: endMs, values: [lower, [mean, max, 1 - lower[2]]] }, held];
+      },
+    );
+  }
+  if (series.fromMs > ALL_TIME.fromMs) yield [{ fromMs: nowMs, toMs: nowMs, values: [] }];
+}
