@@ -1,3 +1,4 @@
+import { costText } from '../../../../core/history/costs/prices.ts';
 import { localTime } from '../../../../core/history/text-formats.ts';
 import type { Consumption } from '../../model/history.ts';
 import { api, queryString } from '../api.ts';
@@ -41,6 +42,7 @@ const NOTES: Record<string, string> = {
   steep: 'includes an unusually large step',
   doubtful: 'doubtful, as this may not be a meter reading',
   'old-scale': 'counted with an earlier scale',
+  'cost-estimated': 'the split between rates is estimated',
 };
 
 /** A counter's consumption in each period of the site's time zone, with its number. */
@@ -48,6 +50,8 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
   const spanMs = 'spanMs' in range ? range.spanMs : range.toMs - range.fromMs;
   const { every, name, widthMs, style } = PERIODS.find((each) => spanMs / each.widthMs <= BARS_MAX) ?? PERIODS[3];
   const shiftMs = Math.round(Math.max(1, Math.round(spanMs / widthMs)) * widthMs);
+  const read = (query: Record<string, string | number>, signal: AbortSignal): Promise<Consumption> =>
+    api(`/api/history/consumption${queryString({ device, metric, ...query, cost: true })}`, { signal });
   const { data, error } = useChartData(
     [device, metric, range, isCompared],
     'spanMs' in range ? REFRESH_MS : undefined,
@@ -56,14 +60,17 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       // The gateway extends the range to whole periods, so 7 days are today and the 6 before.
       const fromMs = 'spanMs' in range ? Math.round(bounds.toMs - shiftMs + widthMs) - 1 : bounds.fromMs;
       const load = (backMs: number): Promise<Consumption> =>
-        api(
-          `/api/history/consumption${queryString({ device, metric, every, fromMs: Math.max(0, fromMs - backMs), toMs: Math.max(1, bounds.toMs - backMs) })}`,
-          { signal },
-        );
+        read({ every, fromMs: Math.max(0, fromMs - backMs), toMs: Math.max(1, bounds.toMs - backMs) }, signal);
       return Promise.all(isCompared ? [load(0), load(shiftMs)] : [load(0)]);
     },
   );
-  const [{ periods = [], timeZone = 'UTC' } = {}, previous] = data ?? [];
+  const [{ periods = [], timeZone = 'UTC', costs } = {}, previous] = data ?? [];
+  const { data: month } = useChartData(
+    [device, metric, !costs],
+    REFRESH_MS,
+    async (signal) => costs && read({ every: '1mo', sinceMs: 1_000 }, signal),
+  );
+  const priced = costs?.filter(([cost]) => cost !== null) ?? [];
   const withSymbol = (amount: number | null): string =>
     amount === null ? 'unknown' : `${AMOUNT.format(amount)} ${shown(metric, 0, unit).symbol}`.trimEnd();
   const daysAgo = (timeMs: number): number =>
@@ -71,7 +78,8 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       .map((each) => Date.parse(localTime(each, timeZone).slice(0, 10)) / DAY_MS)
       .reduce((now, then) => now - then);
   const dates = new Intl.DateTimeFormat('en-GB', { ...style, timeZone });
-  const bars = periods.map(([timeMs, amount, notes, imported, exported]) => ({
+  const bars = periods.map(([timeMs, amount, notes, imported, exported], at) => ({
+    cost: costs && (costText(costs.slice(at, at + 1)) ?? '?'),
     title: (every === '1d' && ['Today', 'Yesterday'][daysAgo(timeMs)]) || dates.format(timeMs),
     amount,
     notes,
@@ -106,7 +114,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the list */}
       <ol class="bars" aria-label={`${label} per ${name}, newest first`} tabIndex={0}>
-        {bars.toReversed().map(({ title, amount, notes, height, exported, before }, at) => (
+        {bars.toReversed().map(({ title, amount, notes, height, exported, before, cost }, at) => (
           <li
             key={at}
             title={
@@ -116,6 +124,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
             }
           >
             <span>{title}</span>
+            {cost && <span class="cost">{cost}</span>}
             <div>
               {before !== undefined && <i class="before" style={{ height: `${(100 * heightOf(before)) / max}%` }} />}
               <i
@@ -144,6 +153,14 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
             )}
             total {total(periods)} since {dates.format(periods[0]?.[0])} · per {name}, {timeZone}
           </li>
+          {costs && (
+            <li>
+              {month && <b>This month's cost: {costText(month.costs?.slice(-1) ?? []) ?? 'unknown'} · </b>}
+              these bars {costText(priced)}
+              {priced.length < costs.length && `, without ${costs.length - priced.length} of unknown cost`}
+              {bars[0]?.exported !== undefined && ' · export is not credited'}
+            </li>
+          )}
           {bars[0]?.exported !== undefined && (
             <li>{flows(sum(periods, 3), sum(periods, 4))}, in orange. The figures above are net.</li>
           )}

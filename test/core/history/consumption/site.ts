@@ -8,7 +8,8 @@ export const DAY_MS = 24 * HOUR_MS;
 export const START_MS = Date.parse('2026-03-02T00:00Z');
 export type Reading = [timeMs: number, value: number, raw?: number];
 
-export interface Options extends Partial<Pick<ExportSite, 'calibrations' | 'describe'>> {
+export interface Options
+  extends Partial<Pick<ExportSite, 'calibrations' | 'describe' | 'prices' | 'timeZone' | 'nowMs'>> {
   metric?: string | undefined;
   kind?: NumberKind | undefined;
   /** Only hour rollups are left. */
@@ -49,16 +50,16 @@ function sourceOf(readings: Reading[], metric: string, isExpired: boolean): Sour
   };
 }
 
-/** What `lattice data consumption` gets for one device of a site in UTC. */
+/** What `lattice data consumption` gets for one device of a site, by default in UTC. */
 export async function consumption(
   readings: Reading[],
   { metric = 'energy', kind, isExpired = false, request, ...rest }: Options = {},
 ) {
   const site = {
-    ...rest,
     source: sourceOf(readings, metric, isExpired),
     timeZone: 'UTC',
     nowMs: 0,
+    ...rest,
     describe: rest.describe ?? (() => ({ kind })),
   };
   const events = await collect(exportEvents({ every: '1d', onlyCounters: true, ...request }, site));

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ExportEvent, ExportRow } from '../../../../../core/history/events.ts';
 import { localTime } from '../../../../../core/history/text-formats.ts';
+import { boundsOf } from '../../chart/index.ts';
 import { ErrorMessage, Form, SelectField, Table, TextField } from '../../components/index.ts';
 import { runExport } from '../../export.ts';
 import { useAction } from '../../hooks.ts';
@@ -26,7 +27,9 @@ export function Totals({ metric, view, known }: DownloadProps & { metric: string
   const calculate = async (): Promise<void> => {
     const limit = { [form.side]: unit.store(numberOf('Limit', form.limit, unit.symbol)) };
     const events: ExportEvent[] = [];
-    const request = { ...requestOf(view), metric: [metric], every: form.every, ...limit };
+    // A range that ends at midnight must not add the next period.
+    const to = new Date(boundsOf(view.range).toMs).toISOString();
+    const request = { ...requestOf(view), to, metric: [metric], every: form.every, ...limit };
     const warnings = await runExport(request, (event) => events.push(event));
     const { timeZone = 'UTC' } = events.find((event) => event.type === 'start') ?? {};
     const all = events.flatMap((event) => (event.type === 'rows' ? event.rows : []));

@@ -10,6 +10,7 @@ import { Users } from '../account/users.tsx';
 import { Backups } from '../cluster/backups.tsx';
 import { eachGateway } from '../cluster/each-gateway.ts';
 import { SettingsForm } from './form.tsx';
+import { Prices } from './prices.tsx';
 
 const REFRESH_MS = 15_000;
 const COLUMNS = [
@@ -51,6 +52,7 @@ export function SettingsPage() {
           )}
         </Loaded>
       </Card>
+      <Prices />
       {isOperator && <Users />}
       {!isScoped && <Backups />}
       {!isScoped && (
