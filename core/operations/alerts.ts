@@ -2,15 +2,19 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import * as rules from '../protocol/alert-rules.ts';
 import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/heartbeat.ts';
+import { UNIT_SYSTEMS } from '../units/index.ts';
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
 const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
 const answer = { ...ofRule, staff: true, scope: 'filter' } as const;
 const filtered = { console: true, scope: 'filter' } as const;
+const units = z.enum(UNIT_SYSTEMS).optional().describe('Adds `text`, for people, in these units.');
 const heartbeat = z.object({ heartbeat: heartbeatSchema.optional() });
 
 const metricAlerts = z.object({
-  thresholds: z.array(z.object({ rule: z.string(), operator: z.string(), value: z.number() })),
+  thresholds: z.array(
+    z.object({ rule: z.string(), label: z.string().optional(), operator: z.string(), value: z.number() }),
+  ),
   firings: z.array(z.object({ rule: z.string(), fromMs: z.number(), toMs: z.number().optional() })),
 });
 export type MetricAlerts = z.output<typeof metricAlerts>;
@@ -21,6 +25,7 @@ export type AckResult = z.output<typeof ackResult>;
 export const ALERTS = {
   view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
     ...filtered,
+    query: z.object({ units }),
     response: rules.alertsViewSchema,
   }),
   rules: operation('GET /alerts/rules', 'List alert rules.', {
@@ -112,6 +117,7 @@ export const ALERTS = {
       query: z.strictObject({
         rule: z.string().optional(),
         device: z.string().max(64).optional(),
+        units,
         limit: z.coerce.number().int().min(1).max(rules.ALERT_HISTORY_MAX).default(100),
       }),
       response: z.array(rules.alertEventSchema),

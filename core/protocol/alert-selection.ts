@@ -9,10 +9,13 @@ export function recurrenceText({ between, days }: RecurringSilence): string {
 }
 
 /** The devices that a rule covers, such as "freezer-*, fridge in Barn except freezer-9". */
-export function selectionText(rule: Pick<AlertRule, 'device' | 'devices' | 'exclude' | 'locations'>): string {
+export function selectionText(
+  rule: Pick<AlertRule, 'device' | 'devices' | 'exclude' | 'locations'>,
+  nameOf = (device: string) => device,
+): string {
   const { device, devices = [device], exclude = [], locations = [] } = rule;
   const places = locations.length > 0 ? ` in ${locations.join(' or ')}` : '';
-  return `${devices.join(', ')}${places}${exclude.length > 0 ? ` except ${exclude.join(', ')}` : ''}`;
+  return `${devices.map(nameOf).join(', ')}${places}${exclude.length > 0 ? ` except ${exclude.map(nameOf).join(', ')}` : ''}`;
 }
 
 /** Who is notified and when, except for MQTT. */

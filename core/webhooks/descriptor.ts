@@ -1,4 +1,4 @@
-/** A notification as a service needs it. Only `text` and `json` may contain text from devices and users. */
+/** A notification as a service needs it. `title`, `text` and `json` may contain text from devices and users. */
 export interface Message {
   title: string;
   text: string;

@@ -54,7 +54,7 @@ const ANNOUNCED = { max: 1_000, perCommit: 50 };
 const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 
 export interface EngineOptions
-  extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl'>,
+  extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
     Pick<FallbackOptions, 'disk'> {
   site: string;
   gateway: string;
@@ -136,14 +136,14 @@ export class Engine {
     const onChange = (): void => this.#onMirrored();
     const group = new Fallback({ ...options, group: agreement.coordinator, mirror, onChange });
     const committer = new Committer(group, mirror);
-    const targets = new Targets({ ...options, mirror }, this.signal);
+    const { entryOf, labels } = options;
+    const directory = { entryOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
+    const targets = new Targets({ ...options, mirror, directory }, this.signal);
     this.#options = options;
     [this.mirror, this.targets, this.gateways] = [mirror, targets, [gateway]];
     [this.#fallback, this.#committer] = [group, committer];
     const bootId = randomDigits(random, 1, 16);
     this.#writer = new InboxWriter({ group, mirror, gateway, bootId, onQueued: () => this.#wake() });
-    const { entryOf, labels } = options;
-    const directory = { entryOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
     labels.onMoved((device) => this.watcher.moved(device));
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
     const hasPeers = (): boolean => this.gateways.length > 1;

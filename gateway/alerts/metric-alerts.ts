@@ -15,7 +15,7 @@ export function metricAlerts(
   const quantity = quantityOf(metric, directory.entryOf(device));
   const thresholds: MetricAlerts['thresholds'] = [];
   const watching = new Set<string>();
-  for (const { name: rule, condition, selector } of mirror.rules.values()) {
+  for (const { name: rule, label, condition, selector } of mirror.rules.values()) {
     const isCovered = selects(selector, device, directory.locationOf(device));
     for (const { inputs, operator, limit } of condition.kind === 'threshold' ? condition.checks : []) {
       const input = inputs.find(
@@ -28,7 +28,12 @@ export function metricAlerts(
       if (typeof limit !== 'number' || !/^[<>]/.test(operator)) continue;
       // A limit on a quantity is in the quantity's unit. Conversions are linear, so two values give the inverse.
       const [zero = 0, thousand = 1_000] = input.isQuantity ? [0, 1_000].map((each) => quantity?.convert(each)) : [];
-      thresholds.push({ rule, operator, value: Number((((limit - zero) * 1_000) / (thousand - zero)).toPrecision(9)) });
+      thresholds.push({
+        rule,
+        label,
+        operator,
+        value: Number((((limit - zero) * 1_000) / (thousand - zero)).toPrecision(9)),
+      });
     }
   }
   const ended = events

@@ -14,6 +14,7 @@ import {
   isProbe,
 } from '../../core/protocol/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
+import type { UnitSystem } from '../../core/units/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { Contacts } from './contacts.ts';
@@ -33,11 +34,15 @@ import {
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
+import { plainWords } from './plain-words.ts';
 import { type EventRecord, HEAD_KEY, HEARTBEAT_KEY, put, stateWrites, targetsOf } from './records.ts';
 import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { Scoped } from './scoped.ts';
-import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
+import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { ALIKE_MAX, type WarningSources, warningsOf } from './warnings.ts';
+
+/** Every open page polls the active alerts, so only the first ones get a text. */
+const WORDED_MAX = 200;
 
 /** Warnings read every device, and an open console polls them, so those of a large fleet are cached. */
 const CACHED_MS_PER_DEVICE = 3;
@@ -67,12 +72,17 @@ export class AlertService {
   }
 
   /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
-  async view(sees?: Sees): Promise<AlertsView> {
+  async view(sees?: Sees, units?: UnitSystem): Promise<AlertsView> {
     const { mirror, directory } = this.engine;
     const [rules, scoped] = [await this.rules(sees), this.#scoped(sees)];
-    const active = activeAlerts(mirror, this.#options.clock.wallMs())
+    const nowMs = this.#options.clock.wallMs();
+    const active = activeAlerts(mirror, nowMs)
       .filter((alert) => scoped?.shows(alert) !== false)
-      .map((alert) => ({ ...alert, label: directory.labelOf(alert.device)?.label }));
+      .map((alert, at) => ({
+        ...alert,
+        label: directory.labelOf(alert.device)?.label,
+        ...(units && at < WORDED_MAX && { text: activeText(alert, mirror, directory, units, nowMs) }),
+      }));
     const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };
     return { rules, active, deliveries, ...(!scoped && { contacts: this.contacts.list() }) };
   }
@@ -87,7 +97,11 @@ export class AlertService {
   }
 
   async history(query: HistoryQuery, sees?: Sees): Promise<AlertEvent[]> {
-    return historyOf(await this.#events(this.#scoped(sees)), query);
+    const { mirror, directory } = this.engine;
+    return historyOf(await this.#events(this.#scoped(sees)), query, (sent) => ({
+      ruleLabel: mirror.rules.get(sent.rule)?.label,
+      text: query.units && plainWords(sent, directory, query.units).text,
+    }));
   }
 
   async ofMetric(query: { device: string; metric: string }, sees?: Sees): Promise<MetricAlerts> {
@@ -184,7 +198,7 @@ export class AlertService {
       device: 'site',
       devices: [],
       count: 0,
-      summary: `This is a test of the rule ${name} (${when})`,
+      summary: `This is a test of the rule ${rule.label ?? name} (${when})`,
     };
     const results = targetsOf(rule).map((target) => {
       const destination = targets.labelOf(target, name);

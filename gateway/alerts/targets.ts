@@ -2,10 +2,12 @@ import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
+import type { UnitSystem } from '../../core/units/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
 import { severityOf } from './core/index.ts';
 import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
+import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
 import type { EventRecord, Target } from './records.ts';
 
 type Event = Pick<EventRecord, 'notification' | 'sequence'>;
@@ -13,6 +15,10 @@ type Event = Pick<EventRecord, 'notification' | 'sequence'>;
 export interface TargetsOptions {
   mirror: Pick<Mirror, 'rules' | 'contacts'>;
   publicUrl: () => string | undefined;
+  /** The site's units, since a destination belongs to no user. */
+  units?: () => UnitSystem | undefined;
+  timeZone: () => string | undefined;
+  directory: Naming;
   keys: SiteKeyRing;
   /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
@@ -32,7 +38,7 @@ export class Targets {
 
   /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
   async send(target: Target, { notification: queued, sequence }: Event, signal: AbortSignal): Promise<boolean> {
-    const { mirror, keys, publish, publicUrl } = this.#options;
+    const { mirror, keys, publish, publicUrl, directory, units, timeZone } = this.#options;
     const [rule, base] = [mirror.rules.get(queued.rule), publicUrl()];
     // A notice about the whole site only borrows a rule's destinations.
     const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
@@ -63,8 +69,19 @@ export class Targets {
     const owner = isContact ? mirror.contacts.get(nameOf(target)) : rule;
     if (isContact && owner === undefined) throw new DeliveryError('the contact does not exist', true);
     const destination = owner && decryptDestinations(owner.secret, keys)[isContact ? 0 : indexOf(target)];
-    if (destination !== undefined) await sendTo(destination, notification, signal);
-    return destination !== undefined;
+    if (destination === undefined) return false;
+    const words = {
+      ...plainWords(queued, directory, units?.() ?? 'metric'),
+      rule: rule?.label ?? queued.rule,
+      device: deviceLabel(queued.device, directory),
+      since: new Date(queued.sinceMs).toLocaleString('en-GB', {
+        dateStyle: 'medium',
+        timeStyle: 'long',
+        timeZone: timeZone(),
+      }),
+    };
+    await sendTo(destination, { ...notification, words }, signal);
+    return true;
   }
 
   labelOf(target: Target, rule: string): string {

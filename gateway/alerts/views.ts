@@ -1,6 +1,24 @@
-import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../core/protocol/index.ts';
-import { isInForce, isSilenced, matches, type Rule, severityOf, subjectOf } from './core/index.ts';
+import type {
+  ActiveAlert,
+  AlertDeliveries,
+  AlertEvent,
+  AlertNotification,
+  AlertRule,
+} from '../../core/protocol/index.ts';
+import type { UnitSystem } from '../../core/units/index.ts';
+import {
+  type Alert,
+  isInForce,
+  isSilenced,
+  keyOf,
+  matches,
+  notificationOf,
+  type Rule,
+  severityOf,
+  subjectOf,
+} from './core/index.ts';
 import type { Mirror } from './mirror.ts';
+import { type Naming, plainWords } from './plain-words.ts';
 import type { EventRecord } from './records.ts';
 
 /* Converts the alert state to API responses. Fields are copied by name, so that a rule's secret cannot leak. */
@@ -10,6 +28,7 @@ export interface HistoryQuery {
   /** A device name pattern, in which `*` matches any characters. */
   device?: string | undefined;
   limit: number;
+  units?: UnitSystem | undefined;
 }
 
 export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRule {
@@ -73,12 +92,31 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
   return active.sort((a, b) => a.state.localeCompare(b.state) || b.sinceMs - a.sinceMs);
 }
 
+/** An active alert in the owner's words, with the value that set it off. */
+export function activeText(
+  active: ActiveAlert,
+  mirror: Mirror,
+  names: Naming,
+  units: UnitSystem,
+  atMs: number,
+): string {
+  const [rule, key] = [mirror.rules.get(active.rule) as Rule, keyOf(active)];
+  const members: [string, Alert][] = [[key, mirror.alertsOf(rule).get(key) as Alert]];
+  const flags = { isGroup: false, isSilenced: false, isReminder: false, remaining: 0 };
+  const sent = notificationOf(rule, { state: 'firing', atMs, members, ...flags }, { id: '', site: '', names });
+  return plainWords(sent, names, units).text;
+}
+
 export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
   const { sequence: _sequence, ...counters } = head;
   return { queued: [...queue.values()].reduce((sum, { targets }) => sum + targets.length, 0), ...counters };
 }
 
-export function historyOf(events: EventRecord[], query: HistoryQuery): AlertEvent[] {
+export function historyOf(
+  events: EventRecord[],
+  query: HistoryQuery,
+  wordsOf?: (sent: AlertNotification) => Partial<AlertEvent>,
+): AlertEvent[] {
   return events
     .filter(({ isReminder, notification: { rule, device, devices, ack, escalatedTo } }) => {
       const isAbout = [device, ...devices].some((name) => matches(query.device ?? '*', name));
@@ -86,29 +124,11 @@ export function historyOf(events: EventRecord[], query: HistoryQuery): AlertEven
     })
     .sort((a, b) => b.sequence - a.sequence)
     .slice(0, query.limit)
-    .map(
-      ({
-        notification: {
-          rule,
-          device,
-          state,
-          atMs,
-          value,
-          metric,
-          isMissing,
-          isFlapping,
-          count,
-          summary,
-          ack,
-          escalatedTo,
-        },
-        isSilenced,
-      }) => ({
-        rule,
-        device,
-        state: state === 'firing' ? 'firing' : 'resolved',
-        atMs,
-        value,
+    .map(({ notification: sent, isSilenced }) => {
+      const { rule, device, atMs, value, metric, isMissing, isFlapping, count, summary, ack, escalatedTo } = sent;
+      const head = { rule, device, state: sent.state === 'firing' ? 'firing' : 'resolved', atMs, value } as const;
+      return {
+        ...head,
         metric,
         isMissing,
         isFlapping,
@@ -117,6 +137,7 @@ export function historyOf(events: EventRecord[], query: HistoryQuery): AlertEven
         ack,
         escalatedTo,
         isSilenced,
-      }),
-    );
+        ...wordsOf?.(sent),
+      };
+    });
 }

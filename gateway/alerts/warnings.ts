@@ -127,6 +127,10 @@ export function deviceWarnings(
   const names = inputs.map(({ metric }) => metric).join(', ');
   if (lacking.length === 0 && !when.checks.every(isKnown))
     warnings.push(`The latest values of ${names} are text or unavailable.`);
+  for (const { limit, inputs: read } of when.checks) {
+    if (typeof limit === 'string' && entries.some(({ metrics }) => typeof metrics[read[0]!.metric] === 'boolean'))
+      warnings.push(`${read[0]?.metric} is true or false, and never equals ${limit}.`);
+  }
   if (
     inputs.length > 1 &&
     lacking.length === 0 &&

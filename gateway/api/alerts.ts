@@ -11,7 +11,7 @@ export function alertRoutes(app: FastifyInstance, alerts: AlertService | undefin
     if (alerts !== undefined) return alerts;
     throw new LatticeError('CONFIG_INVALID', 'Alerts need `agreement` in the gateway configuration.');
   };
-  route(ALERTS.view, ({ sees }) => service().view(sees));
+  route(ALERTS.view, ({ sees, query }) => service().view(sees, query.units));
   route(ALERTS.rules, ({ sees }) => service().rules(sees));
   route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
   route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));

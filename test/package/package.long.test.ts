@@ -98,7 +98,10 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
     500,
   );
   for (const [path, { body }] of loadAssets().set('/app.js', await loadScript())) {
-    if (!path.endsWith('.html')) expect(await get(path, console), path).toBe(body);
+    if (!path.endsWith('.html'))
+      expect(await get(path, console), path).toBe(
+        path.endsWith('.png') ? Buffer.from(body, 'base64').toString() : body,
+      );
   }
   const scenario = join(folder, 'forked.yaml');
   writeFileSync(

@@ -13,6 +13,10 @@ const STYLES = {
 /** A message over 4,096 bytes becomes an attachment, and a UTF-16 unit takes up to 3. */
 const LENGTH_MAX = 1_365;
 
+/** RFC 2047, which ntfy reads from version 2.4.0. */
+const encoded = (text: string): string =>
+  /[^ -~]|=\?/.test(text) ? `=?UTF-8?B?${btoa(String.fromCharCode(...new TextEncoder().encode(text)))}?=` : text;
+
 export const ntfy: WebhookService<'ntfy'> = {
   name: 'ntfy',
   title: 'ntfy',
@@ -20,7 +24,7 @@ export const ntfy: WebhookService<'ntfy'> = {
   urls: /^ntfy\.sh\//,
   urlFault: ({ pathname }) => (pathname === '/' ? 'needs a topic' : undefined),
   request: ({ title, text, state, severity = 'critical', link }) => ({
-    headers: { title, ...STYLES[state === 'firing' ? severity : state], ...(link && { click: link }) },
+    headers: { title: encoded(title), ...STYLES[state === 'firing' ? severity : state], ...(link && { click: link }) },
     body: truncated(text, LENGTH_MAX),
   }),
   hints: { 401: 'check the login or token', 403: 'the topic needs a login with write access' },

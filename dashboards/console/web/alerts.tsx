@@ -2,8 +2,11 @@ import { type ComponentChildren, createContext } from 'preact';
 import { useContext, useMemo } from 'preact/hooks';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { ActiveAlert, AlertsView } from '../../../core/protocol/alert-rules.ts';
+import { metricLabel } from './format.ts';
 import { type Resource, useGateway } from './hooks.ts';
 import { useOverview } from './live.ts';
+import { useSession } from './session.ts';
+import { unitSystem } from './units.ts';
 
 const REFRESH_MS = 4_000;
 const Alerts = createContext<Resource<AlertsView>>({ data: undefined, error: undefined, reload() {} });
@@ -11,7 +14,8 @@ const Alerts = createContext<Resource<AlertsView>>({ data: undefined, error: und
 /** Polls the alerts in one place, shared by the header and the alerts page. */
 export function AlertsProvider({ children }: { children: ComponentChildren }) {
   const hasGateways = (useOverview()?.gateways.length ?? 0) > 0;
-  const { data, error, reload } = useGateway(ALERTS.view, hasGateways ? {} : undefined, REFRESH_MS);
+  const call = useSession() && { query: { units: unitSystem() } };
+  const { data, error, reload } = useGateway(ALERTS.view, hasGateways ? call : undefined, REFRESH_MS);
   const value = useMemo(() => ({ data, error, reload }), [data, error]);
   return <Alerts.Provider value={value}>{children}</Alerts.Provider>;
 }
@@ -22,4 +26,9 @@ export function useAlerts(): Resource<AlertsView> {
 
 export function firingOf(view: AlertsView | undefined): ActiveAlert[] {
   return view?.active.filter(({ state }) => state === 'firing') ?? [];
+}
+
+/** A gateway words only the first of very many alerts, and an older one none. */
+export function alertText({ text, device, label = device, metric, value }: Partial<ActiveAlert>): string {
+  return text ?? [label, metric && metricLabel(metric), value].filter((part) => part !== undefined).join(': ');
 }

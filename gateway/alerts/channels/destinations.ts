@@ -1,20 +1,16 @@
 import { isIP } from 'node:net';
 import { decryptSecret, encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
-import type { AlertDestination, AlertNotification, AlertRule } from '../../../core/protocol/index.ts';
+import type { AlertDestination, AlertRule } from '../../../core/protocol/index.ts';
 import { serviceOf } from '../../../core/webhooks/index.ts';
 import { sendEmail } from './email.ts';
-import { DeliveryError } from './message.ts';
+import { DeliveryError, type Worded } from './message.ts';
 import { sendWebhook } from './webhook.ts';
 
 const PURPOSE = 'alert-destinations';
 
 /** Rejects with a DeliveryError. */
-export function sendTo(
-  destination: AlertDestination,
-  notification: AlertNotification,
-  signal: AbortSignal,
-): Promise<void> {
+export function sendTo(destination: AlertDestination, notification: Worded, signal: AbortSignal): Promise<void> {
   return destination.channel === 'webhook'
     ? sendWebhook(destination, notification, signal)
     : sendEmail(destination, notification);

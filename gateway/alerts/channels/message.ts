@@ -16,9 +16,13 @@ export class DeliveryError extends Error {
   }
 }
 
-/** The notification's title. It is safe in an HTTP or mail header, since it has only validated names and no device values. */
-export function titleOf(notification: AlertNotification): string {
-  const { state, severity = 'critical', isPast, escalatedTo, reminder, rule, device, count } = notification;
+/** `words` is for people, and is not part of the JSON payload. */
+export type Worded = AlertNotification & { words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> };
+
+/** One line, with labels that may need encoding in a header. */
+export function titleOf(notification: Worded): string {
+  const { state, severity = 'critical', isPast, escalatedTo, reminder, count } = notification;
+  const { rule, device } = notification.words ?? notification;
   const level = state === 'firing' && severity !== 'critical' ? severity : state;
   const kind = (isPast && 'past') || (escalatedTo && 'escalated') || (reminder && 'reminder') || level;
   return `[${kind.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;

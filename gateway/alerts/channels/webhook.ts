@@ -1,23 +1,24 @@
-import type { AlertDestination, AlertNotification } from '../../../core/protocol/index.ts';
+import type { AlertDestination } from '../../../core/protocol/index.ts';
 import { serviceOf } from '../../../core/webhooks/index.ts';
 import { callUrl } from './http.ts';
-import { titleOf } from './message.ts';
+import { titleOf, type Worded } from './message.ts';
 
 type Webhook = Extract<AlertDestination, { channel: 'webhook' }>;
 
 /** Rejects with a DeliveryError. */
 export function sendWebhook(
   webhook: Webhook,
-  notification: AlertNotification,
+  notification: Worded,
   signal: AbortSignal,
   timeoutMs?: number,
 ): Promise<void> {
   const { request, hints, statusIn } = serviceOf(webhook);
-  const { id, summary, severity, url: link } = notification;
-  const text = link === undefined ? summary : `${summary}\n${link}`;
+  const { words, ...json } = notification;
+  const { id, severity, url: link } = json;
+  const text = (words?.text ?? json.summary) + (link === undefined ? '' : `\n${link}`);
   // A past event is bad news, so it is not styled as a recovery.
   const state = notification.isPast ? 'firing' : notification.state;
-  const message = { title: titleOf(notification), text, state, severity, link, json: notification };
+  const message = { title: titleOf(notification), text, state, severity, link, json };
   const { url = webhook.url, headers, body } = request(message, new URL(webhook.url));
   return callUrl(url, { headers: { ...headers, 'idempotency-key': id }, body, timeoutMs, hints, statusIn }, signal);
 }

@@ -1,5 +1,6 @@
 import { oneLine } from '../../../core/command/output.ts';
 import { METRICS, type Metric, type MetricValue, metricOf } from '../../../core/protocol/index.ts';
+import { RELATIONS } from '../../../core/units/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { isInVolts, own } from './quantity.ts';
 import { type Check, type Input, isBatteryLow } from './threshold.ts';
@@ -7,7 +8,6 @@ import type { Sample } from './verdict.ts';
 
 export type FieldTexts = Pick<DeviceEntry, 'labels' | 'units'> | undefined;
 
-const RELATIONS = { '>': 'above', '>=': 'at or above', '<': 'below', '<=': 'at or below', '==': '', '!=': 'not' };
 const TABLE: Record<string, Metric> = METRICS;
 
 /** `air.temperature` is "Air temperature", unless it has a label. */

@@ -156,7 +156,8 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await audit('edit-rule');
     await press(button('Save rule'));
     await page
-      .locator('table[aria-label="Rules"] tr', { hasText: /any temperature >= -15 until .* < -18.*1 firing.*freezer/ })
+      .locator('table[aria-label="Rules"] tr', { hasText: /is at or above -15 °C until .* below -18 °C.*1 firing/ })
+      .filter({ hasText: NAME })
       .waitFor();
     await eventually(() => expect(notifications[2]).toMatchObject({ when: 'any temperature >= -15', state: 'firing' }));
   });

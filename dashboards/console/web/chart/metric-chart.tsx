@@ -7,6 +7,8 @@ import { Timeline } from './timeline.tsx';
 interface MetricChartProps extends Omit<BandsProps, 'devices' | 'label' | 'latest'> {
   device: string;
   kind: MetricKind;
+  /** The words for true and false. They make a number a state. */
+  states?: string | undefined;
   label?: string | undefined;
   value?: number | boolean | string | null | undefined;
   /** The newest value's timestamp. */
@@ -14,15 +16,16 @@ interface MetricChartProps extends Omit<BandsProps, 'devices' | 'label' | 'lates
 }
 
 /** The chart that suits a metric's kind. Without `actions`, `onZoom` and `onSpike`, it only shows. */
-export function MetricChart({ kind, value, atMs, ...given }: MetricChartProps) {
-  const { device, metric, unit, actions, label = metricLabel(metric) } = given;
+export function MetricChart({ kind: ownKind, value, atMs, ...given }: MetricChartProps) {
+  const { device, metric, unit, states, actions, label = metricLabel(metric) } = given;
+  const kind = states && ownKind === 'gauge' ? 'state' : ownKind;
   const props = { ...given, label };
   const latest = typeof value === 'number' && atMs !== undefined ? ([atMs, value] as const) : undefined;
   return (
     <section class="chart" data-metric={metric}>
       <header>
         <h3>{label}</h3>
-        {value !== undefined && <b>{withUnit(metric, value, unit)}</b>}
+        {value !== undefined && <b>{withUnit(metric, value, unit, states)}</b>}
       </header>
       {kind === 'gauge' && <Bands {...props} devices={[{ id: device, label }]} latest={latest} />}
       {kind === 'counter' && <Bars {...props} />}

@@ -12,8 +12,10 @@ export interface StateSpan {
  * When each state held. A bucket counts for every state that occurs in it, so that a short one shows in a long range. The last
  * state holds until the next reading, unless that is overdue.
  */
-export function stateSpans(history: History, fromMs: number, toMs: number): StateSpan[] {
+export function stateSpans(history: History, fromMs: number, toMs: number, words = ['off', 'on']): StateSpan[] {
   const { points, stats, bucketMs } = history;
+  // Booleans are stored as 0 and 1.
+  const nameOf = (value: number): string => words[value] ?? String(value);
   const cells =
     history.texts ??
     points.map(([timeMs], at): [number, string[]] => {
@@ -44,6 +46,3 @@ export function stateSpans(history: History, fromMs: number, toMs: number): Stat
   }
   return spans;
 }
-
-/** Booleans are stored as 0 and 1. */
-const nameOf = (value: number): string => ['off', 'on'][value] ?? String(value);

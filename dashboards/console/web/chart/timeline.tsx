@@ -1,3 +1,4 @@
+import { stateWord } from '../../../../core/protocol/words.ts';
 import { dateAndTime } from '../format.ts';
 import { Chart } from './chart.tsx';
 import { type PlotProps, useHistories } from './history.ts';
@@ -8,7 +9,7 @@ import { Problems } from './warnings.tsx';
 const LANE_PX = 24;
 
 /** A lane for each state, and one for the times without readings. */
-export function Timeline(props: PlotProps & { device: string; isText: boolean }) {
+export function Timeline(props: PlotProps & { device: string; isText: boolean; states?: string | undefined }) {
   const { device, metric, range, label } = props;
   const spanMs = 'spanMs' in range ? range.spanMs : range.toMs - range.fromMs;
   // The previous period is loaded too, because it has the state in which this one starts.
@@ -17,15 +18,17 @@ export function Timeline(props: PlotProps & { device: string; isText: boolean })
     points: 1_500,
     values: props.isText ? 'text' : undefined,
   });
+  const words = [false, true].map((isOn) => stateWord(metric, isOn, props.states));
+  const idle = ['off', words.includes('closed') ? 'closed' : words[0]];
   const period = (title: string, toMs: number) => {
-    const spans = data ? stateSpans(data.histories[0]!, toMs - spanMs, toMs) : [];
+    const spans = data ? stateSpans(data.histories[0]!, toMs - spanMs, toMs, words) : [];
     const states = [...new Set(spans.flatMap(({ state }) => state ?? []))].sort().reverse();
     const named = states.slice(0, states.length > COLORS - 1 ? COLORS - 2 : undefined);
     const lanes = states.length === 0 ? [] : [...named, ...(named.length < states.length ? ['other'] : []), 'unknown'];
     const laneOf = (state?: string): number =>
       state === undefined ? lanes.length - 1 : Math.min(states.indexOf(state), named.length);
     const colorOf = (state?: string): string =>
-      state === undefined ? '--line' : state === 'off' ? '--idle' : `--series-${laneOf(state)}`;
+      state === undefined ? '--line' : idle.includes(state) ? '--idle' : `--series-${laneOf(state)}`;
     const at = (timeMs: number): string =>
       spans
         .flatMap((span) => (span.fromMs <= timeMs && timeMs < span.toMs ? (span.state ?? 'unknown') : []))

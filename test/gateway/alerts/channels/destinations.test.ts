@@ -41,6 +41,17 @@ describe('a webhook', () => {
   });
   afterEach(() => webhook.stop());
 
+  it('gets labels only in a format for people', async () => {
+    const words = { rule: 'Zu warm ☀', device: 'Kühlraum', when: '', since: '', text: 'It is 49.1 °F' };
+    for (const format of ['json', 'ntfy'] as const)
+      await sendTo({ channel: 'webhook', url: webhook.url, format }, { ...NOTIFICATION, words }, signal);
+    const title = `=?UTF-8?B?${Buffer.from('[FIRING] Zu warm ☀: Kühlraum').toString('base64')}?=`;
+    expect(webhook.requests).toMatchObject([
+      { body: JSON.stringify(NOTIFICATION) },
+      { headers: { title }, body: words.text },
+    ]);
+  });
+
   it("gets JSON with the idempotency key, and the URL's login as Basic authentication", async () => {
     await send({ url: webhook.url.replace('//', '//ada:p%40ss@') });
     expect(webhook.notifications).toEqual([NOTIFICATION]);

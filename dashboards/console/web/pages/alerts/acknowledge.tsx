@@ -1,16 +1,24 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertAckRequest } from '../../../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert, AlertAckRequest } from '../../../../../core/protocol/alert-rules.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';
+import { useRuleLabel } from './wording.ts';
 
 /** A button for one alert or, without a device, for all firing alerts of a rule. */
-export function Acknowledge({ rule, device, metric, firedAtMs }: AlertAckRequest & { rule: string }) {
+export function Acknowledge({
+  rule,
+  device,
+  label = device,
+  metric,
+  firedAtMs,
+}: Partial<ActiveAlert> & { rule: string }) {
   const { reload } = useAlerts();
   // Keeps the firing for which the dialog was opened.
   const [body, setBody] = useState<AlertAckRequest>();
-  const title = `Acknowledge ${rule} on ${device ?? 'all devices'}`;
+  const heading = `Acknowledge ${useRuleLabel()(rule)}`;
+  const title = `${heading} on ${label ?? 'all devices'}`;
   const save = () => gateway(ALERTS.ack, { params: { name: rule }, body: body ?? {} }).then(reload);
   return (
     <>
@@ -18,12 +26,7 @@ export function Acknowledge({ rule, device, metric, firedAtMs }: AlertAckRequest
         {device ? 'Acknowledge' : 'Acknowledge all'}
       </button>
       {body && (
-        <FormDialog
-          title={`Acknowledge ${rule}`}
-          submitLabel="I am on it"
-          onSubmit={save}
-          onClose={() => setBody(undefined)}
-        >
+        <FormDialog title={heading} submitLabel="I am on it" onSubmit={save} onClose={() => setBody(undefined)}>
           <p>Reminders stop, and nobody else is notified, until the alert recovers.</p>
           <TextField
             label="Comment"

@@ -3,13 +3,15 @@ import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertContact } from '../../../../../core/protocol/alert-rules.ts';
 import { gateway } from '../../api.ts';
 import { Card, Empty, FormDialog, Table, TextField } from '../../components/index.ts';
+import { FieldError, nameFor } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
+import { useRuleLabel } from './wording.ts';
 
 type Dialog = 'New contact' | 'Change' | 'Remove';
 
 export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onChange: () => void }) {
-  const isOperator = useIsOperator();
+  const [isOperator, labelOf] = [useIsOperator(), useRuleLabel()];
   const [dialog, setDialog] = useState<Dialog>();
   const [name, setName] = useState('');
   const [form, setForm] = useState(NO_DESTINATIONS);
@@ -24,8 +26,12 @@ export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onC
   const save = async (): Promise<void> => {
     const [destination, another] = destinationsOf(form);
     if (dialog === 'Remove') await gateway(ALERTS.removeContact, { params: { name } });
-    else if (!destination || another) throw new Error('Enter either a webhook URL or e-mail addresses.');
-    else await gateway(ALERTS.addContact, { body: { name: name.trim(), destination, replace: dialog === 'Change' } });
+    else if (!destination || another)
+      throw new FieldError('Webhook URL', 'Enter either a webhook URL or e-mail addresses.');
+    else
+      await gateway(ALERTS.addContact, {
+        body: { name: nameFor(name.trim(), []), destination, replace: dialog === 'Change' },
+      });
     onChange();
   };
   return (
@@ -38,7 +44,7 @@ export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onC
         columns={[
           { label: 'Name', cell: (row) => <b>{row.name}</b> },
           { label: 'Reached by', cell: (row) => row.label },
-          { label: 'Rules', class: 'wide', cell: (row) => row.rules.join(', ') || 'none' },
+          { label: 'Rules', class: 'wide', cell: (row) => row.rules.map(labelOf).join(', ') || 'none' },
           isOperator && {
             label: 'Actions',
             class: 'row-actions',

@@ -22,18 +22,31 @@ export function DestinationFields({ form, onChange }: Props) {
   return (
     <>
       <div class="field-row">
-        <TextField label="Webhook URL" placeholder={example ?? 'optional'} {...bind('webhook')} />
+        <TextField label="Webhook URL" name="url" placeholder={example ?? 'optional'} {...bind('webhook')} />
         <SelectField label="Format" value={form.format} options={FORMATS} onChange={set('format')} />
       </div>
-      <TextField label="E-mail to" placeholder="optional" hint="Separate addresses with commas." {...bind('to')} />
+      <TextField
+        label="E-mail to"
+        name="to"
+        placeholder="optional"
+        hint="Separate addresses with commas."
+        {...bind('to')}
+      />
       {form.to.trim() !== '' && (
         <>
           <div class="field-row">
-            <TextField label="SMTP server" placeholder="smtps://user:password@host" required {...bind('smtp')} />
-            <TextField label="Sender" placeholder="the login" {...bind('from')} />
+            <TextField
+              label="SMTP server"
+              name="smtp"
+              placeholder="smtps://user:password@host"
+              required
+              {...bind('smtp')}
+            />
+            <TextField label="Sender" name="from" placeholder="the login" {...bind('from')} />
           </div>
           <TextField
             label="Trusted certificate"
+            name="ca"
             placeholder="optional"
             hint="For a server without a public certificate, paste its CA or its own certificate as PEM."
             {...bind('ca')}

@@ -5,8 +5,8 @@ import { gateway } from '../../api.ts';
 import { Ago, Badge, Card, ErrorMessage, FormDialog, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
 import { useAction, useGateway } from '../../hooks.ts';
+import { durationMsOf } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
-import { durationMsOf } from './duration.ts';
 
 const REFRESH_MS = 4_000;
 
@@ -69,8 +69,8 @@ function State({ host, intervalMs, lastCallMs, failure, paused }: HeartbeatView)
 
 function SetDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
   const [url, setUrl] = useState('');
-  const [every, setEvery] = useState('1m');
-  const [idle, setIdle] = useState('15m');
+  const [every, setEvery] = useState('1 minute');
+  const [idle, setIdle] = useState('15 minutes');
   const save = async (): Promise<void> => {
     const body = {
       url: url.trim(),
@@ -84,9 +84,17 @@ function SetDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => v
     <FormDialog title="Heartbeat" submitLabel="Save" onSubmit={save} onClose={onClose}>
       <TextField label="URL" placeholder="https://hc-ping.com/UUID" required value={url} onInput={setUrl} />
       <div class="field-row">
-        <TextField label="Every" hint="Less than the monitor's period." required value={every} onInput={setEvery} />
+        <TextField
+          label="Every"
+          name="intervalMs"
+          hint="Less than the monitor's period."
+          required
+          value={every}
+          onInput={setEvery}
+        />
         <TextField
           label="Idle limit"
+          name="idleMs"
           hint="Calls stop after this long without a reading."
           required
           value={idle}

@@ -2,18 +2,21 @@ import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertDeliveries, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
 import { toneOf } from '../../alert-tone.ts';
-import { useAlerts } from '../../alerts.tsx';
+import { alertText, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
-import { count, metricLabel } from '../../format.ts';
+import { plainText } from '../../errors.ts';
+import { count } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator, useIsScoped, useMayOperate } from '../../session.ts';
+import { unitSystem } from '../../units.ts';
 import { Acknowledge } from './acknowledge.tsx';
 import { Contacts } from './contacts.tsx';
 import { Heartbeat } from './heartbeat.tsx';
 import { RuleDialog } from './rule-form.tsx';
 import { Rules } from './rules.tsx';
 import { SilenceDialog } from './silence.tsx';
+import { useRuleLabel } from './wording.ts';
 
 const REFRESH_MS = 4_000;
 const HISTORY_MAX = 500;
@@ -32,7 +35,11 @@ function RulePage({ name }: { name: string }) {
   const rules = alerts.data?.rules.filter((rule) => rule.name === name) ?? [];
   const hasSeveral = mayOperate && active.filter(({ state, ack }) => state === 'firing' && !ack).length > 1;
   return (
-    <Page title={name} hint={<a href="/alerts">All alerts</a>} actions={hasSeveral && <Acknowledge rule={name} />}>
+    <Page
+      title={rules[0]?.label ?? name}
+      hint={<a href="/alerts">All alerts</a>}
+      actions={hasSeveral && <Acknowledge rule={name} />}
+    >
       <Loaded resource={alerts}>
         {(view) =>
           rules.length === 0 ? (
@@ -87,9 +94,8 @@ function AllAlerts() {
 function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) {
   const [silencing, setSilencing] = useState<{ rule: string; device: string }>();
   const mayOperate = useMayOperate();
-  const conditions = new Map(view.rules.map(({ name, when }) => [name, when]));
   return (
-    <Card title="Active alerts">
+    <Card title="Active alerts" hint={view.active.length > 0 && 'with the values that set them off'}>
       <Table
         label="Active alerts"
         rows={view.active}
@@ -100,7 +106,7 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
           {
             label: 'Alert',
             class: 'wide',
-            cell: ({ rule, device, label = device, metric, state, severity, isSilenced, isFlapping }) => (
+            cell: ({ rule, ruleLabel = rule, state, severity, isSilenced, isFlapping, ...alert }) => (
               <>
                 {state === 'firing' ? (
                   <Badge tone={toneOf([{ severity }])}>{FIRING[severity ?? 'critical']}</Badge>
@@ -108,7 +114,8 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
                   <Badge tone="warn">Pending</Badge>
                 )}{' '}
                 {isFlapping && <Badge tone="warn">Flapping</Badge>} {isSilenced && <Badge>Silenced</Badge>}{' '}
-                <a href={`/alerts/${rule}`}>{rule}</a> on {metric ? `${label}: ${metricLabel(metric)}` : label}
+                <a href={`/alerts/${rule}`}>{ruleLabel}</a>
+                <p>{alertText(alert)}</p>
               </>
             ),
           },
@@ -125,22 +132,15 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
                 alert.state === 'firing' && (mayOperate ? <Acknowledge {...alert} /> : 'Not acknowledged')
               ),
           },
-          { label: 'Condition', cell: ({ rule }) => <code>{conditions.get(rule)}</code> },
-          {
-            label: 'Value',
-            class: 'num',
-            cell: ({ value, isMissing }) =>
-              isMissing ? 'missing' : value?.toLocaleString('en', { maximumSignificantDigits: 6 }),
-          },
           { label: 'Began', class: 'num', cell: ({ sinceMs }) => <Ago atMs={sinceMs} /> },
           mayOperate && {
             label: 'Actions',
             class: 'row-actions',
-            cell: ({ rule, device }) => (
+            cell: ({ rule, ruleLabel = rule, device, label = device }) => (
               <button
                 type="button"
                 class="quiet"
-                aria-label={`Silence ${rule} on ${device}`}
+                aria-label={`Silence ${ruleLabel} on ${label}`}
                 onClick={() => setSilencing({ rule, device })}
               >
                 Silence
@@ -155,7 +155,11 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
 }
 
 function History({ rule: name }: { rule?: string }) {
-  const history = useGateway(ALERTS.history, { query: { rule: name, limit: HISTORY_MAX } }, REFRESH_MS);
+  const history = useGateway(
+    ALERTS.history,
+    { query: { rule: name, limit: HISTORY_MAX, units: unitSystem() } },
+    REFRESH_MS,
+  );
   return (
     <Card title="History" hint={history.data?.length === HISTORY_MAX && `the latest ${HISTORY_MAX} events`}>
       <Loaded resource={history}>
@@ -182,8 +186,8 @@ function History({ rule: name }: { rule?: string }) {
                     </>
                   ),
               },
-              { label: 'Rule', cell: ({ rule }) => rule },
-              { label: 'Summary', class: 'wide', cell: ({ summary }) => summary },
+              { label: 'Rule', cell: ({ rule, ruleLabel }) => ruleLabel ?? rule },
+              { label: 'Summary', class: 'wide', cell: ({ summary, text }) => text ?? summary },
             ]}
           />
         )}
@@ -193,6 +197,7 @@ function History({ rule: name }: { rule?: string }) {
 }
 
 function Notifications({ delivered, queued, retried, failed, dropped, lastError }: AlertDeliveries) {
+  const labelOf = useRuleLabel();
   const counts = { Delivered: delivered, Queued: queued, Retries: retried, Failed: failed, Dropped: dropped };
   return (
     <Card title="Notifications">
@@ -200,7 +205,8 @@ function Notifications({ delivered, queued, retried, failed, dropped, lastError 
         <Facts items={Object.entries(counts).map(([label, value]) => [label, count(value)])} />
         {lastError && (
           <p class="hint">
-            Last error, <Ago atMs={lastError.atMs} />: {lastError.rule} to {lastError.destination}: {lastError.reason}
+            Last error, <Ago atMs={lastError.atMs} />: {labelOf(lastError.rule)} to {lastError.destination}:{' '}
+            {plainText(lastError.reason) || lastError.reason}
           </p>
         )}
       </div>

@@ -1,26 +1,12 @@
-import { METRICS } from '../../../../../core/protocol/metrics.ts';
+import { useMemo, useState } from 'preact/hooks';
+import { COMPARISON, RELATIONS, stateIndex, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
-import { SelectField, TextField } from '../../components/index.ts';
+import { Picker, SelectField, TextField } from '../../components/index.ts';
+import { numberOf } from '../../input.ts';
+import { wordingOf } from './wording.ts';
 
-const QUANTITIES = [
-  'temperature',
-  'humidity',
-  'co2',
-  'moisture',
-  'pressure',
-  'illuminance',
-  'power',
-  'battery',
-] as const;
-const OPERATORS = [
-  ['<', 'below'],
-  ['<=', 'at or below'],
-  ['>', 'above'],
-  ['>=', 'at or above'],
-  ['==', 'equal to'],
-  ['!=', 'not equal to'],
-] as const;
-const COMPARISON = /^\s*(any \w+|"[^"]*"|[^\s<>=!"'()]+)\s*([<>]=?|[=!]=)\s*("[^"]*"?|[^\s()]*)\s*$/;
+const QUANTITIES = ['temperature', 'humidity', 'co2', 'moisture', 'pressure', 'illuminance', 'power', 'battery'];
+const OPERATORS = Object.entries(RELATIONS).map(([sign, words]) => [sign, `is ${words}`] as const);
 
 type Option = readonly [value: string, label: string];
 
@@ -33,42 +19,65 @@ export function ComparisonPicker(props: {
   const { when, rows, onChange } = props;
   const match = COMPARISON.exec(when);
   const [, subject = 'any temperature', operator = '<', value = ''] = match ?? [];
-  const isFormula = match === null && /\b(?:and|or|not)\b|[&|(]|\s[-+*/]\s/i.test(when);
-  const metrics = rows.flatMap(({ values, labels }) =>
-    Object.keys(values).map(
-      (name): Option => [
-        /[\s<>=!'()]/.test(name) ? `"${name}"` : name,
-        labels && Object.hasOwn(labels, name) ? `${name} (${labels[name]})` : name,
-      ],
-    ),
-  );
-  const quantities = QUANTITIES.map((name): Option => [`any ${name}`, `Any ${METRICS[name].label.toLowerCase()}`]);
-  const options = new Map([...quantities, ...metrics.sort(([a], [b]) => a.localeCompare(b))]);
-  if (!options.has(subject)) options.set(subject, subject);
-  if (isFormula) return null;
+  const { unit, words } = wordingOf(unquoted(subject), rows);
+  // The condition is in stored units. What was typed stays visible while it stands for the same value.
+  const [typed, setTyped] = useState<{ text: string; key: string; error: string | undefined }>();
+  const keyOf = (stored: string): string => `${stored} ${unit.show(1)}`;
+  const own = typed?.key === keyOf(value) ? typed : undefined;
+  const shown = value !== '' && Number.isFinite(+value) ? unit.field(+value) : undefined;
+  const options = useMemo(() => {
+    const metrics = [...new Set(rows.flatMap(({ values }) => Object.keys(values)))].sort();
+    const quoted = metrics.map((name) => (/[\s<>=!'`()@+*^]/.test(name) ? `"${name}"` : name));
+    const subjects = [...QUANTITIES.map((name) => `any ${name}`), ...quoted];
+    return subjects.map((each): Option => [each, wordingOf(unquoted(each), rows).label]);
+  }, [rows]);
+  const choose = (next: string): void => {
+    const chosen = wordingOf(unquoted(next), rows);
+    const kept = words || chosen.words ? '' : shown === undefined ? value : chosen.unit.store(shown);
+    onChange(`${next} ${chosen.words ? '==' : words ? '<' : operator} ${kept}`);
+  };
+  const type = (text: string): void => {
+    const { stored, error } = limitOf(text, operator, unit);
+    setTyped({ text, key: keyOf(stored), error });
+    onChange(`${subject} ${operator} ${stored}`);
+  };
+  if (match === null && /\b(?:and|or|not)\b|[&|(@+*^`]|\s[-/]\s/i.test(when)) return null;
   return (
     <div class="field-row comparison">
+      <Picker label="Quantity or metric" value={subject} options={options} onChange={choose} />
       <SelectField
-        label="Quantity or metric"
-        value={subject}
-        options={[...options]}
-        onChange={(next) => onChange(`${next} ${operator} ${value}`)}
-      />
-      <SelectField<string>
         label="Operator"
         value={operator}
         options={OPERATORS}
         onChange={(next) => onChange(`${subject} ${next} ${value}`)}
       />
-      <TextField
-        label="Value"
-        value={value}
-        onInput={(next) =>
-          onChange(`${subject} ${operator} ${next.replace(/^[^"]+/, (bare) => bare.replace(/[\s()]/g, ''))}`)
-        }
-      />
+      {words && !/[<>]/.test(operator) ? (
+        <Picker
+          label="Value"
+          value={['false', 'true'][stateIndex(value)] ?? ''}
+          options={words.map((word, at) => [String(at === 1), word])}
+          onChange={type}
+        />
+      ) : (
+        <TextField
+          label="Value"
+          hint={unit.symbol}
+          error={own?.error}
+          value={own?.text ?? String(shown ?? value)}
+          onInput={type}
+        />
+      )}
     </div>
   );
+}
+
+function limitOf(text: string, operator: string, unit: Wording['unit']): { stored: string; error?: string } {
+  try {
+    return { stored: /^\s*[-−]?$/.test(text) ? '' : String(unit.store(numberOf('Value', text, unit.symbol))) };
+  } catch (error) {
+    if (/[<>]/.test(operator) || unit.symbol) return { stored: '', error: (error as Error).message };
+    return { stored: /^\w+$/.test(text) ? text : `"${unquoted(text)}"` };
+  }
 }
 
 /** A menu whose choice is added to a list. */

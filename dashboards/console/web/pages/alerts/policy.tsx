@@ -3,7 +3,7 @@ import type { AlertRule } from '../../../../../core/protocol/alert-rules.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { SelectField, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
-import { durationMsOf } from './duration.ts';
+import { durationMsOf, optional } from '../../input.ts';
 import { Checklist } from './pickers.tsx';
 
 const SEVERITIES = [
@@ -21,12 +21,12 @@ export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
   const [steps, setSteps] = useState(
     rule?.escalations?.map(({ contact, afterMs }) => ({ contact, after: exactDuration(afterMs) })),
   );
-  const rows = [...(steps ?? []), ...(names.length > 0 ? [{ contact: '', after: '15m' }] : [])];
+  const rows = [...(steps ?? []), ...(names.length > 0 ? [{ contact: '', after: '15 minutes' }] : [])];
   const options = ['', ...names].map((name) => [name, name || 'nobody'] as const);
   const read = () => ({
     severity,
     contacts,
-    repeatMs: repeat.trim() === '' ? undefined : durationMsOf('Remind every', repeat),
+    repeatMs: optional(durationMsOf, 'Remind every', repeat),
     escalations: steps?.map(({ contact, after }) => ({ contact, afterMs: durationMsOf('After', after) })),
   });
   const fields = (
@@ -38,7 +38,7 @@ export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
           options={SEVERITIES}
           onChange={setSeverity}
         />
-        <TextField label="Remind every" placeholder="never; or such as 30m" value={repeat} onInput={setRepeat} />
+        <TextField label="Remind every" name="repeatMs" placeholder="never" value={repeat} onInput={setRepeat} />
       </div>
       <Checklist label="Notify at once" all={names} checked={contacts ?? []} onChange={setContacts} />
       {rows.map((row, at) => {
@@ -48,7 +48,9 @@ export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
         return (
           <div class="field-row" key={at}>
             <SelectField label={label} value={row.contact} options={options} onChange={set('contact')} />
-            {row.contact !== '' && <TextField label="After" required value={row.after} onInput={set('after')} />}
+            {row.contact !== '' && (
+              <TextField label="After" name="afterMs" required value={row.after} onInput={set('after')} />
+            )}
           </div>
         );
       })}

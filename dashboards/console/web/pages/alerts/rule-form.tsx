@@ -1,20 +1,24 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { ALERT_CONDITIONS, AlertRule, AlertRuleRequest } from '../../../../../core/protocol/alert-rules.ts';
-import type { DeviceList } from '../../../model/types.ts';
+import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alert-rules.ts';
+import { COMPARISON } from '../../../../../core/units/conditions.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
-import { FormDialog, SelectField, TextField } from '../../components/index.ts';
+import { FormDialog, SelectField, TextField, useDeviceRows } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
+import { durationMsOf, FieldError, nameFor, numberOf, optional } from '../../input.ts';
+import { unitSystem } from '../../units.ts';
+import { useLocations } from '../devices/locations.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
-import { durationMsOf } from './duration.ts';
 import { AddPicker, Checklist, ComparisonPicker } from './pickers.tsx';
 import { usePolicy } from './policy.tsx';
+import { marginUnitOf, rowsFor, sentenceOf } from './wording.ts';
 
-type Example = (typeof ALERT_CONDITIONS)[number]['when'];
+export type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
 /** The label and hint of each example condition. Only the protocol's type is imported, to keep its schemas out of the bundle. */
-const KINDS: Record<Example, [label: string, hint: string]> = {
+export const KINDS: Record<Example, [label: string, hint: string]> = {
   'any temperature < 2': ['A threshold is crossed', 'Combine comparisons with and, or, not.'],
   'battery low': ['A battery is low', 'Works with a percentage, a warning flag, a level or a voltage.'],
   'automation fault': [
@@ -28,9 +32,8 @@ const KINDS: Record<Example, [label: string, hint: string]> = {
   'readings dropped': ['Readings are dropped', 'A broker or gateway drops readings.'],
   'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],
 };
+const MARGIN = 'Ends when back by';
 const THRESHOLD: Example = 'any temperature < 2';
-const DEVICES_PATH = '/api/devices?sort=name&limit=500';
-const REFRESH_MS = 30_000;
 
 type Form = ReturnType<typeof formOf>;
 
@@ -43,7 +46,17 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
   const policy = usePolicy(rule, kind === 'battery low');
-  const rows = useApi<DeviceList>(DEVICES_PATH, REFRESH_MS).data?.rows ?? [];
+  const rows = useDeviceRows() ?? [];
+  const others = useAlerts().data?.rules.filter(({ name }) => name !== rule?.name) ?? [];
+  const chosen = idsOf(form.devices, rows);
+  const covered = rowsFor(chosen, rows);
+  const marginUnit = marginUnitOf(form.when, covered);
+  // Undefined until it is edited, so that saving does not convert the rule's own value back and forth.
+  const [margin, setMargin] = useState<string>();
+  const ownMargin = rule && !rule.hasDefaultHysteresis && /[<>]|^disk/.test(rule.when) ? rule.hysteresis : undefined;
+  const readMargin = (field: string, text: string) => marginUnit.store(numberOf(field, text, marginUnit.symbol));
+  const hintOf = (text: string, hint: string): string =>
+    unitSystem() === 'us' && kind === THRESHOLD ? `In metric units. ${sentenceOf(text, covered) ?? hint}` : hint;
   const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
   const bind = (key: keyof Form) => ({
     value: form[key],
@@ -51,16 +64,29 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   });
   const chooseKind = (example: Example): void => {
     setKind(example);
-    setForm({ ...form, when: example === THRESHOLD ? '' : example, until: '', for: '', hysteresis: '' });
+    setForm({ ...form, when: example === THRESHOLD ? '' : example, until: '', for: '' });
+    setMargin('');
   };
   const save = async (): Promise<void> => {
+    const [title, until] = [form.name.trim(), form.until.trim() || undefined];
+    if (title === '' || others.some(({ name, label = name }) => label === title))
+      throw new FieldError('Name', 'Enter a name that no other rule has.');
+    if (kind === THRESHOLD && COMPARISON.exec(form.when)?.[3] === '') throw new FieldError('Value', 'Enter a value.');
+    const taken = others.map(({ name }) => name);
+    const name = rule?.name ?? nameFor(title, taken);
     const settings = {
-      ...settingsOf(form),
+      label: title === name ? rule?.label && '' : title,
+      when: form.when,
+      until,
+      forMs: optional(durationMsOf, 'Duration', form.for),
+      devices: chosen,
+      exclude: idsOf(form.exclude, rows),
+      hysteresis: until ? undefined : margin === undefined ? ownMargin : optional(readMargin, MARGIN, margin),
       ...policy.read(),
       locations: isAboutDevices ? locations : [],
       destinations: destinationsOf(destinations),
     };
-    if (rule === undefined) await gateway(ALERTS.add, { body: { name: form.name.trim(), ...settings } });
+    if (rule === undefined) await gateway(ALERTS.add, { body: { name, ...settings } });
     else {
       const removeDestinations = labels.filter((label) => !kept.includes(label));
       const change = {
@@ -76,17 +102,16 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
     }
     onSaved();
   };
-  const chosen = listOf(form.devices);
-  const places = new Set([...(rule?.locations ?? []), ...rows.flatMap(({ location }) => location ?? [])]);
+  const places = useLocations(rule?.locations);
   return (
     <FormDialog
-      title={rule ? `Edit ${rule.name}` : 'New rule'}
+      title={rule ? `Edit ${rule.label ?? rule.name}` : 'New rule'}
       submitLabel={rule ? 'Save rule' : 'Create rule'}
       onSubmit={save}
       onClose={onClose}
     >
       <div class="field-row">
-        {!rule && <TextField label="Name" placeholder="frost" required maxLength={64} {...bind('name')} />}
+        <TextField label="Name" name="label" placeholder="Frost warning" required maxLength={100} {...bind('name')} />
         <SelectField
           label="Notify when"
           value={kind}
@@ -94,24 +119,39 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
           onChange={chooseKind}
         />
       </div>
-      {kind === THRESHOLD && <ComparisonPicker when={form.when} rows={rows} onChange={bind('when').onInput} />}
-      <TextField label="Condition" placeholder={kind} hint={KINDS[kind][1]} required {...bind('when')} />
+      {kind === THRESHOLD && <ComparisonPicker when={form.when} rows={covered} onChange={bind('when').onInput} />}
+      <TextField
+        label="Condition"
+        placeholder={kind}
+        name="when ALERT_RULE_INVALID"
+        hint={hintOf(form.when, KINDS[kind][1])}
+        required
+        {...bind('when')}
+      />
       {(kind === THRESHOLD || rule?.until) && (
         <TextField
           label="Until"
           placeholder="it is back to normal"
-          hint="When the alert ends, such as any temperature > 4."
+          hint={hintOf(form.until, 'When the alert ends, such as any temperature > 4.')}
           {...bind('until')}
         />
       )}
       <div class="field-row">
-        <TextField label="Duration" placeholder="default" hint="How long it must hold, such as 5m." {...bind('for')} />
+        <TextField
+          label="Duration"
+          placeholder="default"
+          name="forMs for"
+          hint="How long it must hold, such as 10 minutes."
+          {...bind('for')}
+        />
         {(kind === THRESHOLD || kind === 'disk filling') && form.until.trim() === '' && (
           <TextField
-            label="Hysteresis"
+            label={MARGIN}
+            name="hysteresis"
             placeholder="default"
-            hint="How far back past the threshold the value must go to recover."
-            {...bind('hysteresis')}
+            hint={`${marginUnit.symbol} past the limit`}
+            value={margin ?? String(ownMargin === undefined ? '' : marginUnit.field(ownMargin))}
+            onInput={setMargin}
           />
         )}
       </div>
@@ -119,7 +159,11 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
         <TextField
           label={kind === 'automation fault' ? 'Automations' : 'Devices'}
           placeholder="all"
-          hint="Names, separated by commas; * matches anything."
+          hint={
+            covered === rows
+              ? 'Names, separated by commas; * matches anything.'
+              : covered.map(({ name }) => name).join(', ')
+          }
           {...bind('devices')}
         />
         {isAboutDevices && (
@@ -132,14 +176,9 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
           />
         )}
       </div>
-      <TextField label="Except" placeholder="none" {...bind('exclude')} />
+      <TextField label="Except" name="exclude" placeholder="none" {...bind('exclude')} />
       {isAboutDevices && (
-        <Checklist
-          label="Only in these locations"
-          all={[...places].sort()}
-          checked={locations}
-          onChange={setLocations}
-        />
+        <Checklist label="Only in these locations" all={places} checked={locations} onChange={setLocations} />
       )}
       {policy.fields}
       <Checklist label="Keep notifying" all={labels} checked={kept} onChange={setKept} />
@@ -150,17 +189,15 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
 
 function formOf(
   rule: AlertRule | undefined,
-): Record<'name' | 'when' | 'until' | 'for' | 'devices' | 'exclude' | 'hysteresis', string> {
+): Record<'name' | 'when' | 'until' | 'for' | 'devices' | 'exclude', string> {
   const { name = '', when = '', device = '*', devices = [device], exclude = [] } = rule ?? {};
-  const hasOwnHysteresis = rule !== undefined && !rule.hasDefaultHysteresis && /[<>]|^disk/.test(when);
   return {
-    name,
+    name: rule?.label ?? name,
     when,
     until: rule?.until ?? '',
     for: rule === undefined ? '' : rule.forMs === 0 ? '0' : exactDuration(rule.forMs),
     devices: devices.join() === '*' ? '' : devices.join(', '),
     exclude: exclude.join(', '),
-    hysteresis: hasOwnHysteresis ? String(rule.hysteresis) : '',
   };
 }
 
@@ -170,22 +207,13 @@ function kindOf(when: string): Example {
   return (Object.keys(KINDS) as Example[]).find((example) => start.startsWith(example)) ?? THRESHOLD;
 }
 
-function listOf(text: string): string[] {
-  return text.split(/[\s,]+/).filter(Boolean);
-}
-
-function settingsOf(
-  form: Form,
-): Pick<AlertRuleRequest, 'when' | 'until' | 'forMs' | 'devices' | 'exclude' | 'hysteresis'> {
-  const until = form.until.trim() || undefined;
-  const hysteresis = until ? '' : form.hysteresis.trim();
-  if (hysteresis !== '' && !/^\d*\.?\d+$/.test(hysteresis)) throw new Error('Hysteresis must be a number such as 0.5.');
-  return {
-    when: form.when,
-    until,
-    forMs: form.for.trim() === '' ? undefined : durationMsOf('Duration', form.for),
-    devices: listOf(form.devices),
-    exclude: listOf(form.exclude),
-    hysteresis: hysteresis === '' ? undefined : Number(hysteresis),
-  };
+/** Accepts labels too, but a device's name wins over another's label. */
+function idsOf(text: string, rows: readonly DeviceRow[]): string[] {
+  return text
+    .trim()
+    .split(/\s*,\s*/)
+    .flatMap((part) => {
+      const labelled = rows.some(({ id }) => id === part) ? [] : rows.filter(({ name }) => name === part);
+      return labelled.length > 0 ? labelled.map(({ id }) => id) : part.split(/\s+/).filter(Boolean);
+    });
 }

@@ -2,14 +2,29 @@ import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/protocol/alert-rules.ts';
 import { audienceOf, recurrenceText, selectionText } from '../../../../../core/protocol/alert-selection.ts';
+import { amountIn } from '../../../../../core/units/conditions.ts';
+import type { DeviceRow } from '../../../model/types.ts';
 import { toneOf } from '../../alert-tone.ts';
 import { gateway } from '../../api.ts';
-import { Badge, Card, Dialog, Empty, ErrorMessage, FormDialog, Loaded, Table, Time } from '../../components/index.ts';
+import {
+  Badge,
+  Card,
+  Dialog,
+  Empty,
+  ErrorMessage,
+  FormDialog,
+  Loaded,
+  Table,
+  Time,
+  useDeviceRows,
+} from '../../components/index.ts';
+import { plainText } from '../../errors.ts';
 import { count, exactDuration } from '../../format.ts';
 import { useAction, useResource } from '../../hooks.ts';
 import { useIsOperator, useIsScoped, useMayOperate } from '../../session.ts';
-import { RuleDialog } from './rule-form.tsx';
+import { type Example, KINDS, RuleDialog } from './rule-form.tsx';
 import { SilenceDialog } from './silence.tsx';
+import { marginUnitOf, rowsFor, sentenceOf, useRuleLabel } from './wording.ts';
 
 const PAGE_SIZE = 20;
 
@@ -17,13 +32,14 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
   const [isOperator, mayOperate, isScoped] = [useIsOperator(), useMayOperate(), useIsScoped()];
   const [query, setQuery] = useState('');
   const [open, setOpen] = useState<{ dialog: 'Edit' | 'Test' | 'Silence' | 'Remove'; rule: string }>();
-  const action = useAction();
+  const [action, labelOf, rows = []] = [useAction(), useRuleLabel(), useDeviceRows()];
+  const nameOf = (device: string): string => rows.find(({ id }) => id === device)?.name ?? device;
   const close = (): void => setOpen(undefined);
   const remove = (name: string) => gateway(ALERTS.remove, { params: { name } }).then(onChange);
   const active = Map.groupBy(view.active, ({ rule }) => rule);
   const edited = open?.dialog === 'Edit' && view.rules.find(({ name }) => name === open.rule);
   const button = (label: string, name: string, onClick: () => void) => (
-    <button type="button" class="quiet" aria-label={`${label} ${name}`} onClick={onClick}>
+    <button type="button" class="quiet" aria-label={`${label} ${labelOf(name)}`} onClick={onClick}>
       {label}
     </button>
   );
@@ -35,7 +51,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
       const { device, between, reason } = silence;
       return (
         <p key={device + between} class="hint">
-          Silenced {device !== '*' && `for ${device} `}
+          Silenced {device !== '*' && `for ${nameOf(device)} `}
           {recurrenceText(silence)} ({timeZone}){reason && `: ${reason}`}{' '}
           {mayEnd(silence) && button('End', `${between} of ${name}`, () => unsilence(name, { between, device }))}
         </p>
@@ -65,7 +81,9 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
       <Table
         label="Rules"
         rows={view.rules.filter((rule) =>
-          `${rule.name} ${rule.when} ${selectionText(rule)}`.toLowerCase().includes(query.toLowerCase()),
+          `${rule.label ?? rule.name} ${rule.when} ${selectionText(rule, nameOf)}`
+            .toLowerCase()
+            .includes(query.toLowerCase()),
         )}
         rowKey={({ name }) => name}
         pageSize={PAGE_SIZE}
@@ -82,14 +100,17 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
           )
         }
         columns={[
-          { label: 'Name', cell: ({ name }) => <a href={`/alerts/${name}`}>{name}</a> },
+          { label: 'Name', cell: ({ name, label = name }) => <a href={`/alerts/${name}`}>{label}</a> },
           {
             label: 'Condition',
             class: 'wide',
-            cell: (rule) => [<Condition key="when" rule={rule} />, recurring(rule)],
+            cell: (rule) => [
+              <Condition key="when" rule={rule} rows={rowsFor(rule.devices, rows)} nameOf={nameOf} />,
+              recurring(rule),
+            ],
           },
           { label: 'State', cell: ({ name }) => <State alerts={active.get(name) ?? []} /> },
-          { label: 'Devices', cell: (rule) => selectionText(rule).replace(/^\*(?= |$)/, 'all') },
+          { label: 'Devices', cell: (rule) => selectionText(rule, nameOf).replace(/^\*(?= |$)/, 'all') },
           !isScoped && {
             label: 'Notifies',
             class: 'wide',
@@ -103,7 +124,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
       {open?.dialog === 'Silence' && <SilenceDialog rule={open.rule} onSaved={onChange} onClose={close} />}
       {open?.dialog === 'Remove' && (
         <FormDialog
-          title={`Remove ${open.rule}?`}
+          title={`Remove ${labelOf(open.rule)}?`}
           submitLabel="Remove rule"
           isDanger
           onSubmit={() => remove(open.rule)}
@@ -116,26 +137,26 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
   );
 }
 
-function Condition({ rule: { when, until, forMs, hysteresis, warnings, silences } }: { rule: AlertRule }) {
+function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf: (device: string) => string }) {
+  const { rule, rows, nameOf } = props;
+  const { when, until, forMs, hysteresis, warnings, silences } = rule;
+  const worded = (text: string) => sentenceOf(text, rows) ?? KINDS[text as Example]?.[0] ?? <code>{text}</code>;
   return (
     <>
-      <code>{when}</code>
+      {worded(when)}
       {forMs > 0 && ` for ${exactDuration(forMs)}`}
-      {until && (
-        <>
-          {' '}
-          until <code>{until}</code>
-        </>
+      {until && [' until ', worded(until)]}
+      {hysteresis > 0 && /[<>]/.test(when) && (
+        <span class="hint"> · ends when back by {amountIn(marginUnitOf(when, rows), hysteresis)}</span>
       )}
-      {hysteresis > 0 && <span class="hint"> · hysteresis {hysteresis}</span>}
       {warnings.map((text) => (
         <p key={text} class="hint warning">
-          {text}
+          {plainText(text)}
         </p>
       ))}
       {silences.map(({ device, untilMs, by, reason }) => (
         <p key={device} class="hint">
-          Silenced {device !== '*' && `for ${device} `}until <Time atMs={untilMs} /> by {by}
+          Silenced {device !== '*' && `for ${nameOf(device)} `}until <Time atMs={untilMs} /> by {by}
           {reason && `: ${reason}`}
         </p>
       ))}
@@ -152,14 +173,14 @@ function State({ alerts }: { alerts: AlertsView['active'] }) {
 function TestDialog({ rule, onClose }: { rule: string; onClose: () => void }) {
   const test = useResource(rule, () => gateway(ALERTS.test, { params: { name: rule } }));
   return (
-    <Dialog title={`Test notification for ${rule}`} onClose={onClose}>
+    <Dialog title={`Test notification for ${useRuleLabel()(rule)}`} onClose={onClose}>
       <div class="form" aria-live="polite">
         <Loaded resource={test}>
           {({ results }) =>
             results.map(({ destination, ok, reason }, index) => (
               <p key={index}>
                 <Badge tone={ok ? 'ok' : 'bad'}>{ok ? 'Delivered' : 'Failed'}</Badge> {destination}
-                {reason && `: ${reason}`}
+                {reason && `: ${plainText(reason) || reason}`}
               </p>
             ))
           }

@@ -3,9 +3,10 @@ import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertSilenceRequest } from '../../../../../core/protocol/alert-rules.ts';
 import { WEEKDAYS } from '../../../../../core/protocol/alert-selection.ts';
 import { gateway } from '../../api.ts';
-import { FormDialog, SelectField, TextField } from '../../components/index.ts';
-import { durationMsOf } from './duration.ts';
+import { FormDialog, SelectField, TextField, useDeviceRows } from '../../components/index.ts';
+import { durationMsOf } from '../../input.ts';
 import { Checklist } from './pickers.tsx';
+import { useRuleLabel } from './wording.ts';
 
 const KINDS = [
   ['once', 'Once, from now'],
@@ -14,7 +15,7 @@ const KINDS = [
 const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 
 export function SilenceDialog(props: { rule: string; device?: string; onSaved: () => void; onClose: () => void }) {
-  const [duration, setDuration] = useState('1h');
+  const [duration, setDuration] = useState('1 hour');
   const [device, setDevice] = useState(props.device ?? '');
   const [reason, setReason] = useState('');
   const [kind, setKind] = useState<'once' | 'recurring'>('once');
@@ -34,19 +35,25 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
     props.onSaved();
   };
   return (
-    <FormDialog title={`Silence ${props.rule}`} submitLabel="Silence" onSubmit={save} onClose={props.onClose}>
+    <FormDialog
+      title={`Silence ${useRuleLabel()(props.rule)}`}
+      submitLabel="Silence"
+      onSubmit={save}
+      onClose={props.onClose}
+    >
       <p>The rule is still evaluated, but sends no notifications.</p>
       <SelectField label="When" value={kind} options={KINDS} onChange={setKind} />
       {kind !== 'once' && <Checklist label="Days" all={DAYS} checked={checked} onChange={setChecked} />}
       <div class="field-row">
         {kind === 'once' ? (
-          <TextField label="Duration" hint="Such as 30m, 8h or 7d." required value={duration} onInput={setDuration} />
+          <TextField label="Duration" name="forMs" required value={duration} onInput={setDuration} />
         ) : (
           <TextField label="Between" hint="In the site's time zone." required value={between} onInput={setBetween} />
         )}
         <TextField
           label="Devices"
-          hint="A name; * matches anything."
+          name="device"
+          hint={useDeviceRows()?.find(({ id }) => id === device)?.name ?? 'A name; * matches anything.'}
           placeholder="all"
           value={device}
           onInput={setDevice}

@@ -1,7 +1,7 @@
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../../model/types.ts';
 import { toneOf } from '../../alert-tone.ts';
-import { firingOf, useAlerts } from '../../alerts.tsx';
+import { alertText, firingOf, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
@@ -60,12 +60,9 @@ export function Attention({ overview }: { overview: Overview }) {
             <Badge tone={toneOf([alert])}>
               {alert.isSilenced ? 'Silenced' : alert.ack ? 'Acknowledged' : 'Firing'}
             </Badge>
-            <a href={`/alerts/${rule}`}>
-              {rule} on {device}
-              {metric && `: ${metric}${isMissing ? ' is missing' : ''}`}
-            </a>
+            <a href={`/alerts/${rule}`}>{alertText({ ...alert, device, metric })}</a>
             <span class="hint">
-              {alerts.data?.rules.find(({ name }) => name === rule)?.when} · <Ago atMs={firedAtMs ?? sinceMs} />
+              {alert.ruleLabel ?? rule} · <Ago atMs={firedAtMs ?? sinceMs} />
             </span>
           </li>
         ))}

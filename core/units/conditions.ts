@@ -1,0 +1,46 @@
+import type { DisplayUnit } from './display.ts';
+
+/* A rule's condition as a sentence, for the page and for notifications. */
+
+export const RELATIONS = {
+  '<': 'below',
+  '<=': 'at or below',
+  '>': 'above',
+  '>=': 'at or above',
+  '==': '',
+  '!=': 'not',
+};
+/** Captures the subject, the operator and the value, which may be incomplete. */
+export const COMPARISON = /^\s*(any \w+|"[^"]*"|[^\s<>=!"'`()@+*^]+)\s*([<>]=?|[=!]=)\s*("[^"]*"?|[^\s()]*)\s*$/;
+
+export interface Wording {
+  label: string;
+  unit: DisplayUnit;
+  /** For false and true, if the metric is a state. */
+  words?: readonly string[] | undefined;
+}
+
+/** 0 or 1 for the ways to write false and true; otherwise -1. */
+export const stateIndex = (value: string): number =>
+  [/^(?:0|false|off)$/i, /^(?:1|true|on)$/i].findIndex((pattern) => pattern.test(value));
+
+export const unquoted = (text: string): string => text.replaceAll('"', '');
+
+export const amountIn = ({ field, symbol }: DisplayUnit['difference'], stored: number): string =>
+  `${field(stored)} ${symbol}`.trimEnd();
+
+/** Such as "Temperature is above 46.4 °F and Door is open". Undefined for a formula, which is shown as written. */
+export function conditionText(when: string, wordingOf: (subject: string) => Wording): string | undefined {
+  const parts = when.split(/( and | or )/).map((part, at, all) => {
+    if (at % 2 === 1) return part;
+    const [, subject, operator = '', value = ''] = COMPARISON.exec(part) ?? [];
+    // Beside `and` or `or`, `a-b` is a subtraction rather than a name.
+    if (subject === undefined || value === '' || (all.length > 1 && /[-/%]/.test(subject))) return undefined;
+    const { label, unit, words } = wordingOf(unquoted(subject));
+    const word = words?.[stateIndex(value)] ?? (Number.isFinite(+value) ? amountIn(unit, +value) : undefined);
+    if (word === undefined && /[<>@]/.test(operator + value)) return undefined;
+    const relation = RELATIONS[operator as keyof typeof RELATIONS];
+    return `${label} is ${relation && `${relation} `}${word ?? unquoted(value)}`;
+  });
+  return parts.includes(undefined) ? undefined : parts.join('');
+}

@@ -1,0 +1,46 @@
+import { metricLabel, stateWord } from '../../../../../core/protocol/words.ts';
+import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { useAlerts } from '../../alerts.tsx';
+import { labelIn } from '../../components/index.ts';
+import { display, unitIn } from '../../units.ts';
+import { unitOf } from '../devices/row-parts.tsx';
+
+export function useRuleLabel(): (name: string) => string {
+  const rules = useAlerts().data?.rules;
+  return (name) => rules?.find((rule) => rule.name === name)?.label ?? name;
+}
+
+/** The rows that a rule's device patterns may cover. */
+export function rowsFor(devices: readonly string[] | undefined, rows: readonly DeviceRow[]): readonly DeviceRow[] {
+  return !devices?.length || devices.join().includes('*') ? rows : rows.filter(({ id }) => devices.includes(id));
+}
+
+/** Uses only the words on which the devices agree, since `true` may be open for one and closed for another. */
+export function wordingOf(subject: string, rows: readonly DeviceRow[]): Wording {
+  const metric = subject.replace(/^any /, '');
+  if (metric !== subject) return { label: `Any ${metricLabel(metric).toLowerCase()}`, unit: display(metric) };
+  const having = rows.filter(({ values }) => Object.hasOwn(values, metric));
+  const shared = (read: (row: DeviceRow) => string | undefined): string | undefined =>
+    new Set(having.map(read)).size === 1 ? read(having[0]!) : undefined;
+  const word = (isOn: boolean) => shared((row) => stateWord(metric, isOn, unitOf(row.states, metric))) ?? String(isOn);
+  const isState = having.some((row) => typeof row.values[metric] === 'boolean' || unitOf(row.states, metric));
+  return {
+    label: shared((row) => labelIn(row, metric)) ?? metricLabel(metric),
+    unit: display(
+      metric,
+      shared((row) => unitIn(row, metric)),
+    ),
+    words: isState ? [false, true].map(word) : undefined,
+  };
+}
+
+export const sentenceOf = (when: string, rows: readonly DeviceRow[]): string | undefined =>
+  conditionText(when, (subject) => wordingOf(subject, rows));
+
+/** The unit of a condition's hysteresis. That of a formula is not converted. */
+export const marginUnitOf = (when: string, rows: readonly DeviceRow[]) =>
+  wordingOf(
+    unquoted(COMPARISON.exec(when.split(/ and | or /).find((part) => /[<>]/.test(part)) ?? '')?.[1] ?? ''),
+    rows,
+  ).unit.difference;
