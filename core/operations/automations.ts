@@ -27,6 +27,15 @@ export const AUTOMATIONS = {
     audit: 'automation.add',
     body: schemas.automationRequestSchema,
   }),
+  preview: operation('POST /automations/preview', 'What an automation would have done over the last 24 hours.', {
+    console: true,
+    body: schemas.automationRequestSchema,
+    response: schemas.automationPreviewSchema,
+  }),
+  switches: operation('GET /automations/switches', 'List the first 1,000 switchable outputs, as DEVICE:OUTPUT.', {
+    console: true,
+    response: z.array(z.string()),
+  }),
   remove: operation('DELETE /automations/:name', 'Remove an automation, and put its switch in the safe state.', {
     ...ofRule,
     audit: 'automation.remove',

@@ -17,6 +17,10 @@ const actions = z.array(z.string().max(2_000)).max(4).default([]);
 
 export const automationRequestSchema = z.strictObject({
   name: alertNameSchema,
+  label: z
+    .string()
+    .regex(/^\P{Cc}{1,100}$/u, 'must be one line of 1 to 100 characters')
+    .optional(),
   when: z.string().max(300).optional(),
   until: z.string().max(300).optional().describe('Once `when` has held, the automation stays on until this does.'),
   devices: patterns,
@@ -43,6 +47,12 @@ export const automationRequestSchema = z.strictObject({
   onEnter: actions,
   onLeave: actions,
   replace: z.boolean().default(false),
+  revision: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('Edits the automation, if still at this revision. Its actions stay.'),
+  requireSensors: z.boolean().optional().describe('Refuses a sensor or metric that has never reported.'),
 });
 export type AutomationRequest = z.input<typeof automationRequestSchema>;
 
@@ -59,7 +69,7 @@ const switchStateSchema = z.object({
 
 /** An automation's settings without their secrets, and its state. */
 export const automationSchema = z.object({
-  ...automationRequestSchema.omit({ replace: true }).shape,
+  ...automationRequestSchema.omit({ replace: true, requireSensors: true }).shape,
   ...switchStateSchema.shape,
   isPaused: z.boolean(),
   createdBy: z.string(),
@@ -71,7 +81,11 @@ export const automationSchema = z.object({
 });
 export type Automation = z.infer<typeof automationSchema>;
 
-export const switchViewSchema = switchStateSchema.extend({ switch: z.string(), automation: z.string().optional() });
+export const switchViewSchema = switchStateSchema.extend({
+  switch: z.string(),
+  automation: z.string().optional(),
+  automationLabel: z.string().optional(),
+});
 export type SwitchView = z.infer<typeof switchViewSchema>;
 
 export const automationsViewSchema = z.object({
@@ -102,6 +116,14 @@ export const automationTestSchema = z.object({
   results: z.array(z.object({ action: z.string(), error: z.string().optional() })),
 });
 export type AutomationTest = z.infer<typeof automationTestSchema>;
+
+export const automationPreviewSchema = z.object({
+  fromMs: z.number(),
+  toMs: z.number(),
+  runs: z.array(z.tuple([z.number(), z.number()])).describe('When it would have gone on and off.'),
+  unknownMs: z.number().describe('The time without a fresh reading.'),
+});
+export type AutomationPreview = z.infer<typeof automationPreviewSchema>;
 
 export const switchRequestSchema = z.strictObject({
   state: z.enum(['on', 'off', 'auto']).describe('`auto` ends an override.'),

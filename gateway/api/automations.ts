@@ -3,14 +3,16 @@ import type { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
 import type { SwitchView } from '../../core/protocol/automations.ts';
+import type { Clock } from '../../core/time/index.ts';
 import type { AutomationService } from '../automations/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { adminAccess } from './admin-access.ts';
+import { openSource } from './export.ts';
 import { router } from './router.ts';
 
 export function automationRoutes(
   app: FastifyInstance,
-  config: GatewayConfig,
+  { config, clock }: { config: GatewayConfig; clock: Clock },
   automations: AutomationService | undefined,
 ): void {
   const { required, assertAdmin } = adminAccess(config);
@@ -22,6 +24,15 @@ export function automationRoutes(
   route(AUTOMATIONS.view, () => service().view());
   route(AUTOMATIONS.history, ({ query }) => service().history(query));
   route(AUTOMATIONS.add, ({ body, user }) => service().add(body, user));
+  route(AUTOMATIONS.switches, () => service().switches());
+  route(AUTOMATIONS.preview, async ({ body, user }, _request, reply) => {
+    const { source, readers } = openSource({ ...config, clock });
+    try {
+      return await service().preview(body, user, { source, isCancelled: () => reply.raw.destroyed });
+    } finally {
+      for (const reader of readers) reader.close();
+    }
+  });
   route(AUTOMATIONS.remove, ({ params, user }) => service().remove(params.name, user));
   route(AUTOMATIONS.pause, ({ params, user }) => service().setPaused(params.name, true, user));
   route(AUTOMATIONS.resume, ({ params, user }) => service().setPaused(params.name, false, user));

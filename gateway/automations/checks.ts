@@ -1,4 +1,5 @@
-import { checkThreshold } from '../alerts/core/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { checkThreshold, readsField } from '../alerts/core/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { keyOf, type Rule, switchName } from './core/rule.ts';
@@ -39,12 +40,25 @@ export function checkRule(rule: Rule, timeZone: string): void {
   if (rule.minOnMs > (rule.maxRunMs ?? rule.minOnMs)) refuse('The minimum on time exceeds the maximum run time.');
 }
 
+/** Throws METRIC_UNKNOWN if the rule names a sensor or a metric that has never reported. */
+export function checkSensors(rule: Rule, directory: Directory & { names(): string[] }): void {
+  const absent = rule.devices.find((device) => !device.includes('*') && directory.entry(device) === undefined);
+  if (absent !== undefined) throw new LatticeError('METRIC_UNKNOWN', `There is no sensor named ${absent}.`);
+  for (const input of thresholdOf(rule)?.inputs ?? []) {
+    const isReported = directory.names().some((device) => {
+      const entry = inputsFrom(rule, device, directory).includes(input) && directory.entry(device);
+      return entry && Object.keys(entry.metrics).some((field) => readsField(input, field, entry));
+    });
+    if (!isReported) throw new LatticeError('METRIC_UNKNOWN', `No chosen sensor reports ${inputName(input)}.`);
+  }
+}
+
 /** Why the rule cannot run beside the others: it shares a switch with one, or closes a loop. */
 export function conflictOf(rule: Rule, others: readonly Rule[], directory: Directory): string | undefined {
   for (const other of others) {
     const [owner, user] = rule.target !== undefined && commands(other, rule) ? [rule, other] : [other, rule];
     if (owner.target !== undefined && commands(user, owner))
-      return `The automation ${other.name} already switches ${switchName(owner.target)}. Combine the conditions with "or".`;
+      return `The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. Combine the conditions with "or".`;
   }
   const triggers = ({ target }: Rule, next: Rule): boolean =>
     target !== undefined &&

@@ -11,7 +11,7 @@ import { clarifiedWhen, hysteresisWarnings, parseSelector, selectorText } from '
 import { deviceWarnings } from '../alerts/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
-import { checkRule, conflictOf } from './checks.ts';
+import { checkRule, checkSensors, conflictOf } from './checks.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
@@ -19,6 +19,7 @@ import { OUTPUTS_MAX } from './core/table.ts';
 import { dryRun } from './dry-run.ts';
 import type { Effects, Engine } from './engine.ts';
 import { movedRule } from './moves.ts';
+import { type ReplayOptions, replay } from './replay.ts';
 import type { RuleBook } from './rule-book.ts';
 import { outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
@@ -27,6 +28,7 @@ import { problemOf, ruleView, switchView } from './views.ts';
 const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
 /** How long a request waits for its effect. */
 const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
+const SWITCHES_LISTED_MAX = 1_000;
 const FORMER_NAMES_MAX = 50;
 const UNCONFIRMED = 'This node has no quorum, and uses its saved copy, which may have been changed or removed.';
 
@@ -97,8 +99,11 @@ export class AutomationService {
     return [...faults, ...unconfirmed];
   }
 
-  async add({ replace, switch: name, ...request }: Request, by: string): Promise<api.Automation> {
-    const { book, keys, timeZone, directory, engine } = this.#options;
+  /** Builds and checks the rule that a request describes. */
+  async #ruleOf({ replace, revision, requireSensors, switch: name, ...request }: Request, by: string): Promise<Rule> {
+    const { book, keys, timeZone, directory } = this.#options;
+    const old = revision === undefined ? undefined : existing(await book.rules(), request.name);
+    if (old && request.onEnter.length + request.onLeave.length > 0) refuse('An edit cannot change the actions.');
     const [device, ...output] = name?.split(':') ?? [];
     const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
       texts.map((text) => parseAction(text, keys)),
@@ -111,10 +116,11 @@ export class AutomationService {
       ...request,
       id: randomUUID(),
       target,
-      onEnter,
-      onLeave,
+      onEnter: old?.onEnter ?? onEnter,
+      onLeave: old?.onLeave ?? onLeave,
       isPaused: false,
-      holdsStates: true,
+      holdsStates: old ? old.holdsStates : true,
+      ...(old?.formerNames && { formerNames: old.formerNames }),
       createdBy: by,
     };
     const isReported = (metric: string): boolean =>
@@ -123,8 +129,21 @@ export class AutomationService {
       rule[part] &&= clarifiedWhen(rule[part].replace(/\p{Cc}/gu, ' ').trim(), isReported);
     if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
     if (rule.cron !== undefined && target === undefined) rule.durationMs ??= AGE_MS_MAX;
-    for (const action of [...onEnter, ...onLeave]) if (action.kind === 'publish') this.#checkTopic(action.topic, by);
+    for (const action of [...rule.onEnter, ...rule.onLeave])
+      if (action.kind === 'publish') this.#checkTopic(action.topic, by);
     checkRule(rule, timeZone);
+    if (requireSensors) checkSensors(rule, directory);
+    return rule;
+  }
+
+  async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>) {
+    const toMs = Math.floor(this.#options.clock.wallMs());
+    return replay(await this.#ruleOf(request, by), { ...this.#options, ...store, toMs });
+  }
+
+  async add(request: Request, by: string): Promise<api.Automation> {
+    const { book, directory, engine } = this.#options;
+    const rule = await this.#ruleOf(request, by);
     const { state, sinceMs, reason, reported, problem, warnings, createdBy, isUnconfirmed, ...settings } = ruleView(
       engine,
       rule,
@@ -135,12 +154,15 @@ export class AutomationService {
       { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...settings, by })) },
       (rules) => {
         const others = rules.filter((each) => each.name !== rule.name);
+        const old = rules.find((each) => each.name === rule.name);
+        if (request.revision !== undefined && request.revision !== old?.id)
+          refuse('This automation was changed meanwhile. Open it again to see the change.');
         const conflict =
-          others.length < rules.length && !replace
+          old && !request.replace && request.revision === undefined
             ? `The automation ${rule.name} exists. Add --replace to change it.`
             : conflictOf(rule, others, directory);
         if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
-        rule.isPaused = rules.some(({ name, isPaused }) => name === rule.name && isPaused);
+        Object.assign(rule, { isPaused: old?.isPaused ?? false, label: rule.label ?? old?.label });
         return others.length < AUTOMATIONS_MAX
           ? rule
           : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);
@@ -148,7 +170,7 @@ export class AutomationService {
     );
     const view = await this.#applied(rule);
     // `list` repeats the caveat only for a timer that may not work at all.
-    if (isProtected(target) && target?.timer?.caveat) view.warnings.push(target.timer.caveat);
+    if (isProtected(rule.target) && rule.target?.timer?.caveat) view.warnings.push(rule.target.timer.caveat);
     return view;
   }
 
@@ -183,6 +205,11 @@ export class AutomationService {
       ),
     );
     return { ...outcome, results: await Promise.all(results) };
+  }
+
+  switches(): string[] {
+    const outputs = this.#options.directory.names().flatMap((device) => this.outputs(device));
+    return outputs.slice(0, SWITCHES_LISTED_MAX).map((view) => view.switch);
   }
 
   /** The outputs that a device has reported, and the GPIO outputs that have been used. */

@@ -11,9 +11,9 @@ export function problemOf(engine: Engine, key: string, now = engine.now()): stri
   const { fault, isStopped, isLockedOut } = outputs.get(key) ?? {};
   const rule = engine.rules.get(key);
   if (rule === undefined || rule.isPaused) return fault;
-  const { name, maxRunMs = 0 } = rule;
+  const { label: name = rule.name, maxRunMs = 0 } = rule;
   const missing = inputs.missing(rule, now);
-  const resume = `then run \`lattice automation resume ${name}\``;
+  const resume = `then run \`lattice automation resume ${rule.name}\``;
   const problems = [
     fault,
     engine.obstacle && `${name} is not running: ${engine.obstacle}`,
@@ -45,13 +45,15 @@ function stateView(engine: Engine, key: string, target: Target | undefined): Omi
 
 export function switchView(engine: Engine, target: Target): SwitchView {
   const key = switchKey(target);
-  return { ...stateView(engine, key, target), switch: switchName(target), automation: engine.rules.get(key)?.name };
+  const { name: automation, label: automationLabel } = engine.rules.get(key) ?? {};
+  return { ...stateView(engine, key, target), switch: switchName(target), automation, automationLabel };
 }
 
 export function ruleView(engine: Engine, rule: Rule, warnings: string[]): Automation {
   const { id, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
   return {
     ...settings,
+    revision: id,
     switch: target && switchName(target),
     onEnter: onEnter.map(actionText),
     onLeave: onLeave.map(actionText),

@@ -16,7 +16,7 @@ async function start(site: Site): Promise<Automations> {
   const { config, clock, log, cluster, fleet, readings, devices, decoding } = site;
   const { agreement, author, timeTrust } = cluster;
   if (agreement === undefined || author === undefined)
-    return { routes: (app) => automationRoutes(app, config, undefined) };
+    return { routes: (app) => automationRoutes(app, site, undefined) };
   const path = join(config.dataDir, 'automations.json');
   const { labels } = devices;
   const directory = { ...devices, locationOf: labels.locationOf };
@@ -109,7 +109,7 @@ async function start(site: Site): Promise<Automations> {
   });
   return {
     effects,
-    routes: (app) => automationRoutes(app, config, service),
+    routes: (app) => automationRoutes(app, site, service),
     observeNewest: (batch, index) => tap.note(batch, index),
     urgentShards: () => tap.urgentShards(),
     async onDevice(change) {

@@ -24,6 +24,7 @@ export async function add(options: Options & Flags & AutomationRequest): Promise
   const body: AutomationRequest = {
     name,
     when,
+    label: options.label,
     until: options.until,
     devices: options.device,
     exclude,

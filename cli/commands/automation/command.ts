@@ -85,6 +85,7 @@ export function addAutomationCommands(program: Command): void {
     .addOption(new Option('--safe <state>', 'state without a fresh reading (default: off)').choices(['off', 'on']))
     .option('--on-enter <action>', 'run when it turns on; repeatable', gather)
     .option('--on-leave <action>', 'run when it turns off; repeatable', gather)
+    .option('--label <text>', 'the name that the console shows')
     .option('--replace', 'replace the automation of this name, if there is one', false)
     .details(ADD_HELP)
     .run(async (options, name) => (await load()).add({ ...options, name }));

@@ -91,6 +91,8 @@ export function step(before: Control, situation: Situation): { control: Control;
   const control = { ...before, rule: rule ?? before.rule, target: rule?.target ?? override?.target ?? before.target };
   const active = rule?.isPaused === false ? rule : undefined;
   if (rule?.id !== before.rule?.id) Object.assign(control, { isLockedOut: false, isStopped: false, changesMs: [] });
+  // A run of the old schedule must not outlast an edit.
+  if (rule && (rule.cron !== before.rule?.cron || rule.durationMs !== before.rule?.durationMs)) control.run = undefined;
   if (active === undefined) control.ranMs = undefined;
   control.breaches = keptBreaches(before, active);
   const demand = active && demandOf(control, active, situation);

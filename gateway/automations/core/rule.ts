@@ -34,7 +34,8 @@ export type Action =
   | { kind: 'webhook'; label: string; secret: string };
 
 /** An automation in the KV store. */
-export interface Rule extends Omit<Request, 'replace' | 'switch' | 'onEnter' | 'onLeave'> {
+export interface Rule
+  extends Omit<Request, 'replace' | 'revision' | 'requireSensors' | 'switch' | 'onEnter' | 'onLeave'> {
   /** Changes with every edit, pause and resume. */
   id: string;
   target?: Target | undefined;
@@ -47,7 +48,7 @@ export interface Rule extends Omit<Request, 'replace' | 'switch' | 'onEnter' | '
   /** The names that its devices had before their latest renames. */
   formerNames?: string[];
   /** Absent in a rule of 0.3.0, whose author may have chosen `staleMs` in order to end a state. */
-  holdsStates?: true;
+  holdsStates?: true | undefined;
 }
 
 /** A metric's latest live value; null while its sensor is unavailable. `atMs` is monotonic. */

@@ -114,7 +114,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await press(named('button', 'Save'));
     await page.locator('#shadow tr', { hasText: 'target-18Not applied yet' }).waitFor();
     await press(named('button', 'Call'));
-    await page.locator('#call', { hasText: 'DEVICE_OFFLINE' }).waitFor();
+    await page.locator('#call [role=alert][title^=DEVICE_OFFLINE]').waitFor();
     expect(await publish('online', availability)).toBe(0);
     await audit('device');
 

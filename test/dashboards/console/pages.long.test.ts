@@ -241,7 +241,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByRole('searchbox').fill('plug');
     await probe.waitFor({ state: 'detached' });
     await press(page.getByRole('switch', { name: 'plug', checked: true }));
-    await press(button('Switch off'));
+    await press(button('Turn off'));
     await page.getByRole('switch', { name: 'plug', checked: false }).waitFor();
   });
 
@@ -252,8 +252,10 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     for (const device of ['boiler', 'element']) await page.locator('tbody').getByText(device).first().waitFor();
     await visit('/automations');
     await press(button('New automation'));
-    await type('Name', 'heat');
-    await type('Switch', 'element');
+    await press(button('Custom'));
+    await page.getByText('Advanced').click();
+    await page.getByLabel('Name', { exact: true }).fill('heat');
+    await type('Output by name', 'element');
     await type('Condition', 'temperature < 55');
     await type('Stay on until', 'temperature > 60');
     await type('Except for these readings', 'temperature=1s');
@@ -262,7 +264,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await audit('new-automation');
     await page.getByLabel('Sensors').fill('boiler');
     await press(button('Create automation'));
-    await page.locator('tr', { hasText: /no fresh reading of temperature@boiler.*until temperature > 60/ }).waitFor();
+    await page.locator('tr', { hasText: /off above 60 °C.*no fresh reading of Temperature at boiler/ }).waitFor();
     await press(button('Remove heat'));
     await press(button('Remove'));
     await page.getByText('No automations yet.').waitFor();

@@ -162,7 +162,7 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
     await page.getByLabel('Password', { exact: true }).fill(GROWER.password);
     await page.keyboard.press('Enter');
     await page.getByRole('switch').click();
-    await page.getByRole('button', { name: 'Switch on' }).click();
+    await page.getByRole('button', { name: 'Turn on' }).click();
     await page.getByRole('dialog').waitFor({ state: 'detached' });
     expect(plug.toggles).toEqual(['ON']);
     await auditPage(page, 'staff home');

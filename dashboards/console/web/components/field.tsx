@@ -51,6 +51,7 @@ export function Field(props: FieldProps & { children: (control: ControlProps) =>
 interface TextFieldProps extends FieldProps {
   value: string;
   onInput: (value: string) => void;
+  type?: 'date' | 'time';
   placeholder?: string;
   required?: boolean;
   maxLength?: number;

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ListedUser } from '../../../../../core/operations/users.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
+import { FieldError } from '../../input.ts';
 import { Checklist } from '../alerts/pickers.tsx';
 import { useLocations } from '../devices/locations.tsx';
 
@@ -31,16 +32,21 @@ export function AccessDialog({ label, user, onSubmit, onClose }: Props) {
   const isScoped = role !== 'operator' && sees === 'some';
   const submit = async (): Promise<unknown> => {
     const devices = names.split(/[\s,]+/).filter(Boolean);
-    if (isScoped && locations.length + devices.length === 0) throw new Error('Choose a location or name a device.');
+    if (isScoped && locations.length + devices.length === 0)
+      throw new FieldError('Sees', 'Choose a location or name a device.');
     return onSubmit({ username: username.trim(), role, scope: isScoped ? { locations, devices } : undefined });
   };
   return (
     <FormDialog title={user?.username ?? label} submitLabel={user ? 'Save' : label} onSubmit={submit} onClose={onClose}>
-      {!user && <TextField label="Username" value={username} onInput={setUsername} maxLength={64} required />}
+      {!user && (
+        <TextField label="Username" name="name" value={username} onInput={setUsername} maxLength={64} required />
+      )}
       <SelectField label="Role" value={role} options={ROLES} onChange={setRole} />
       {role !== 'operator' && <SelectField label="Sees" value={sees} options={SEES} onChange={setSees} />}
       {isScoped && <Checklist label="Devices in" all={all} checked={locations} onChange={setLocations} />}
-      {isScoped && <TextField label="Devices named" hint="Such as pump, fan-*" value={names} onInput={setNames} />}
+      {isScoped && (
+        <TextField label="Devices named" name="scope" hint="Such as pump, fan-*" value={names} onInput={setNames} />
+      )}
     </FormDialog>
   );
 }

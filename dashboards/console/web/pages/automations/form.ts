@@ -1,84 +1,159 @@
-import type { AutomationRequest } from '../../../../../core/protocol/automations.ts';
-import { durationMsOf } from '../alerts/duration.ts';
+import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { exactDuration } from '../../format.ts';
+import { durationMsOf, FieldError, numberOf, optional } from '../../input.ts';
+import { display, unitIn } from '../../units.ts';
 
-/** The label and placeholder of each field. */
+/** The label and placeholder of each text field, and the flags and codes by which the gateway refers to it. */
 export const FIELDS = {
-  name: ['Name', 'fan'],
-  switch: ['Switch', 'plug-fan, or strip:2'],
-  when: ['Condition', 'temperature > 30'],
-  until: ['Stay on until', 'temperature < 27'],
-  devices: ['Sensors', 'greenhouse, bed-*'],
-  for: ['Must hold for', '0'],
-  hysteresis: ['Hysteresis', 'default'],
-  between: ['Only between', '22:00-06:00'],
-  cron: ['Cron schedule', '0 6 * * *'],
-  duration: ['Length of each run', '10m'],
-  minOn: ['Minimum on time', 'none'],
-  minOff: ['Minimum off time', 'none'],
-  maxRun: ['Maximum run time', 'none'],
-  stale: ['A reading is stale after', '15m'],
-  staleByInput: ['Except for these readings', 'power@solar=1m, motion=2m'],
-  deviceTimer: ['If Lattice fails, off after', 'no timer'],
+  limit: ['Limit', ''],
+  offLimit: ['Off limit', ''],
+  when: ['Condition', 'temperature > 30', 'ALERT_RULE_INVALID'],
+  until: ['Stay on until', 'the condition ends'],
+  devices: ['Sensors', 'greenhouse, bed-*', 'device METRIC_UNKNOWN'],
+  cron: ['Cron schedule', 'none'],
+  durationMs: ['Run time', '10 minutes', 'duration'],
+  hysteresis: ['Margin before turning off', 'default'],
+  between: ['Only between', 'such as 22:00-06:00'],
+  forMs: ['Delay before turning on', 'none', 'for'],
+  minOnMs: ['Minimum on time', 'none'],
+  minOffMs: ['Minimum off time', 'none'],
+  maxRunMs: ['Maximum run time', 'none'],
+  staleMs: ['A reading is stale after', '15 minutes'],
+  staleMsByInput: ['Except for these readings', 'such as power@solar=1m', 'stale'],
+  deviceTimerMs: ['If Lattice fails, off after', 'no timer', 'device-timer'],
+  switch: ['Output by name', 'such as pi:pump'],
 } as const;
+export const TIMERS = ['forMs', 'minOnMs', 'minOffMs', 'maxRunMs', 'deviceTimerMs', 'staleMs'] as const;
+export const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
+const OPPOSITES = ['>', '<=', '<', '>=', '==', '!=', '== true', '== false'];
+const COMPARISON = /^(?:"([^"]+)"|([\w.-]+)) *(?:(== true|== false)|([<>]=?|[=!]=) *(-?\d*\.?\d+))$/;
+const DAILY = /^(\d+) (\d+) \* \* (\*|[1-7](?:,[1-7])*)$/;
+
 export type Key = keyof typeof FIELDS;
-export type Form = Partial<Record<Key, string>>;
+export type Rows = readonly DeviceRow[];
+/** In a schedule, `test` and `limit` say when a run is skipped. Numbers are in the viewer's units, unless the kind is `custom`. */
+export interface Form extends Partial<Record<Key | 'label' | 'sensor' | 'metric' | 'time', string | undefined>> {
+  kind: 'thermostat' | 'schedule' | 'follow' | 'custom';
+  test: string;
+  days: string[];
+  safe: 'on' | 'off';
+}
+type Settings = Partial<AutomationRequest>;
 
-const KEY_BY_FLAG: Record<string, Key> = {
-  '--when': 'when',
-  '--until': 'until',
-  '--device': 'devices',
-  '--for': 'for',
-  '--hysteresis': 'hysteresis',
-  '--between': 'between',
-  '--cron': 'cron',
-  '--duration': 'duration',
-  '--stale': 'staleByInput',
-};
+export const NEW_FORM: Form = { kind: 'thermostat', test: '>', days: DAYS, time: '06:00', safe: 'off' };
 
-/** Throws an error that names the invalid field. */
-export function requestOf(form: Form, safe: 'on' | 'off'): AutomationRequest {
-  const text = (key: Key): string | undefined => form[key]?.trim() || undefined;
-  const list = (key: Key): string[] | undefined => text(key)?.split(/[\s,]+/);
-  const ms = (key: Key): number | undefined => (text(key) ? durationMsOf(FIELDS[key][0], form[key] ?? '') : undefined);
-  if (Number.isNaN(Number(text('hysteresis') ?? 0))) throw new Error('Hysteresis must be a number such as 0.5.');
-  return {
-    name: text('name') ?? '',
-    switch: text('switch'),
-    when: text('when'),
-    until: text('until'),
-    devices: list('devices'),
-    forMs: ms('for'),
-    hysteresis: text('hysteresis') ? Number(form.hysteresis) : undefined,
-    between: list('between'),
-    cron: text('cron'),
-    durationMs: ms('duration'),
-    minOnMs: ms('minOn'),
-    minOffMs: ms('minOff'),
-    maxRunMs: ms('maxRun'),
-    staleMs: ms('stale'),
-    staleMsByInput: durationsByInput(text('staleByInput')),
-    deviceTimerMs: ms('deviceTimer'),
-    safe,
-  };
+const opposite = (test: string): string => OPPOSITES[OPPOSITES.indexOf(test) ^ 1]!;
+export const offTest = (test: string): string => (test.startsWith('>') ? '<' : '>');
+export const isStateTest = (test: string): boolean => test.includes(' ');
+
+export function sensorOf({ sensor, metric = '' }: Pick<Form, 'sensor' | 'metric'>, rows: Rows) {
+  const row = rows.find(({ id }) => id === sensor);
+  const states = new Map(Object.entries(row?.states ?? {})).get(metric);
+  return { row, metric, states, value: row?.values[metric], unit: display(metric, unitIn(row, metric)) };
 }
 
-function durationsByInput(text: string | undefined): Record<string, number> | undefined {
-  const [label, example] = FIELDS.staleByInput;
-  const entries = text
-    ?.split(',')
-    .filter(Boolean)
-    .map((part): [string, number] => {
-      const [, input, duration = ''] = /^(?:any +)?([^=]+)=([^=]+)$/.exec(part.trim()) ?? [];
-      if (input === undefined) throw new Error(`Fill in “${label}” as in ${example}.`);
-      return [input.trim(), durationMsOf(`The time for ${input.trim()}`, duration)];
-    });
-  return entries && Object.fromEntries(entries);
+export function customFormOf(rule: Settings): Form {
+  const { label = rule.name, when, until, cron, safe = 'off', staleMsByInput = {} } = rule;
+  const form: Form = { ...NEW_FORM, kind: 'custom', label, when, until, cron, safe, switch: rule.switch };
+  for (const key of [...TIMERS, 'durationMs'] as const) form[key] = rule[key] ? exactDuration(rule[key]) : '';
+  for (const key of ['devices', 'between'] as const) form[key] = rule[key]?.join(', ');
+  const stale = Object.entries(staleMsByInput).map(([input, ms]) => `${input}=${exactDuration(ms)}`);
+  return { ...form, hysteresis: rule.hysteresis?.toString(), staleMsByInput: stale.join(', ') };
 }
 
-/** Rewords a gateway's refusal, which names command-line flags, with the labels of the form. */
-export function withLabels(message: string): string {
-  return message
-    .replace('Add --replace to change it.', 'Remove it first, or choose another name.')
-    .replace(/as in --[a-z-]+ /g, 'as in ')
-    .replace(/(?<!\S)--[a-z-]+/g, (flag) => (KEY_BY_FLAG[flag] ? `“${FIELDS[KEY_BY_FLAG[flag]][0]}”` : flag));
+/** A rule is shown as a sentence only if the sentence says all of its condition and schedule. */
+export function formOf(rule: Settings, rows: Rows): Form {
+  const custom = customFormOf(rule);
+  const [, minute = '', hour, days = ''] = DAILY.exec(rule.cron ?? '') ?? [];
+  if ((rule.cron && !hour) || !rule.switch || rule.exclude?.length || rule.locations?.length) return custom;
+  const form: Form = { ...custom, kind: hour ? 'schedule' : 'follow' };
+  if (hour) form.time = `${hour.padStart(2, '0')}:${minute.padStart(2, '0')}`;
+  if (hour && days !== '*') form.days = DAYS.filter((_, at) => days.includes(String(at + 1)));
+  if (rule.when === undefined) return hour ? form : custom;
+  const [on, off] = [comparisonOf(rule.when), comparisonOf(rule.until)];
+  Object.assign(form, { sensor: custom.devices, metric: on.metric, test: hour ? opposite(on.test) : on.test });
+  const { value, unit } = sensorOf(form, rows);
+  if (value === undefined || typeof value === 'string') return custom;
+  if (!isStateTest(on.test)) form.limit = String(unit.field(on.limit));
+  if (rule.hysteresis) form.hysteresis = String(unit.difference.field(rule.hysteresis));
+  if (rule.until === undefined) return form;
+  const isThermostat = !hour && off.metric === on.metric && ['><', '<>'].includes(on.test + off.test);
+  return isThermostat ? { ...form, kind: 'thermostat', offLimit: String(unit.field(off.limit)) } : custom;
+}
+
+function comparisonOf(text = '') {
+  const [, quoted, metric = quoted, state, test = state ?? '', limit] = COMPARISON.exec(text) ?? [];
+  return { metric, test, limit: Number(limit) };
+}
+
+/** Throws FieldError. */
+export function settingsOf(form: Form, rows: Rows): Settings {
+  const text = (key: Key | 'label'): string | undefined => form[key]?.trim() || undefined;
+  const settings: Settings = { label: text('label'), switch: text('switch'), safe: form.safe };
+  for (const key of TIMERS) settings[key] = optional(durationMsOf, FIELDS[key][0], form[key]);
+  settings.between = form.between?.replace(/\s*(-|–|to)\s*/g, '-').match(/[^\s,]+/g) ?? [];
+  settings.staleMsByInput = optional(durationsByInput, FIELDS.staleMsByInput[0], form.staleMsByInput);
+  if (form.kind === 'custom') {
+    for (const key of ['when', 'until', 'cron'] as const) settings[key] = text(key);
+    settings.durationMs = optional(durationMsOf, FIELDS.durationMs[0], form.durationMs);
+    settings.hysteresis = optional(numberOf, FIELDS.hysteresis[0], form.hysteresis);
+    return { ...settings, devices: form.devices?.match(/[^\s,]+/g) ?? [] };
+  }
+  if (!settings.switch) throw new FieldError('switch', 'Choose a switch.');
+  Object.assign(settings, { exclude: [], locations: [] }, form.kind === 'schedule' && scheduleOf(form));
+  return form.kind === 'schedule' && !form.sensor ? settings : { ...settings, ...conditionOf(form, rows) };
+}
+
+/** For a field whose label varies with the sentence, so that its error must find it by key. */
+function parsed(form: Form, key: Key, parse: (label: string, text: string) => number): number {
+  try {
+    return parse('This', form[key] ?? '');
+  } catch (error) {
+    throw new FieldError(key, (error as Error).message);
+  }
+}
+
+function scheduleOf(form: Form): Settings {
+  const { time, days } = form;
+  if (!time || days.length === 0) throw new FieldError('time', 'Choose a time and at least one day.');
+  const [hour, minute] = time.split(':').map(Number);
+  const numbers = days.length === DAYS.length ? '*' : days.map((day) => DAYS.indexOf(day) + 1).sort();
+  return { cron: `${minute} ${hour} * * ${numbers}`, durationMs: parsed(form, 'durationMs', durationMsOf) };
+}
+
+function conditionOf(form: Form, rows: Rows): Settings {
+  const { row, metric, value, unit } = sensorOf(form, rows);
+  if (row === undefined || value === undefined) throw new FieldError('sensor', 'Choose a sensor that has readings.');
+  const number = (key: Key): number => parsed(form, key, (label, text) => numberOf(label, text, unit.symbol));
+  const name = /^[\w.-]+$/.test(metric) ? metric : `"${metric}"`;
+  const [devices, start] = [[row.id], `${name} ${form.kind === 'schedule' ? opposite(form.test) : form.test}`];
+  if (isStateTest(form.test)) return { devices, when: start };
+  if (typeof value === 'string') return { devices, when: `${start} "${form.limit?.trim() ?? ''}"` };
+  const when = `${start} ${unit.store(number('limit'))}`;
+  if (form.kind !== 'thermostat')
+    return { devices, when, hysteresis: form.hysteresis ? unit.difference.store(number('hysteresis')) : undefined };
+  const [side, sign] = form.test === '>' ? ['below', 1] : ['above', -1];
+  if (sign * number('offLimit') > sign * number('limit'))
+    throw new FieldError('offLimit', `This must be ${side} ${number('limit')}, where it turns on.`);
+  return { devices, when, until: `${name} ${offTest(form.test)} ${unit.store(number('offLimit'))}` };
+}
+
+function durationsByInput(label: string, text: string): Record<string, number> {
+  const entries = text.match(/(?:\d,\d|[^,\s])(?:\d,\d|[^,])*/g)?.map((part) => {
+    const [, input, duration = ''] = /^(?:any +)?([^=]+)=([^=]+)$/.exec(part) ?? [];
+    if (input === undefined) throw new FieldError(label, 'Write it as in power@solar=1m, motion=2m.');
+    return [input.trim(), durationMsOf(label, duration)];
+  });
+  return Object.fromEntries(entries ?? []);
+}
+
+/** A setting whose fields still give what they gave `before` keeps its stored value, which the form may have rounded. */
+export function editOf(rule: Automation, before: Settings, after: Settings): AutomationRequest {
+  const keys = Object.keys({ ...before, ...after, exclude: [], locations: [] }) as (keyof Settings &
+    keyof Automation)[];
+  const isSame = (key: keyof Settings): boolean => JSON.stringify(before[key]) === JSON.stringify(after[key]);
+  const settings = Object.fromEntries(keys.map((key) => [key, (isSame(key) ? rule : after)[key]]));
+  const requireSensors = !(isSame('when') && isSame('until') && isSame('devices'));
+  return { ...settings, name: rule.name, revision: rule.revision, requireSensors };
 }

@@ -1,33 +1,39 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import { protectionText, triggerText } from '../../../../../core/protocol/automation-text.ts';
+import { protectionText } from '../../../../../core/protocol/automation-text.ts';
 import type { Automation } from '../../../../../core/protocol/automations.ts';
 import { gateway } from '../../api.ts';
-import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time } from '../../components/index.ts';
+import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time, useDeviceRows } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
-import { NewAutomationDialog } from './new-automation.tsx';
+import type { Rows } from './form.ts';
+import { RuleDialog } from './rule-dialog.tsx';
 import { SwitchState } from './switch.tsx';
+import { reworded, ruleText, switchText } from './words.ts';
 
 const REFRESH_MS = 2_000;
 const TONES = { on: 'ok', off: 'idle', fault: 'bad', recovered: 'ok' } as const;
 
 type Verb = 'Pause' | 'Resume' | 'Remove';
 
+const labelOf = (rule: Automation | undefined): string | undefined => rule?.label ?? rule?.name;
+
 export function AutomationsPage() {
   const view = useGateway(AUTOMATIONS.view, {}, REFRESH_MS);
-  const [isAdding, setAdding] = useState(false);
-  const [asked, setAsked] = useState<[Verb, Automation]>();
+  const devices = useDeviceRows();
+  const rows = devices ?? [];
+  const [[verb, rule], setAsked] = useState<[(Verb | 'Edit')?, Automation?]>([]);
   const [changed, setChanged] = useState<Automation>();
   const onChanged = (automation: Automation): void => {
     setChanged(automation);
     view.reload();
   };
+  const dialog = { rows, onSaved: onChanged, onClose: () => setAsked([]) };
   const listed = view.data?.automations.find(({ name }) => name === changed?.name);
   const notes = changed?.warnings.filter((text) => !listed?.warnings.includes(text)) ?? [];
   const isOperator = useIsOperator();
-  const button = (verb: Verb, row: Automation) => (
-    <button type="button" class="quiet" aria-label={`${verb} ${row.name}`} onClick={() => setAsked([verb, row])}>
+  const button = (verb: Verb | 'Edit', row: Automation) => (
+    <button type="button" class="quiet" aria-label={`${verb} ${labelOf(row)}`} onClick={() => setAsked([verb, row])}>
       {verb}
     </button>
   );
@@ -36,7 +42,7 @@ export function AutomationsPage() {
       title="Automations"
       actions={
         isOperator && (
-          <button type="button" class="primary" onClick={() => setAdding(true)}>
+          <button type="button" class="primary" onClick={() => setAsked(['Edit'])}>
             New automation
           </button>
         )
@@ -44,7 +50,7 @@ export function AutomationsPage() {
     >
       {notes.map((text) => (
         <p role="status" key={text}>
-          <Badge tone="warn">Warning</Badge> {changed?.name}: {text}
+          <Badge tone="warn">Warning</Badge> {labelOf(changed)}: {reworded(text, rows)}
         </p>
       ))}
       <Loaded resource={view}>
@@ -58,16 +64,16 @@ export function AutomationsPage() {
                 <Empty title="No automations yet.">An automation switches a plug on a reading or a schedule.</Empty>
               }
               columns={[
-                { label: 'Name', cell: ({ name }) => <b>{name}</b> },
-                { label: 'Switch', cell: (row) => row.switch ?? '–' },
-                { label: 'State', class: 'wide', cell: (row) => <SwitchState {...row} /> },
-                { label: 'On', class: 'wide', cell: triggerText },
+                { label: 'Name', cell: (row) => <b>{labelOf(row)}</b> },
+                { label: 'Rule', class: 'wide', cell: (row) => ruleText(row, rows) },
+                { label: 'State', class: 'wide', cell: (row) => <SwitchState {...row} rows={rows} /> },
                 { label: 'If Lattice fails', cell: (row) => protectionText(row) ?? '–' },
                 isOperator && {
                   label: 'Actions',
                   class: 'row-actions',
                   cell: (row) => (
                     <>
+                      {button('Edit', row)}
                       {button(row.isPaused || /^(locked|stopped)/.test(row.reason) ? 'Resume' : 'Pause', row)}
                       {button('Remove', row)}
                     </>
@@ -78,31 +84,22 @@ export function AutomationsPage() {
           </Card>
         )}
       </Loaded>
-      <History />
-      {isAdding && <NewAutomationDialog onSaved={onChanged} onClose={() => setAdding(false)} />}
-      {asked && <Confirm verb={asked[0]} row={asked[1]} onDone={onChanged} onClose={() => setAsked(undefined)} />}
+      <History rows={rows} rules={view.data?.automations ?? []} />
+      {verb === 'Edit' && devices && view.data && <RuleDialog rule={rule} view={view.data} {...dialog} />}
+      {verb && verb !== 'Edit' && rule && <Confirm verb={verb} row={rule} {...dialog} />}
     </Page>
   );
 }
 
-function Confirm({
-  verb,
-  row,
-  onDone,
-  onClose,
-}: {
-  verb: Verb;
-  row: Automation;
-  onDone: (changed: Automation) => void;
-  onClose: () => void;
-}) {
-  const submit = () => gateway(AUTOMATIONS[verb.toLowerCase() as Lowercase<Verb>], { params: row }).then(onDone);
+function Confirm(props: { verb: Verb; row: Automation; rows: Rows; onSaved(rule: Automation): void; onClose(): void }) {
+  const { verb, row, rows, onSaved, onClose } = props;
+  const submit = () => gateway(AUTOMATIONS[verb.toLowerCase() as Lowercase<Verb>], { params: row }).then(onSaved);
   const effect = row.switch
-    ? `${row.switch} is switched ${row.safe}, and then left alone.`
+    ? `${switchText(row.switch, rows)} is turned ${row.safe}, and then left alone.`
     : 'If it is on, its leave actions run.';
   return (
     <FormDialog
-      title={`${verb} ${row.name}?`}
+      title={`${verb} ${labelOf(row)}?`}
       submitLabel={verb}
       isDanger={verb === 'Remove'}
       onSubmit={submit}
@@ -113,7 +110,8 @@ function Confirm({
   );
 }
 
-function History() {
+function History({ rows, rules }: { rows: Rows; rules: Automation[] }) {
+  const labels = new Map(rules.map(({ name, label }) => [name, label]));
   const history = useGateway(AUTOMATIONS.history, { query: { limit: 200 } }, REFRESH_MS);
   return (
     <Card title="History">
@@ -128,9 +126,9 @@ function History() {
             columns={[
               { label: 'Time', cell: ({ atMs }) => <Time atMs={atMs} /> },
               { label: 'Event', cell: ({ event }) => <Badge tone={TONES[event]}>{event}</Badge> },
-              { label: 'Automation', cell: ({ automation }) => automation ?? '–' },
-              { label: 'Switch', cell: (event) => event.switch ?? '–' },
-              { label: 'Why', class: 'wide', cell: ({ reason }) => reason },
+              { label: 'Automation', cell: ({ automation = '–' }) => labels.get(automation) ?? automation },
+              { label: 'Switch', cell: (event) => switchText(event.switch ?? '–', rows) },
+              { label: 'Why', class: 'wide', cell: ({ reason }) => reworded(reason, rows) },
             ]}
           />
         )}

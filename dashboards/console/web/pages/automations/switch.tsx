@@ -2,21 +2,23 @@ import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
+import { Badge, Card, FormDialog, Table, TextField, Time, useDeviceRows } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
+import { durationMsOf, optional } from '../../input.ts';
 import { useIsScoped, useMayOperate } from '../../session.ts';
-import { durationMsOf } from '../alerts/duration.ts';
+import type { Rows } from './form.ts';
+import { reworded, switchText } from './words.ts';
 
-const LABELS = { on: 'Switch on', off: 'Switch off', auto: 'End override' } as const;
+const LABELS = { on: 'Turn on', off: 'Turn off', auto: 'End override' } as const;
 
 type Asked = { row: SwitchView; state: SwitchRequest['state'] };
 
-export function SwitchState(props: Omit<SwitchView, 'switch'> & { warnings?: string[] }) {
-  const { state, reported = state, reason, problem, overrideUntilMs, warnings = [] } = props;
+export function SwitchState(props: Omit<SwitchView, 'switch'> & { rows: Rows; warnings?: string[] }) {
+  const { state, reported = state, reason, problem, overrideUntilMs, rows, warnings = [] } = props;
   return (
     <>
       <Badge tone={reported === 'on' ? 'ok' : 'idle'}>{reported ?? 'unknown'}</Badge>{' '}
-      {state !== undefined && (state === reported ? reason : `last switched ${state}: ${reason}`)}
+      {state !== undefined && reworded(state === reported ? reason : `last switched ${state}: ${reason}`, rows)}
       {overrideUntilMs !== undefined && (
         <>
           {' '}
@@ -26,7 +28,7 @@ export function SwitchState(props: Omit<SwitchView, 'switch'> & { warnings?: str
       {problem && <Badge tone="bad">Problem</Badge>}
       {[...(problem ? [problem] : []), ...warnings].map((text) => (
         <p class="hint" key={text}>
-          {text.replace(/run `lattice automation resume [^`]+`/, 'press Resume on the Automations page')}
+          {reworded(text, rows)}
         </p>
       ))}
     </>
@@ -34,7 +36,7 @@ export function SwitchState(props: Omit<SwitchView, 'switch'> & { warnings?: str
 }
 
 /** Shows nothing for a device without outputs. */
-export function SwitchCard({ params }: { params: DeviceParams }) {
+export function SwitchCard({ params, rows = [] }: { params: DeviceParams; rows?: Rows }) {
   const outputs = useGateway(AUTOMATIONS.outputs, { params }, 2_000);
   const [asked, setAsked] = useState<Asked>();
   const [mayOperate, isScoped] = [useMayOperate(), useIsScoped()];
@@ -43,7 +45,7 @@ export function SwitchCard({ params }: { params: DeviceParams }) {
     <button
       type="button"
       class="quiet"
-      aria-label={`${LABELS[state]} ${row.switch}`}
+      aria-label={`${LABELS[state]} ${switchText(row.switch, rows)}`}
       onClick={() => setAsked({ row, state })}
     >
       {LABELS[state]}
@@ -56,12 +58,12 @@ export function SwitchCard({ params }: { params: DeviceParams }) {
         rows={outputs.data}
         rowKey={(row) => row.switch}
         columns={[
-          { label: 'Output', cell: (row) => row.switch },
-          { label: 'State', class: 'wide', cell: (row) => <SwitchState {...row} /> },
+          { label: 'Output', cell: (row) => switchText(row.switch, rows) },
+          { label: 'State', class: 'wide', cell: (row) => <SwitchState {...row} rows={rows} /> },
           {
             label: 'Automation',
-            cell: ({ automation }) =>
-              automation && !isScoped ? <a href="/automations">{automation}</a> : (automation ?? '–'),
+            cell: ({ automation, automationLabel: label = automation }) =>
+              label && !isScoped ? <a href="/automations">{label}</a> : (label ?? '–'),
           },
           mayOperate && {
             label: 'Actions',
@@ -87,15 +89,8 @@ export function outputOf(row: SwitchView): string {
 }
 
 /** Shows the reported state, and asks before it switches, since a slip of the finger could turn off a freezer. */
-export function SwitchToggle({
-  isOn,
-  ...props
-}: {
-  row: SwitchView;
-  params: DeviceParams;
-  isOn: boolean;
-  onDone: () => void;
-}) {
+export function SwitchToggle(props: { row: SwitchView; params: DeviceParams; isOn: boolean; onDone: () => void }) {
+  const { isOn } = props;
   const [state, setState] = useState<Asked['state']>();
   return (
     <>
@@ -112,25 +107,23 @@ export function SwitchToggle({
   );
 }
 
-function SwitchDialog({
-  row,
-  state,
-  params,
-  onDone,
-  onClose,
-}: Asked & { params: DeviceParams; onDone: () => void; onClose: () => void }) {
+function SwitchDialog(props: Asked & { params: DeviceParams; onDone: () => void; onClose: () => void }) {
+  const { row, state, params, onDone, onClose } = props;
+  const rows = useDeviceRows(params.device) ?? [];
   const [duration, setDuration] = useState(row.automation && state !== 'auto' ? '1h' : '');
   const submit = async (): Promise<void> => {
-    const forMs = duration.trim() ? durationMsOf('Duration', duration) : undefined;
+    const forMs = optional(durationMsOf, 'Duration', duration);
     const body: SwitchRequest = { state, output: outputOf(row), forMs };
     const { problem } = await gateway(AUTOMATIONS.switch, { params, body });
     onDone();
-    if (problem !== undefined) throw new Error(`${problem}.`);
+    if (problem !== undefined) throw new Error(`${reworded(problem, rows)}.`);
   };
-  const then = row.automation ? `the automation ${row.automation} takes over` : 'it is switched off';
+  const then = row.automation
+    ? `the automation ${row.automationLabel ?? row.automation} takes over`
+    : 'it is switched off';
   return (
     <FormDialog
-      title={`${LABELS[state]} ${row.switch}?`}
+      title={`${LABELS[state]} ${switchText(row.switch, rows)}?`}
       submitLabel={LABELS[state]}
       onSubmit={submit}
       onClose={onClose}
@@ -140,8 +133,9 @@ function SwitchDialog({
       ) : (
         <TextField
           label="Duration"
+          name="forMs"
           placeholder="no limit"
-          hint={`Such as 30m. Then ${then}.`}
+          hint={`Such as 30 minutes. Then ${then}.`}
           value={duration}
           onInput={setDuration}
         />

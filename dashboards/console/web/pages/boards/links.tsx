@@ -4,20 +4,17 @@ import type { Board } from '../../../../../core/protocol/boards.ts';
 import { WALL_PATH } from '../../../model/boards.ts';
 import { gateway } from '../../api.ts';
 import { shareUrl } from '../../base.ts';
-import { CodeBlock, Dialog, ErrorMessage, TextField, Time } from '../../components/index.ts';
+import { CodeBlock, Dialog, ErrorMessage, Form, TextField, Time } from '../../components/index.ts';
 import { useAction } from '../../hooks.ts';
 
 export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: () => void; onClose: () => void }) {
   const [name, setName] = useState('');
   const [url, setUrl] = useState<string>();
   const action = useAction();
-  const create = (event: Event): void => {
-    event.preventDefault();
-    action.run(async () => {
-      const { secret } = await gateway(BOARDS.link, { params: board, body: { name } }).finally(onDone);
-      setUrl(shareUrl(`${WALL_PATH}#${secret}`));
-      setName('');
-    });
+  const create = async (): Promise<void> => {
+    const { secret } = await gateway(BOARDS.link, { params: board, body: { name } }).finally(onDone);
+    setUrl(shareUrl(`${WALL_PATH}#${secret}`));
+    setName('');
   };
   const revoke = (hash: string, form: HTMLFormElement | null): void =>
     action.run(async () => {
@@ -27,7 +24,7 @@ export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: 
     });
   return (
     <Dialog title={`Links to ${board.name}`} onClose={onClose}>
-      <form class="form" onSubmit={create}>
+      <Form action={action} onSubmit={create}>
         <p>Anyone with a link sees this board, without a login, until you revoke the link.</p>
         {board.links.map(({ hash, name, by, createdAtMs }) => (
           <p key={hash} class="board-link">
@@ -41,6 +38,7 @@ export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: 
         ))}
         <TextField
           label="Name of a new link"
+          name="name"
           placeholder="Tablet in the hall"
           value={name}
           onInput={setName}
@@ -59,7 +57,7 @@ export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: 
             Create link
           </button>
         </div>
-      </form>
+      </Form>
     </Dialog>
   );
 }

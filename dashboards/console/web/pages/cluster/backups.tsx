@@ -4,6 +4,7 @@ import { gateway } from '../../api.ts';
 import { Card, FormDialog, TextField } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
+import { numberOf, optional } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 
 type Edits = { schedule?: string; folder?: string; keep?: string };
@@ -17,9 +18,7 @@ export function Backups() {
     onInput: (value: string) => setEdits((old) => ({ ...old, [key]: value })),
   });
   const save = () =>
-    gateway(BACKUPS.set, { body: { ...edits, keep: edits?.keep === undefined ? undefined : Number(edits.keep) } }).then(
-      reload,
-    );
+    gateway(BACKUPS.set, { body: { ...edits, keep: optional(numberOf, 'Backups to keep', edits?.keep) } }).then(reload);
   const button = useIsOperator() && (
     <button type="button" class="quiet" onClick={() => setEdits({})}>
       Change schedule
@@ -48,7 +47,7 @@ export function Backups() {
             hint="An existing folder on this node. Default: in the data folder."
             {...bind('folder', '')}
           />
-          <TextField label="Backups to keep" {...bind('keep', '7')} />
+          <TextField label="Backups to keep" name="keep" {...bind('keep', '7')} />
         </FormDialog>
       )}
     </Card>

@@ -3,8 +3,9 @@ import { GATEWAY } from '../../../../../core/operations/gateway.ts';
 import type { ShardsView } from '../../../../../core/protocol/index.ts';
 import { SHARD_WEIGHT_MAX } from '../../../../../core/protocol/shard-weight.ts';
 import { ApiError, gateway } from '../../api.ts';
-import { Card, Empty, Field, FormDialog, Loaded, Table } from '../../components/index.ts';
+import { Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
+import { numberOf } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 
 const REFRESH_MS = 5_000;
@@ -78,25 +79,17 @@ function ShardMap({ view: { members, shards, weights }, onChange }: { view: Shar
           onSubmit={() =>
             gateway(GATEWAY.setWeight, {
               params: { gateway: editing.id },
-              body: { weight: Number(editing.weight) },
+              body: { weight: numberOf('Weight', editing.weight) },
             }).then(onChange)
           }
           onClose={() => setEditing(undefined)}
         >
-          <Field label="Weight" hint="Gateways get shards in proportion to their weights. 0 drains this one.">
-            {(control) => (
-              <input
-                {...control}
-                type="number"
-                min={0}
-                max={SHARD_WEIGHT_MAX}
-                step="any"
-                required
-                defaultValue={editing.weight}
-                onInput={(event) => setEditing({ ...editing, weight: event.currentTarget.value })}
-              />
-            )}
-          </Field>
+          <TextField
+            label="Weight"
+            hint={`Gateways get shards in proportion to their weights, up to ${SHARD_WEIGHT_MAX}. 0 drains this one.`}
+            value={editing.weight}
+            onInput={(weight) => setEditing({ ...editing, weight })}
+          />
         </FormDialog>
       )}
     </>

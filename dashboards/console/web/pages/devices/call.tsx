@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Card, CodeBlock, ErrorMessage, TextField } from '../../components/index.ts';
+import { Card, CodeBlock, ErrorMessage, Form, TextField } from '../../components/index.ts';
 import { useAction } from '../../hooks.ts';
 import { jsonObjectOf } from './json-object.ts';
 
@@ -10,18 +10,15 @@ export function CallCard({ params: device }: { params: DeviceParams }) {
   const [params, setParams] = useState('');
   const [result, setResult] = useState<string>();
   const action = useAction();
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    action.run(async () => {
-      setResult(undefined);
-      const body = { method: method.trim(), params: jsonObjectOf('Arguments', params) };
-      const response = await gateway(DEVICES.call, { params: device, body });
-      setResult(JSON.stringify(response.result ?? null, null, 2));
-    });
+  const submit = async (): Promise<void> => {
+    setResult(undefined);
+    const body = { method: method.trim(), params: jsonObjectOf('Arguments', params) };
+    const response = await gateway(DEVICES.call, { params: device, body });
+    setResult(JSON.stringify(response.result ?? null, null, 2));
   };
   return (
     <Card title="Call a method" id="call">
-      <form class="card-body form" onSubmit={submit}>
+      <Form action={action} class="card-body form" onSubmit={submit}>
         <div class="field-row">
           <TextField
             label="Method"
@@ -46,7 +43,7 @@ export function CallCard({ params: device }: { params: DeviceParams }) {
         </div>
         <ErrorMessage error={action.error} />
         <div role="status">{result !== undefined && <CodeBlock text={result} label="the result" />}</div>
-      </form>
+      </Form>
     </Card>
   );
 }

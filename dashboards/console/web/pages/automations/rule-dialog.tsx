@@ -1,0 +1,158 @@
+import { useState } from 'preact/hooks';
+import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
+import type { Automation, AutomationRequest, AutomationsView } from '../../../../../core/protocol/automations.ts';
+import { orderMetrics } from '../../../model/metric-order.ts';
+import { gateway } from '../../api.ts';
+import { FormDialog, MetricField, Picker, Segmented, TextField } from '../../components/index.ts';
+import { withUnit } from '../../format.ts';
+import { useGateway } from '../../hooks.ts';
+import { FieldError, nameFor } from '../../input.ts';
+import { unitIn } from '../../units.ts';
+import { Checklist } from '../alerts/pickers.tsx';
+import type { Form, Key, Rows } from './form.ts';
+import * as forms from './form.ts';
+import { LastDay } from './last-day.tsx';
+import { reworded, sentenceOf, switchText, TESTS, testText } from './words.ts';
+
+const KINDS = { thermostat: 'Thermostat', schedule: 'Schedule', follow: 'Follow a sensor', custom: 'Custom' };
+const SAFE = Object.entries({ off: 'Off', on: 'On' });
+
+interface Props {
+  /** The rule to edit, as it was when the dialog opened. */
+  rule: Automation | undefined;
+  view: AutomationsView;
+  rows: Rows;
+  onSaved: (saved: Automation) => void;
+  onClose: () => void;
+}
+
+export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
+  const [form, setForm] = useState(() => (rule ? forms.formOf(rule, rows) : forms.NEW_FORM));
+  const [initial] = useState({ form, rows });
+  const switches = useGateway(AUTOMATIONS.switches, {}).data ?? [];
+  const { kind, test } = form;
+  const sensor = forms.sensorOf(form, rows);
+  const defaultLabel = switchText(form.switch ?? '', rows);
+  const request = (): AutomationRequest => {
+    const settings = forms.settingsOf({ ...form, label: form.label?.trim() || defaultLabel }, rows);
+    if (rule) return forms.editOf(rule, forms.settingsOf(initial.form, initial.rows), settings);
+    const taken = view.automations.map(({ name }) => name);
+    const name = nameFor(settings.label ?? '', taken);
+    if (taken.includes(name)) throw new FieldError('Name', 'Another automation has this name.');
+    return { ...settings, name, requireSensors: true };
+  };
+  let draft: AutomationRequest | undefined;
+  try {
+    draft = request();
+  } catch {
+    // Saving shows the error.
+  }
+  const save = async (): Promise<void> =>
+    gateway(AUTOMATIONS.add, { body: request() }).then(onSaved, (error) => {
+      if (error.code === 'AUTOMATION_CONFLICT') error.message = reworded(error.message, rows);
+      throw error;
+    });
+  const set = (key: keyof Form) => (value: unknown) => setForm((old) => fitted({ ...old, [key]: value }, old, rows));
+  const setKind = (next: string) =>
+    next === 'custom' && draft ? setForm(forms.customFormOf(draft)) : set('kind')(next);
+  const pick = (key: Exclude<keyof Form, 'days'>) => ({ name: key, value: form[key] ?? '', onChange: set(key) });
+  const text = (key: Key, label: string = forms.FIELDS[key][0]) => {
+    const [, placeholder, aliases = ''] = forms.FIELDS[key];
+    const unit = kind !== 'custom' && /limit|hysteresis/i.test(key) && sensor.unit.symbol;
+    const props = { name: `${key} ${aliases}`, placeholder, value: form[key] ?? '' };
+    return <TextField key={key} label={unit ? `${label} (${unit})` : label} {...props} onInput={set(key)} />;
+  };
+  const sensors = rows
+    .filter(({ values }) => Object.keys(values).length > 0)
+    .map(({ id, name }) => [id, name] as const);
+  if (kind === 'schedule') sensors.unshift(['', 'No exception']);
+  const { row, metric, value = null, states } = sensor;
+  const isFresh = row?.state === 'online' && !row.older?.includes(metric);
+  const current = `${isFresh ? 'Now' : 'Last known:'} ${withUnit(metric, value, unitIn(row, metric), states)}`;
+  const title = rule ? `Edit ${rule.label ?? rule.name}` : 'New automation';
+  return (
+    <FormDialog title={title} submitLabel={rule ? 'Save' : 'Create automation'} onSubmit={save} onClose={onClose}>
+      <Segmented label="Kind of automation" value={kind} options={Object.entries(KINDS)} onChange={setKind} />
+      <Picker
+        label="Turn on"
+        options={switches.map((id) => [id, switchText(id, rows)])}
+        {...pick('switch')}
+        name="switch SWITCH_UNKNOWN AUTOMATION_CONFLICT"
+      />
+      {kind === 'schedule' && (
+        <>
+          <div class="rule-row">
+            <TextField label="At" name="time" type="time" value={form.time ?? ''} onInput={set('time')} />
+            {text('durationMs', 'For')}
+          </div>
+          <Checklist label="Every" all={forms.DAYS} checked={form.days} onChange={set('days')} />
+        </>
+      )}
+      {kind === 'custom' ? (
+        <div class="field-row">
+          {(['when', 'devices', 'until', 'cron', 'durationMs'] as const).map((key) => text(key))}
+        </div>
+      ) : (
+        <div class="field-row">
+          <Picker label={kind === 'schedule' ? 'Unless' : 'When'} options={sensors} {...pick('sensor')} />
+          {row && <MetricField label="Reading" row={row} hint={current} {...pick('metric')} />}
+        </div>
+      )}
+      {kind !== 'custom' && row && (
+        <div class="rule-row">
+          <Picker label="Is" options={testsOf(form, rows).map((id) => [id, testText(id, sensor)])} {...pick('test')} />
+          {!forms.isStateTest(test) && text('limit', kind === 'thermostat' ? `On ${TESTS[test]}` : 'Limit')}
+          {kind === 'thermostat' && text('offLimit', `Off ${TESTS[forms.offTest(test)]}`)}
+        </div>
+      )}
+      <div class="rule-summary">
+        <b>{kind === 'custom' ? 'A custom condition is in metric units, such as °C' : sentenceOf(form, rows)}.</b>
+        <div role="status">
+          <LastDay body={draft} timeZone={view.timeZone} />
+        </div>
+      </div>
+      <TextField label="Name" name="label" placeholder={defaultLabel} value={form.label ?? ''} onInput={set('label')} />
+      <details class="rule-advanced">
+        <summary>Advanced</summary>
+        <div class="field-row">
+          <Picker label="State without a fresh reading" options={SAFE} {...pick('safe')} />
+          {kind !== 'thermostat' && text('hysteresis')}
+          {(['between', ...forms.TIMERS, 'staleMsByInput', 'switch'] as const).map((key) => text(key))}
+        </div>
+      </details>
+      <p class="hint">
+        {rule && editNotes(rule, form, rows)} This is no safety system: give the device a timeout of its own.
+      </p>
+    </FormDialog>
+  );
+}
+
+function testsOf(form: Form, rows: Rows): string[] {
+  const { value, states } = forms.sensorOf(form, rows);
+  if (typeof value === 'string') return ['==', '!='];
+  if (typeof value === 'boolean' || states) return ['== true', '== false'];
+  return form.kind === 'thermostat' ? ['>', '<'] : Object.keys(TESTS);
+}
+
+/** Adapts the other fields to a new kind, sensor or reading. */
+function fitted(form: Form, old: Form, rows: Rows): Form {
+  if (form.kind === old.kind && form.sensor === old.sensor && form.metric === old.metric) return form;
+  const { row, value } = forms.sensorOf(form, rows);
+  if (row && value === undefined) form.metric = orderMetrics(row)[0]?.metric;
+  // With the default margin, a run could start although the reading is just past its limit.
+  if (form.kind !== old.kind || form.metric !== old.metric) form.hysteresis = form.kind === 'schedule' ? '0' : '';
+  const tests = testsOf(form, rows);
+  if (form.kind === 'thermostat' && !tests.includes('>')) form.kind = 'follow';
+  return tests.includes(form.test) ? form : { ...form, test: tests[0]! };
+}
+
+function editNotes(rule: Automation, form: Form, rows: Rows): string {
+  const { safe, onEnter, onLeave } = rule;
+  const old = !rule.isPaused && rule.switch;
+  const notes = [
+    old && old !== form.switch && `${switchText(old, rows)} is turned ${safe}, its safe state, and then left alone.`,
+    /^(locked|stopped)/.test(rule.reason) && 'Saving ends the lockout, so it may turn on at once.',
+    onEnter.length + onLeave.length > 0 && `It keeps its actions: ${[...onEnter, ...onLeave].join('; ')}.`,
+  ];
+  return notes.filter(Boolean).join(' ');
+}
