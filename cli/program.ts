@@ -34,6 +34,7 @@ import { addLoginCommands } from './commands/login/command.ts';
 import { addMetricCommands } from './commands/metric/command.ts';
 import { addModbusCommands } from './commands/modbus/command.ts';
 import { addNodeCommands, addTokenCommands } from './commands/node/command.ts';
+import { addNoteCommands } from './commands/note/command.ts';
 import { addPriceCommands } from './commands/price/command.ts';
 import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
@@ -114,6 +115,7 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Data:');
   addDataCommands(program);
+  addNoteCommands(program);
   addQueryCommand(program);
   addStoreCommands(program);
   addGrafanaCommands(program, audited);

@@ -35,7 +35,7 @@ export { chartMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { nearNames } from './near-names.ts';
 export { periodsOf } from './periods.ts';
-export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
+export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeMsOf, timeRangeOf } from './selection.ts';
 export type { Source, SurveySource } from './source.ts';
 export { daysOf } from './summaries.ts';
 export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';

@@ -33,7 +33,8 @@ export function timeRangeOf({ from, to }: Selection, timeZone: string, nowMs: nu
   throw new LatticeError('USAGE', detail);
 }
 
-function timeMsOf(flag: string, given: string, timeZone: string, nowMs: number): number {
+/** Throws USAGE, naming `flag`. */
+export function timeMsOf(flag: string, given: string, timeZone: string, nowMs: number): number {
   const timeMs = parseTime(given.trim().toLowerCase(), timeZone, Math.floor(nowMs));
   if (timeMs !== undefined && Math.abs(timeMs) < ALL_TIME.toMs) return timeMs;
   const forms =

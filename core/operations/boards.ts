@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { boardListSchema, boardItemSchema as item, boardNameSchema as name } from '../protocol/boards.ts';
+import { boardListSchema, boardSchema, boardItemSchema as item, boardNameSchema as name } from '../protocol/boards.ts';
 
 const change = { console: true, isSelfAudited: true } as const;
 
@@ -21,6 +21,11 @@ export const BOARDS = {
     ...change,
     audit: 'board.rename',
     body: z.strictObject({ name }),
+  }),
+  units: operation('POST /boards/:id/units', "Choose a board's units; null restores the default.", {
+    ...change,
+    audit: 'board.units',
+    body: z.strictObject({ units: boardSchema.shape.units.unwrap().nullable() }),
   }),
   remove: operation('DELETE /boards/:id', 'Delete a board and its links.', { ...change, audit: 'board.remove' }),
   pin: operation('POST /boards/:id/pin', 'Pin a tile, a chart or daily bars.', {

@@ -11,6 +11,7 @@ import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
 import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
+import { NOTES } from './notes.ts';
 import { PRICES } from './prices.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
@@ -31,6 +32,7 @@ const AREAS = [
   ALERTS,
   AUTOMATIONS,
   BOARDS,
+  NOTES,
   USERS,
   ARTIFACTS,
   ROLLOUTS,

@@ -116,6 +116,17 @@ export const SETTINGS = {
     body: changeSchema,
     response: z.object({ expiring: expiringSchema.optional() }),
   }),
+  units: operation('GET /account/units', "The caller's choice of units, if any, and the site's.", {
+    console: true,
+    scope: 'open',
+    response: z.object({ own: units.optional(), site: units.optional() }),
+  }),
+  setUnits: operation('POST /account/units', "Choose the caller's units in the console; null follows the site.", {
+    access: 'reader',
+    console: true,
+    scope: 'open',
+    body: z.strictObject({ units: units.nullable() }),
+  }),
   node: operation('GET /settings/node', "This node's version and disk use, with a forecast.", {
     console: true,
     scope: 'refuse',

@@ -18,6 +18,7 @@ export type BoardItem = z.infer<typeof boardItemSchema>;
 export const boardSchema = z.object({
   id: z.string(),
   name: z.string(),
+  units: z.enum(['metric', 'us']).optional().describe("Default: the viewer's, or by a link the site's."),
   pins: z.array(
     z.object({
       item: boardItemSchema,

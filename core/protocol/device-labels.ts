@@ -1,10 +1,12 @@
 import { z } from 'zod';
 
-const text = z
-  .string()
-  .trim()
-  .max(100, 'must be at most 100 characters')
-  .regex(/^[^\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]*$/u, 'must not contain control characters');
+export const lineOfText = (lengthMax: number) =>
+  z
+    .string()
+    .trim()
+    .max(lengthMax, `must be at most ${lengthMax} characters`)
+    .regex(/^[^\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]*$/u, 'must not contain control characters');
+const text = lineOfText(100);
 
 /** A device's display name and location. In an update, an absent field is kept and an empty one is removed. */
 export const deviceLabelSchema = z.strictObject({ label: text.optional(), location: text.optional() });

@@ -74,7 +74,13 @@ export {
   deviceCommandSchema,
   deviceReplySchema,
 } from './device-command.ts';
-export { type DeviceLabel, type DeviceLabels, deviceLabelSchema, deviceLabelsSchema } from './device-labels.ts';
+export {
+  type DeviceLabel,
+  type DeviceLabels,
+  deviceLabelSchema,
+  deviceLabelsSchema,
+  lineOfText,
+} from './device-labels.ts';
 export { type DeviceMeta, deviceMetaSchema, type PollState, pollStateSchema, SIMULATOR } from './device-meta.ts';
 export { deviceKey, deviceName } from './device-names.ts';
 export {

@@ -26,8 +26,8 @@ export function markedUnit(metric: string, device: Device = {}): string | undefi
 }
 
 /** Only the units that get a mark, as a field that is absent for most devices. */
-export function markedUnits(device: Device): { markedUnits?: Record<string, string> } {
-  const marked = Object.keys({ ...device.units, ...device.settings })
+export function markedUnits(device: Device, metrics?: string[]): { markedUnits?: Record<string, string> } {
+  const marked = (metrics ?? Object.keys({ ...device.units, ...device.settings }))
     .map((metric) => [metric, markedUnit(metric, device) as string] as const)
     .filter(([metric, unit]) => unit !== unitOf(metric, device));
   return marked.length > 0 ? { markedUnits: Object.fromEntries(marked) } : {};

@@ -156,7 +156,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   app.get('/api/gateways', SCOPE.open, async () => config.gateways.map(({ http }) => http));
   void app.register(tileRoutes(tiles, demand));
   void app.register(topicRoutes(topics));
-  void app.register(boardRoutes({ boards, devices: model.devices, tiles, demand, trends, clock }));
+  void app.register(boardRoutes({ boards, devices: model.devices, tiles, demand, trends, settings, clock }));
   secureApp(app, tls, log);
   try {
     await app.listen({ host: listen.host, port: listen.port });

@@ -60,6 +60,10 @@ export class Boards {
     return this.#change(id, BOARDS.rename.audit, { name, ...actor }, (board) => ({ ...board, name }));
   }
 
+  setUnits(id: string, units: Board['units'], actor: Actor): Promise<void> {
+    return this.#change(id, BOARDS.units.audit, { units: units ?? null, ...actor }, (board) => ({ ...board, units }));
+  }
+
   remove(id: string, actor: Actor): Promise<void> {
     return this.#change(id, BOARDS.remove.audit, actor, () => undefined);
   }

@@ -15,6 +15,7 @@ export { invitations } from './invitations.ts';
 export { summarizeKeys } from './key-status.ts';
 export { LabelMirror } from './label-mirror.ts';
 export { tagOf, writeLabelPoints } from './label-points.ts';
+export { Notes } from './notes.ts';
 export { SiteFormulas } from './site-formulas.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';
 export { SiteMetrics } from './site-metrics.ts';

@@ -10,6 +10,7 @@ import {
   type MetricSetting,
   metricOf,
 } from '../../core/protocol/index.ts';
+import { markedUnits } from '../../core/units/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { MetricSettings } from '../metrics/index.ts';
 
@@ -129,6 +130,7 @@ export class SiteMetrics {
       value,
       raw: value === null || isRescaled(settings) ? (raw ?? value) : value,
       unit: (isNumeric && (metricOf(metric)?.symbol ?? (!isUncorrected && own(entry.units)))) || undefined,
+      markedUnit: own(markedUnits(entry, [metric]).markedUnits),
       settings,
       sinceMs,
       outOfRange: own(entry.outOfRange)?.count ?? 0,

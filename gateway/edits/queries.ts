@@ -29,7 +29,7 @@ export async function fieldsIn(
 }
 
 /** The devices with readings or rollups. */
-export async function devicesIn(store: Reader, site: string): Promise<string[]> {
+export async function devicesIn(store: Pick<Reader, 'query'>, site: string): Promise<string[]> {
   const statement = `SHOW TAG VALUES FROM ${sourceOf()} WITH KEY = "device" WHERE "site" = ${literal(site)}`;
   return ((await store.query(statement))[0]?.values ?? []).map(([, device]) => String(device));
 }

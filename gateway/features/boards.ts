@@ -38,6 +38,9 @@ function serve(route: Route, all: () => Boards): void {
   });
   route(BOARDS.add, ({ body }, request) => all().add(body.name, body.item, actorOf(request)));
   route(BOARDS.rename, ({ params, body }, request) => all().rename(params.id, body.name, actorOf(request)));
+  route(BOARDS.units, ({ params, body }, request) =>
+    all().setUnits(params.id, body.units ?? undefined, actorOf(request)),
+  );
   route(BOARDS.remove, ({ params }, request) => all().remove(params.id, actorOf(request)));
   route(BOARDS.pin, ({ params, body }, request) => all().pin(params.id, body.item, actorOf(request)));
   route(BOARDS.unpin, ({ params, body }, request) => all().unpin(params.id, body.item, actorOf(request)));

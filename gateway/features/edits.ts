@@ -119,7 +119,7 @@ class Edits implements Running {
           name,
           isUp: name === config.id || cluster.agreement?.transport.isUp(name) === true,
         })),
-      follow: (move) => features.onDevice(move),
+      follow: (edit) => features.followEdit(edit),
       clock: deps.clock,
     });
     this.#leading = { runner, ended: new AbortController(), dueMs: 0 };

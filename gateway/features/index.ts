@@ -8,6 +8,7 @@ import { edits } from './edits.ts';
 import { dataExport } from './export.ts';
 import { inputs } from './inputs.ts';
 import { metrics } from './metrics.ts';
+import { notes } from './notes.ts';
 import { polling } from './polling.ts';
 import { prices } from './prices.ts';
 import { prometheus } from './prometheus.ts';
@@ -28,6 +29,7 @@ export const FEATURES: readonly Feature[] = [
   updates,
   alerts,
   boards,
+  notes,
   sso,
   users,
   prometheus,

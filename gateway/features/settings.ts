@@ -7,7 +7,7 @@ import { createReader, hasPolicies, outputOf } from '../../core/store-client/ind
 import { OnDemandTimer } from '../../core/time/index.ts';
 import { VERSION } from '../../core/version.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../api/index.ts';
-import { changeSettings, checkChange, countBefore, growthPerDay } from '../settings/index.ts';
+import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../settings/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
 const DAY_MS = 86_400_000;
@@ -81,6 +81,14 @@ function serve(route: Route, site: Site): void {
     const counts = await countBefore(store, beforeMs).catch(() => ({}));
     const { timeZone } = settings.current;
     return { expiring: { beforeMs, timeZone, ...counts, hasRollups: config.jobs.rollups !== 'off' } };
+  });
+  route(SETTINGS.units, ({ user }) => {
+    if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The units are not loaded yet.');
+    return { own: settings.record.unitsOf(user), site: settings.current.units };
+  });
+  route(SETTINGS.setUnits, async ({ user, body }) => {
+    const { coordinator } = adminAccess(config).required(site.cluster.agreement, 'agreement');
+    await coordinator.put(SETTING_KEYS.userUnits(user), JSON.stringify(body.units));
   });
   route(SETTINGS.node, () => usageOf(site));
 }

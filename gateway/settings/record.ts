@@ -16,6 +16,7 @@ export const KEYS = {
   /** One key for each setting, so that a change leaves alone those that only a later release knows. */
   value: (name: string) => `${PREFIX}values/${name}`,
   overrides: (gateway: string) => `${PREFIX}overrides/${gateway}`,
+  userUnits: (username: string) => `${PREFIX}user-units/${username}`,
   formerZones: `${PREFIX}former-zones`,
   prices: `${PREFIX}prices`,
   /** Written with every change, so that one that was checked against older settings fails and is tried again. */
@@ -42,6 +43,7 @@ export interface SettingsRecord {
   formerZones: z.output<typeof formerZonesSchema>;
   /** Undefined if they are damaged. */
   prices: Price[] | undefined;
+  unitsOf(username: string): SavedSettings['units'];
   headRevision: number;
 }
 
@@ -61,6 +63,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
     ],
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
     prices: find(KEYS.prices) ? parse(KEYS.prices, priceSchema.array()) : [],
+    unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),
     headRevision: find(KEYS.head)?.modRevision ?? 0,
   };
 }

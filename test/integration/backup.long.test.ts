@@ -40,6 +40,7 @@ beforeAll(async () => {
     'device remove stolen --yes',
     'user add ada',
     'site set --time-zone Asia/Tokyo --retention 2y --yes',
+    'note add kitchen Painted',
     'kv put plan summer',
     'alert add warm --when temperature>30',
     'shadow set kitchen intervalMs 1000',
@@ -84,6 +85,7 @@ it('restores readings, retention policies, the KV store, users and shadows', asy
 it('restores settings, retained messages, artifacts and the audit log', async () => {
   expect(JSON.parse(readFileSync(join(mesh.dataDir, 'settings.yaml'), 'utf8'))).toEqual(SETTINGS);
   expect((await json('site show')).settings).toMatchObject({ timeZone: 'Asia/Tokyo', retentionDays: 732 });
+  expect(await json('note list kitchen')).toMatchObject([{ text: 'Painted' }]);
   expect(await json('sub garden/mode --count 1')).toMatchObject({ payload: 'eco' });
   expect(await json('artifact verify fw')).toMatchObject({ isSigned: true, isWhole: true });
   expect(await json('audit verify')).toMatchObject({ ok: true });

@@ -107,6 +107,9 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   // The repair job fails if its schedule comes up while node-1 is down.
   ['site set --retention forever', /Retention +forever/],
   ['site show', /Retention +forever.*gateway-1 .*unavailable/s],
+  ['note add nobody hello', /No live device matches nobody/, 2],
+  ['note list nobody', /No notes/],
+  ['note remove 0', /does not exist/, 2],
   ['jobs list', /rollups/, [0, 1]],
   ['jobs run ledger-verify', /ledger-verify/],
   ['backups --schedule off --keep 3', /Schedule +off.*keeping 3/],

@@ -12,7 +12,8 @@ const NODE_TIMEOUT_MS = 10_000;
 /** A year has 366 days, so that one with a leap day is kept whole. */
 const DAYS_PER_UNIT = { d: 1, w: 7, y: 366 };
 
-type SetOptions = EditOptions & { timeZone?: string; retention?: string; publicUrl?: string; trustedProxy?: string[] };
+type SetOptions = EditOptions &
+  Partial<Record<'timeZone' | 'units' | 'retention' | 'publicUrl', string> & { trustedProxy: string[] }>;
 
 export async function showSite(options: { data: string; json: boolean }): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
@@ -37,12 +38,13 @@ export async function setSite(options: SetOptions): Promise<number> {
     given === undefined ? undefined : given === 'default' ? null : parse(given);
   const change = {
     timeZone: parsed(options.timeZone, String),
+    units: parsed(options.units, (given) => given.toLowerCase() as SettingsView['saved']['units']),
     retentionDays: parsed(options.retention, daysOf),
     publicUrl: parsed(options.publicUrl, String),
     trustedProxies: parsed(options.trustedProxy?.join(), (list) => list.split(',')),
   };
   if (Object.values(change).every((value) => value === undefined))
-    throw new LatticeError('USAGE', 'Give --time-zone, --retention, --public-url or --trusted-proxy.');
+    throw new LatticeError('USAGE', 'Give --time-zone, --units, --retention, --public-url or --trusted-proxy.');
   const { expiring } = await callSite(options, SETTINGS.preview, { body: change });
   const warning = expiring && text.expiringText(expiring);
   if (options.dryRun) return printResult(options.json, { expiring }, warning ?? 'This change deletes nothing.');

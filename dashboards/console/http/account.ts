@@ -3,7 +3,9 @@ import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
+import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import { checked } from './checked.ts';
 import { escapeHtml } from './html.ts';
@@ -12,15 +14,19 @@ import { SCOPE } from './scopes.ts';
 import type { Sessions } from './sessions.ts';
 
 const ACCEPTS_MAX = 8;
+const UNITS_WAIT_MS = 2_000;
 
 export const inviteQuery = z.object({ username: z.string().regex(/^[\w.-]{1,64}$/), code: z.string().max(64) });
 export const inviteForm = z.object({ password: z.string().max(256), stay: z.string().optional() });
 export const endBody = z.strictObject({ id: z.string().optional().describe('Default: all but the current one.') });
 
-type Parts = { site: string; gateways: Pick<GatewayClient, 'send'>; login: Login; sessions: Sessions };
+type Parts = { site: string; gateways: Pick<GatewayClient, 'send'>; login: Login; sessions: Sessions; clock: Clock };
 
-/** A user's own sessions and password, and the page of an invitation. */
-export function accountRoutes({ site, gateways, login, sessions }: Parts, inviteHtml: string): FastifyPluginAsync {
+/** A user's own sessions, units and password, and the page of an invitation. */
+export function accountRoutes(
+  { site, gateways, login, sessions, clock }: Parts,
+  inviteHtml: string,
+): FastifyPluginAsync {
   const write = async (
     op: typeof USERS.accept | typeof USERS.changePassword,
     request: FastifyRequest,
@@ -42,6 +48,14 @@ export function accountRoutes({ site, gateways, login, sessions }: Parts, invite
   };
 
   return async (scope) => {
+    // The page waits for this, and must open even when no gateway responds. Every value shows its unit.
+    scope.get('/api/account/units', SCOPE.open, async (request) => {
+      const [chosen, { method, path: url }] = [{}, SETTINGS.units];
+      const read = gateways.send({ user: delegationOf(request), method, url }).then(readResponse);
+      const applied = read.then((body) => Object.assign(chosen, body));
+      await waitAtMost(clock, UNITS_WAIT_MS, applied).catch(() => {});
+      return chosen;
+    });
     scope.get('/api/account/sessions', SCOPE.open, async (request) => {
       const { all, current } = await own(request);
       return all.map(({ id, browser, openedMs, isLong }) => ({

@@ -5,6 +5,7 @@ import { type Board, visibleBoards } from '../../../core/protocol/boards.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
 import type { Demand } from '../feed/demand.ts';
+import type { SettingsFeed } from '../feed/settings.ts';
 import type { Tiles } from '../feed/tiles.ts';
 import type { Trends } from '../feed/trends.ts';
 import { type BoardView, LINK_HEADER, type PinView } from '../model/boards.ts';
@@ -40,12 +41,14 @@ export interface BoardSources {
   tiles: Pick<Tiles, 'of'>;
   demand: Pick<Demand, 'use'>;
   trends: Pick<Trends, 'load'>;
+  settings: SettingsFeed;
   clock: Clock;
 }
 
-export function boardRoutes({ boards, devices, tiles, demand, trends, clock }: BoardSources): FastifyPluginAsync {
+export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
+  const { boards, devices, tiles, demand, trends, settings, clock } = sources;
   async function viewOf(
-    { name, pins }: Board,
+    { name, pins, units }: Board,
     hasDays = false,
     { user, sees }: Partial<FastifyRequest> = {},
   ): Promise<BoardView> {
@@ -65,18 +68,22 @@ export function boardRoutes({ boards, devices, tiles, demand, trends, clock }: B
       const kind = orderMetrics(row).find(({ metric }) => metric === item.metric)?.kind;
       const value = row.older?.includes(item.metric) ? undefined : own(row.values);
       const { name, state, units, labels } = row;
-      return { ...pin, series: { name, state, kind, unit: own(units), label: own(labels), value } };
+      return {
+        ...pin,
+        series: { name, state, kind, unit: own(units), markedUnit: own(row.markedUnits), label: own(labels), value },
+      };
     };
     const alerts = firing.flatMap(({ rule, device, isSilenced, severity }) =>
       tiled.includes(device) ? { rule, device, isSilenced, severity } : [],
     );
-    return { name, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
+    return { name, units, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
   }
 
   return async (scope) => {
-    scope.get('/api/wall', async ({ headers, query }) =>
-      viewOf(await boards.ofLink(String(headers[LINK_HEADER])), checked(wallQuery, query).days),
-    );
+    scope.get('/api/wall', async ({ headers, query }) => {
+      const [board] = await Promise.all([boards.ofLink(String(headers[LINK_HEADER])), settings.refresh()]);
+      return viewOf({ ...board, units: board.units ?? settings.current?.units }, checked(wallQuery, query).days);
+    });
     scope.get('/api/boards', SCOPE.filter, async (request) => {
       const { id, days } = checked(boardsQuery, request.query);
       const all = visibleBoards(await boards.read(), request.sees);

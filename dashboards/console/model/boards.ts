@@ -11,6 +11,7 @@ export const LINK_HEADER = 'x-board-link';
 export interface SeriesData extends Pick<DeviceRow, 'name' | 'state'> {
   kind: MetricKind | undefined;
   unit: string | undefined;
+  markedUnit?: string | undefined;
   label: string | undefined;
   value: DeviceRow['values'][string] | undefined;
 }
@@ -20,6 +21,7 @@ export type PinView = Board['pins'][number] & { tile?: TileData | undefined; ser
 
 export interface BoardView {
   name: string;
+  units?: Board['units'];
   atMs: number;
   /** Changes with the page's script. */
   version: string;

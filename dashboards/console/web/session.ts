@@ -1,12 +1,14 @@
-import { fetchSession, type Session } from './api.ts';
+import { api, fetchSession, type Session } from './api.ts';
 import { Store, useStore } from './store.ts';
+import { chosenUnits } from './units.ts';
 
 const RETRY_MS = 2_000;
 const session = new Store<Session | undefined>(undefined);
 
 export function loadSession(): void {
-  fetchSession().then(
-    (value) => session.set(value),
+  const units = api<object>('/api/account/units').then((chosen) => Object.assign(chosenUnits, chosen));
+  Promise.all([fetchSession(), units]).then(
+    ([value]) => session.set(value),
     () => setTimeout(loadSession, RETRY_MS),
   );
 }

@@ -1,19 +1,23 @@
+import type { MetricView } from '../../../core/operations/metrics.ts';
 import { type DisplayUnit, displayUnit, type UnitSystem } from '../../../core/units/display.ts';
 import type { DeviceRow } from '../model/types.ts';
 
-/** A board's choice holds only at the address at which it was shown. */
-export const chosenUnits: { user?: UnitSystem | undefined; board?: { url: string; units: UnitSystem | undefined } } =
-  {};
+type Choice = UnitSystem | null | undefined;
+
+/** The user's, the site's and a board's. A board's holds only at the path at which it was shown. */
+export const chosenUnits: { own?: Choice; site?: Choice; board?: { path: string; units: Choice } } = {};
 
 export function unitSystem(): UnitSystem {
-  const { board, user = 'metric' } = chosenUnits;
-  return board?.units && board.url === location.pathname ? board.units : user;
+  const { board, own, site } = chosenUnits;
+  return (board && board.path === location.pathname && board.units) || own || site || 'metric';
 }
 
 export function display(metric: string, unit?: string): DisplayUnit {
   // Looking up a metric named `constructor` in an object of units returns a function.
   return displayUnit(unitSystem(), metric, typeof unit === 'string' ? unit : '');
 }
+
+export const displayOf = ({ metric, unit, markedUnit }: MetricView): DisplayUnit => display(metric, markedUnit ?? unit);
 
 /** A metric's unit for `display`, `shown` and the charts. It may have a mark, so it is not for printing. */
 export function unitIn(row: Pick<DeviceRow, 'units' | 'markedUnits'> | undefined, metric: string): string | undefined {

@@ -27,6 +27,8 @@ DELETE /invitations/:username admin console user.uninvite
 POST /account reader console user.accept
 POST /account/password reader console user.passwd
 POST /account/sessions reader console
+GET /account/units reader console
+POST /account/units reader console
 GET /sso operator
 POST /sso admin sso.set
 DELETE /sso admin sso.remove
@@ -53,6 +55,9 @@ POST /devices/:site/:device/rename operator console device.rename
 POST /devices/:site/:device/merge operator console device.merge
 GET /data/edits reader console
 GET /data/edits/log operator
+GET /notes reader console
+POST /notes operator console note.add
+DELETE /notes/:id operator console note.remove
 POST /decode reader console
 GET /inputs reader console
 POST /inputs/add operator console input.add
@@ -108,6 +113,7 @@ GET /boards reader console
 POST /boards operator console board.add
 POST /boards/:id operator console board.rename
 DELETE /boards/:id operator console board.remove
+POST /boards/:id/units operator console board.units
 POST /boards/:id/pin operator console board.pin
 POST /boards/:id/unpin operator console board.unpin
 POST /boards/:id/move operator console board.move

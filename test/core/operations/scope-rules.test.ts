@@ -12,12 +12,14 @@ it('has a scope rule for each operation that a reader or staff may call', () => 
   expect(callable.flatMap(({ name, scope }) => (scope ? [] : name)).sort()).toEqual(SITE_WIDE.gateway.toSorted());
 });
 
-it('lets staff switch, acknowledge and silence, and nothing else', () => {
+it('lets staff switch, acknowledge, silence and write notes, and nothing else', () => {
   expect(GATEWAY_OPERATIONS.flatMap(({ staff, audit }) => (staff ? audit : [])).sort()).toEqual([
     'alert.ack',
     'alert.silence',
     'alert.unsilence',
     'device.switch',
+    'note.add',
+    'note.remove',
   ]);
 });
 

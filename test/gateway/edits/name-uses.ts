@@ -140,6 +140,11 @@ export const USES: Use[] = [
   { run: 'metric remove $name one', shows: 'Removed one of $name' },
   { run: `POST ${DEVICE}/metrics/remove {"metric":"two"}`, shows: '"device":"$name"' },
 
+  { run: 'note add $name $tag', shows: '$tag', in: 'GET /notes?device=$name' },
+  { run: 'POST /notes {"device":"$name","text":"$tag"}', shows: '$tag', in: 'GET /notes?device=$name' },
+  { run: 'note list $name --json', shows: '"device":"$name"' },
+  { run: 'GET /notes?device=$name', shows: '"device":"$name"' },
+
   pinned(`POST /boards {"name":"$tag",${TILE}}`, `${TILE},"isRemoved":false`),
   pinned(`POST /boards/$board/pin {${CHART}}`, `${CHART},"isRemoved":false`),
   { run: `POST /boards/$board/move {${CHART},"position":0}`, shows: '^{}' },

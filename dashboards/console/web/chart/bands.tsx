@@ -4,6 +4,7 @@ import type { MetricAlerts } from '../../../../core/operations/alerts.ts';
 import { api, queryString } from '../api.ts';
 import { dateAndTime, duration, withUnit } from '../format.ts';
 import { useAction } from '../hooks.ts';
+import { display } from '../units.ts';
 import { Chart, type Line } from './chart.tsx';
 import type { Point } from './gaps.ts';
 import { fetchHistories, type PlotProps, useChartData, useHistories } from './history.ts';
@@ -34,6 +35,7 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
   const action = useAction();
   const { fromMs = 0, toMs = 0, bucketMs = 0, histories = [], previous = [] } = data ?? {};
   const format = (value: number): string => withUnit(metric, value, props.unit);
+  const { show } = display(metric, props.unit);
   const lines = devices.flatMap(({ label }, color): Line[] => {
     const { points = [], stats = [], overall } = histories[color] ?? {};
     const isNew = data && latest && 'spanMs' in range && latest[0] >= (points.at(-1)?.[0] ?? fromMs) + bucketMs;
@@ -71,10 +73,11 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
         toMs={Math.max(toMs, ...lines.map(({ points, shiftMs }) => (shiftMs ? 0 : (points.at(-1)?.[0] ?? 0))))}
         bucketMs={bucketMs}
         format={format}
+        show={show}
         height={props.height}
-        limits={thresholds.map(({ value }) => value)}
+        limits={thresholds.map(({ value }) => show(value))}
         spans={firings.map((each) => ({ ...each, toMs: each.toMs ?? toMs, color: '--bad' }))}
-        marker={selection && found && [found.timeMs, found.value]}
+        marker={selection && found && [found.timeMs, show(found.value)]}
         note={data ? undefined : error ? 'No history.' : 'Loading…'}
         onZoom={props.onZoom}
         onPick={onSpike && ((startMs, endMs) => setPicked({ fromMs: startMs - bucketMs, toMs: endMs, key }))}

@@ -2,8 +2,8 @@ import { costText } from '../../../../core/history/costs/prices.ts';
 import { localTime } from '../../../../core/history/text-formats.ts';
 import type { Consumption } from '../../model/history.ts';
 import { api, queryString } from '../api.ts';
-import { shown } from '../format.ts';
 import { nowMs } from '../live.ts';
+import { display } from '../units.ts';
 import { boundsOf, type PlotProps, useChartData } from './history.ts';
 import { Problems } from './warnings.tsx';
 
@@ -71,8 +71,9 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
     async (signal) => costs && read({ every: '1mo', sinceMs: 1_000 }, signal),
   );
   const priced = costs?.filter(([cost]) => cost !== null) ?? [];
+  const { show, symbol } = display(metric, unit).difference;
   const withSymbol = (amount: number | null): string =>
-    amount === null ? 'unknown' : `${AMOUNT.format(amount)} ${shown(metric, 0, unit).symbol}`.trimEnd();
+    amount === null ? 'unknown' : `${AMOUNT.format(show(amount))} ${symbol}`.trimEnd();
   const daysAgo = (timeMs: number): number =>
     [nowMs(), timeMs]
       .map((each) => Date.parse(localTime(each, timeZone).slice(0, 10)) / DAY_MS)
@@ -133,7 +134,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
               />
               {exported !== undefined && <i class="exported" style={{ height: `${(100 * exported) / max}%` }} />}
             </div>
-            <b>{amount === null ? '?' : SHORT.format(amount) + (notes && '*')}</b>
+            <b>{amount === null ? '?' : SHORT.format(show(amount)) + (notes && '*')}</b>
           </li>
         ))}
         {bars.length === 0 && (

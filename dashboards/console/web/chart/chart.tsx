@@ -1,10 +1,11 @@
 import type { ComponentChildren } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import { dateAndTime } from '../format.ts';
 import { useWidth } from '../hooks.ts';
 import { Store, useStore } from '../store.ts';
 import { type Point, withGaps } from './gaps.ts';
+import { NotesContext } from './notes.tsx';
 import { COLORS, plotOptions } from './options.ts';
 import type { Overlay } from './overlay.ts';
 import { type Buckets, extremesOf, meanCaveat, summaryOf } from './summary.ts';
@@ -26,6 +27,8 @@ interface ChartProps extends Overlay {
   /** The time span of one point. */
   bucketMs: number;
   format: (value: number) => string;
+  /** Converts the lines' values to the unit of the axis, which the overlay has already. */
+  show?: (value: number) => number;
   height?: number | undefined;
   note?: string | undefined;
   onZoom?: ((fromMs: number, toMs: number) => void) | undefined;
@@ -45,11 +48,17 @@ darkQuery.addEventListener('change', () => darkScheme.set(darkQuery.matches));
 
 /** Lines over time, broken where data is missing. The legend gives their statistics, or the values under the pointer. */
 export function Chart(props: ChartProps) {
-  const { lines, bucketMs } = props;
+  const { lines, bucketMs, show = Number } = props;
   const [box, width, height] = useWidth();
   const plot = useRef<uPlot>(null);
   const latest = useRef(props);
-  latest.current = props;
+  const { notes = [], onAdd } = useContext(NotesContext);
+  const [pickedMs, setPickedMs] = useState(Number.NaN);
+  const onPick = (fromMs: number, toMs: number): void => {
+    setPickedMs(Math.round((fromMs + toMs) / 2));
+    props.onPick?.(fromMs, toMs);
+  };
+  latest.current = { ...props, notes, onPick };
   const [cursorMs, setCursorMs] = useState<number>();
   const isDark = useStore(darkScheme);
   const isEmpty = !props.lanes?.length && lines.every(({ points }) => points.length === 0);
@@ -75,7 +84,7 @@ export function Chart(props: ChartProps) {
     // Each line is three series: its means, minima and maxima. A chart without lines needs one series for its axes.
     const series = lines.flatMap((line) =>
       [line.points, extremesOf(line, 0), extremesOf(line, 1)].map((points) =>
-        points.map(([timeMs, value]): Point => [timeMs + (line.shiftMs ?? 0), value]),
+        points.map(([timeMs, value]): Point => [timeMs + (line.shiftMs ?? 0), show(value)]),
       ),
     );
     const tables = (series.length > 0 ? series : [[[props.fromMs, 0] as const]]).map((points) =>
@@ -87,7 +96,7 @@ export function Chart(props: ChartProps) {
         tables.map(() => [0, NULL_EXPAND]),
       ),
     );
-  }, [props, width, height, isDark]);
+  }, [props, notes.map(({ id }) => id).join(), width, height, isDark]);
 
   return (
     <div class="plot-frame">
@@ -107,6 +116,13 @@ export function Chart(props: ChartProps) {
           ))}
           {props.legend?.(cursorMs)}
         </ul>
+      )}
+      {onAdd && pickedMs >= props.fromMs && pickedMs <= props.toMs && (
+        <div class="actions chart-actions">
+          <button type="button" class="quiet" onClick={() => onAdd(pickedMs)}>
+            Add a note at {dateAndTime(pickedMs)}
+          </button>
+        </div>
       )}
     </div>
   );

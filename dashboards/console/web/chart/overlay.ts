@@ -9,12 +9,14 @@ export interface Overlay {
   lanes?: readonly string[];
   /** Times to fill in a lane, or else to shade. `color` is a CSS variable. */
   spans?: readonly { fromMs: number; toMs: number; color: string; lane?: number }[];
+  /** Oldest first. Each is a line with its number, and with its text if that fits. */
+  notes?: readonly { atMs: number; text: string }[];
   marker?: Point | undefined;
 }
 
 export function drawOverlay(
   plot: uPlot,
-  { limits = [], lanes = [], spans = [], marker }: Overlay,
+  { limits = [], lanes = [], spans = [], notes = [], marker }: Overlay,
   css: (name: string) => string,
 ): void {
   const { ctx, bbox } = plot;
@@ -42,5 +44,14 @@ export function drawOverlay(
   ctx.beginPath();
   if (marker) ctx.arc(x(marker[0]), y(marker[1]), 5 * px, 0, 2 * Math.PI);
   ctx.fill();
+  Object.assign(ctx, { fillStyle: css('--ink'), font: `${11 * px}px ${css('font-family')}`, textBaseline: 'top' });
+  for (const [index, { atMs, text }] of notes.entries()) {
+    const [left, next] = [x(atMs), notes[index + 1]];
+    const room = (next ? x(next.atMs) : bbox.left + bbox.width) - left - 6 * px;
+    const label = `${index + 1}. ${text}`;
+    ctx.textAlign = !next && room < 12 * px ? 'right' : 'left';
+    ctx.fillRect(left - px, bbox.top, px, bbox.height);
+    ctx.fillText(` ${ctx.measureText(label).width < room ? label : index + 1} `, left, bbox.top + px);
+  }
   ctx.restore();
 }

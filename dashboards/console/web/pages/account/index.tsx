@@ -1,10 +1,23 @@
 import { useState } from 'preact/hooks';
-import { api, queryString, renewal } from '../../api.ts';
-import { Badge, Card, ErrorMessage, Field, FormDialog, Loaded, Page, Table } from '../../components/index.ts';
+import { SETTINGS } from '../../../../../core/operations/settings.ts';
+import type { UnitSystem } from '../../../../../core/units/display.ts';
+import { api, gateway, queryString, renewal } from '../../api.ts';
+import {
+  Badge,
+  Card,
+  ErrorMessage,
+  Field,
+  FormDialog,
+  Loaded,
+  Page,
+  Table,
+  UnitsField,
+} from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
 import { useAction, useApi } from '../../hooks.ts';
 import { useUrl } from '../../router.ts';
 import { useSession } from '../../session.ts';
+import { chosenUnits } from '../../units.ts';
 import { LINK_USER, Missed, ROLES } from './users.tsx';
 
 type Row = { id: string; browser: string; openedMs: number; isLong: boolean; isCurrent: boolean };
@@ -32,6 +45,7 @@ export function AccountPage() {
         <p role="status">Your password is changed, and your other sessions have ended.</p>
       )}
       <Missed count={Number(searchParams.get('changed'))} />
+      <UnitsCard />
       <Card title="Where you are signed in" actions={(sessions.data?.length ?? 0) > 1 && ender('End all others')}>
         <ErrorMessage error={action.error} />
         {ended?.isEverywhere === false && (
@@ -59,6 +73,31 @@ export function AccountPage() {
       </Card>
       {isChanging && <PasswordDialog onClose={() => setChanging(false)} />}
     </Page>
+  );
+}
+
+function UnitsCard() {
+  const action = useAction();
+  const [picked, setPicked] = useState<UnitSystem | null>();
+  const choose = (units: UnitSystem | null): void =>
+    action.run(async () => {
+      setPicked(units);
+      await gateway(SETTINGS.setUnits, { body: { units } });
+      chosenUnits.own = units;
+    });
+  const isSaved = picked !== undefined && !action.isBusy && !action.error;
+  return (
+    <Card>
+      <div class="card-body form">
+        <UnitsField
+          hint={`${isSaved ? 'Saved. ' : ''}For your pages and forms, on every device that you sign in on.`}
+          unset={`Same as the site (${chosenUnits.site === 'us' ? 'US' : 'metric'})`}
+          value={action.isBusy ? picked : chosenUnits.own}
+          onChange={choose}
+        />
+        <ErrorMessage error={action.error} />
+      </div>
+    </Card>
   );
 }
 

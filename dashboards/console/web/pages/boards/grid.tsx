@@ -5,6 +5,7 @@ import { Empty } from '../../components/index.ts';
 import { metricLabel } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { useIsDisconnected, useOverview } from '../../live.ts';
+import { chosenUnits } from '../../units.ts';
 import { describeItem } from '../explore/pin-button.tsx';
 import { DeviceTile } from '../home/tile.tsx';
 
@@ -22,6 +23,7 @@ interface BoardGridProps {
 }
 
 export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: BoardGridProps) {
+  chosenUnits.board = { path: location.pathname, units: view.units };
   const site = useOverview()?.site;
   const isDisconnected = useIsDisconnected();
   const tiled = view.pins.flatMap(({ tile }) => tile?.row.id ?? []).sort();
@@ -38,7 +40,7 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
         </div>
       );
     const { device, metric } = item;
-    const { kind = 'gauge', unit, state } = series;
+    const { kind = 'gauge', markedUnit: unit = series.unit, state } = series;
     const label = `${series.name}: ${series.label ?? metricLabel(metric)}`;
     const isStale = isDisconnected || state !== 'online';
     const value = isStale ? undefined : series.value;
@@ -61,7 +63,7 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
     );
   };
   return (
-    <ol class="board">
+    <ol key={view.units} class="board">
       {view.pins.map((pin, position) => (
         <li key={JSON.stringify(pin.item)} data-kind={pin.item.kind}>
           {content(pin)}

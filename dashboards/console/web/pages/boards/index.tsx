@@ -3,7 +3,7 @@ import { BOARDS } from '../../../../../core/operations/boards.ts';
 import type { Board } from '../../../../../core/protocol/boards.ts';
 import type { BoardView, PinView } from '../../../model/boards.ts';
 import { api, gateway, queryString } from '../../api.ts';
-import { Card, Empty, ErrorMessage, FormDialog, Loaded, Page, TextField } from '../../components/index.ts';
+import { Card, Empty, ErrorMessage, FormDialog, Loaded, Page, TextField, UnitsField } from '../../components/index.ts';
 import { useAction, useApi } from '../../hooks.ts';
 import { navigate, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
@@ -27,12 +27,14 @@ export function BoardsPage() {
   useLayoutEffect(() => first && navigate(`/boards/${first.id}`, { replace: true }), [first?.id]);
   const [dialog, setDialog] = useState<string>();
   const [name, setName] = useState('');
+  const [units, setUnits] = useState<NonNullable<Board['units']> | null>(null);
   const [isArranging, setArranging] = useState(false);
   const [said, say] = useState('');
   const action = useAction();
   const close = (): void => setDialog(undefined);
   const params = { id };
   const rename = () => gateway(BOARDS.rename, { params, body: { name } }).finally(resource.reload);
+  const saveUnits = () => gateway(BOARDS.units, { params, body: { units } }).finally(resource.reload);
 
   // The browser drops the focus when its element moves or is removed.
   const focused = useRef<Element | null>(null);
@@ -74,6 +76,7 @@ export function BoardsPage() {
   };
   const open = (label: string): void => {
     setName(board?.name ?? '');
+    setUnits(board?.units ?? null);
     setDialog(label);
   };
   const actions = useIsOperator() && board && (
@@ -81,7 +84,7 @@ export function BoardsPage() {
       <button type="button" class="quiet" aria-pressed={isArranging} onClick={() => setArranging(!isArranging)}>
         Arrange
       </button>
-      {['Links', 'Rename', 'Delete'].map((label) => (
+      {['Links', 'Units', 'Rename', 'Delete'].map((label) => (
         <button key={label} type="button" class="quiet" onClick={() => open(label)}>
           {label}
         </button>
@@ -122,6 +125,16 @@ export function BoardsPage() {
       {dialog === 'Rename' && (
         <FormDialog title="Rename the board" submitLabel="Rename" onSubmit={rename} onClose={close}>
           <TextField label="Board name" value={name} onInput={setName} required maxLength={100} />
+        </FormDialog>
+      )}
+      {dialog === 'Units' && (
+        <FormDialog title={`Units of ${name}`} submitLabel="Save" onSubmit={saveUnits} onClose={close}>
+          <UnitsField
+            hint="Without a choice, links use the site's."
+            unset="Each user's own"
+            value={units}
+            onChange={setUnits}
+          />
         </FormDialog>
       )}
       {dialog === 'Delete' && (

@@ -3,8 +3,11 @@ import type { MetricChanged, MetricView } from '../../../../../core/operations/m
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';
+import { exactDuration, withUnit } from '../../format.ts';
+import { durationMsOf, optional } from '../../input.ts';
+import { unitSystem } from '../../units.ts';
 
-const MINUTE_MS = 60_000;
+const MAX_AGE = 'Maximum age of an input';
 const FIELDS = [
   ['device', 'Device', "A new name creates a virtual device, for a formula that reads only other devices' metrics."],
   ['metric', 'Name', 'Letters, digits and underscores, such as dew_point.'],
@@ -13,12 +16,8 @@ const FIELDS = [
     'Formula',
     'Such as dew_point(temperature, humidity), vpd(temperature, humidity) or temperature - temperature@outside.',
   ],
-  ['unit', 'Unit', "Optional. Default: a built-in function's."],
-  [
-    'minutes',
-    'Maximum age of an input, in minutes',
-    'Optional. Default: three of its reporting intervals, from 2 to 180.',
-  ],
+  ['unit', 'Unit', "Optional. Default: a built-in function's. Write Δ°C for a difference of temperatures."],
+  ['maxAgeMs', MAX_AGE, 'Optional, such as 10 minutes. Default: three reporting intervals, from 2 minutes to 3 hours.'],
 ] as const;
 
 /** Adds a formula, or edits that of `view`. */
@@ -31,20 +30,19 @@ export function FormulaDialog(props: {
 }) {
   const { params, device, view } = props;
   const { formula = '', maxAgeMs } = view?.settings ?? {};
-  const minutes = maxAgeMs === undefined ? '' : String(maxAgeMs / MINUTE_MS);
-  const [form, setForm] = useState({ device, metric: view?.metric ?? '', formula, unit: '', minutes });
+  const age = maxAgeMs === undefined ? '' : exactDuration(maxAgeMs);
+  const [form, setForm] = useState({ device, metric: view?.metric ?? '', formula, unit: '', maxAgeMs: age });
   const save = async (): Promise<void> => {
-    const maxAgeMs = form.minutes.trim() === '' ? undefined : Math.round(Number(form.minutes) * MINUTE_MS);
-    if (maxAgeMs !== undefined && !(maxAgeMs > 0)) throw new Error('The maximum age must be a number of minutes.');
+    const maxAgeMs = optional(durationMsOf, MAX_AGE, form.maxAgeMs);
     const [metric, unit] = [form.metric.trim(), form.unit.trim()];
-    const body = { metric, formula: form.formula, ...(unit && { unit }), ...(maxAgeMs && { maxAgeMs }) };
+    const body = { metric, formula: form.formula, ...(unit && { unit }), ...(maxAgeMs !== undefined && { maxAgeMs }) };
     const added = await gateway(METRIC_SETTINGS.add, {
       params: { ...params, device: form.device.trim() || device },
       body,
     });
-    const now =
-      added.value === null ? `has no value now: ${added.problem}` : `is now ${added.value} ${added.unit ?? ''}`;
-    props.onSaved(added, `${added.metric} of ${added.device} ${now.trimEnd()}.`);
+    const value = withUnit(metric, added.value, added.markedUnit ?? added.unit);
+    const now = added.value === null ? `has no value now: ${added.problem}` : `is now ${value}`;
+    props.onSaved(added, `${added.metric} of ${added.device} ${now}.`);
   };
   return (
     <FormDialog
@@ -53,9 +51,11 @@ export function FormulaDialog(props: {
       onSubmit={save}
       onClose={props.onClose}
     >
+      {unitSystem() === 'us' && <p>A formula works in the stored units, such as °C. Its result is shown in yours.</p>}
       {FIELDS.slice(view ? 2 : 0).map(([field, label, hint]) => (
         <TextField
           key={field}
+          name={field}
           label={label}
           hint={hint}
           value={form[field]}

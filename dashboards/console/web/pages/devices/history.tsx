@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
-import { MetricChart, type SpikeDeletion } from '../../chart/index.ts';
+import { MetricChart, type SpikeDeletion, WithNotes } from '../../chart/index.ts';
 import { Card, Empty } from '../../components/index.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
@@ -66,33 +66,35 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels }: 
     >
       <RangeBar view={{ ...view, range }} />
       <div class="card-body">
-        <div class="columns">
-          {(isAll ? metrics : first).map(({ metric, kind }) => (
-            <MetricChart
-              key={`${metric} ${unitOf(kinds, metric)}`}
-              device={name}
-              metric={metric}
-              kind={kind}
-              range={rangeOf(kind)}
-              isCompared={view.isCompared}
-              unit={unitOf(units, metric)}
-              label={unitOf(labels, metric)}
-              value={values[metric] as DeviceRow['values'][string]}
-              atMs={timeOf(metric)}
-              onZoom={(fromMs, toMs) => setParams(rangeParams(fromMs, toMs))}
-              onSpike={isOperator ? setSpike : undefined}
-              actions={
-                <>
-                  <PinButton item={{ kind: kind === 'counter' ? 'bars' : 'chart', device: name, metric }} />
-                  <DownloadButton
-                    view={{ devices: [name], metrics: [metric], range: rangeOf(kind) }}
-                    known={new Map(row && [[name, row]])}
-                  />
-                </>
-              }
-            />
-          ))}
-        </div>
+        <WithNotes devices={[[name, name]]} range={range}>
+          <div class="columns">
+            {(isAll ? metrics : first).map(({ metric, kind }) => (
+              <MetricChart
+                key={`${metric} ${unitOf(kinds, metric)}`}
+                device={name}
+                metric={metric}
+                kind={kind}
+                range={rangeOf(kind)}
+                isCompared={view.isCompared}
+                unit={unitOf(units, metric)}
+                label={unitOf(labels, metric)}
+                value={values[metric] as DeviceRow['values'][string]}
+                atMs={timeOf(metric)}
+                onZoom={(fromMs, toMs) => setParams(rangeParams(fromMs, toMs))}
+                onSpike={isOperator ? setSpike : undefined}
+                actions={
+                  <>
+                    <PinButton item={{ kind: kind === 'counter' ? 'bars' : 'chart', device: name, metric }} />
+                    <DownloadButton
+                      view={{ devices: [name], metrics: [metric], range: rangeOf(kind) }}
+                      known={new Map(row && [[name, row]])}
+                    />
+                  </>
+                }
+              />
+            ))}
+          </div>
+        </WithNotes>
         {metrics.length > first.length && (
           <div class="actions">
             <button type="button" class="quiet" onClick={() => setIsAll(!isAll)}>

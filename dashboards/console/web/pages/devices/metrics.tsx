@@ -2,18 +2,21 @@ import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { statedKindOf } from '../../../../../core/protocol/number-kinds.ts';
+import type { Conversion } from '../../../../../core/units/display.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time } from '../../components/index.ts';
-import { count, metricLabel } from '../../format.ts';
+import { count, exactDuration, metricLabel, withUnit } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
+import { FieldError, numberOf } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
+import { displayOf } from '../../units.ts';
 import { FormulaDialog } from './formula.tsx';
 
 const REFRESH_MS = 5_000;
 const PAGE_SIZE = 25;
 const FIELDS = [
   ['label', 'Label', undefined],
-  ['scale', 'Scale', 'The value is raw × scale + offset.'],
+  ['scale', 'Scale', 'The value is raw × scale + offset. The scale applies in the unit of the raw value.'],
   ['offset', 'Offset', 'For a sensor that reads 0.7 too high, enter -0.7.'],
   ['min', 'Minimum', 'A corrected value below the minimum or above the maximum is unavailable.'],
   ['max', 'Maximum', undefined],
@@ -105,10 +108,9 @@ export function MetricsCard({ params, name, metrics, imported, onSaved }: Metric
               },
               {
                 label: 'Value',
-                cell: ({ value, unit = '', problem }) =>
-                  (value === null ? 'unavailable' : `${value} ${unit}`) + (problem ? ` (${problem})` : ''),
+                cell: (view) => valueText(view) + (view.problem ? ` (${view.problem})` : ''),
               },
-              { label: 'Raw value', cell: ({ raw }) => String(raw ?? '–') },
+              { label: 'Raw value', cell: rawText },
               { label: 'Settings', class: 'wide', cell: (view) => settingsText(view) || '–' },
               {
                 label: 'Since',
@@ -154,10 +156,30 @@ export function MetricsCard({ params, name, metrics, imported, onSaved }: Metric
   );
 }
 
-function settingsText({ settings }: MetricView): string {
-  return Object.entries(settings)
-    .map(([option, value]) => `${option} ${JSON.stringify(value)}`)
-    .join(', ');
+function valueText(view: MetricView): string {
+  const [{ metric, value }, { field, symbol }] = [view, displayOf(view)];
+  return typeof value === 'number' ? `${field(value)} ${symbol}` : withUnit(metric, value);
+}
+
+/** A raw value is never converted, so it names its unit where that differs from the one shown. */
+function rawText(view: MetricView): string {
+  const hasUnit = displayOf(view).show(1) !== 1 && view.settings.scale === undefined;
+  return view.raw === null ? '–' : `${view.raw}${hasUnit ? ` ${view.unit}` : ''}`;
+}
+
+/** Undefined for a setting without a unit. */
+function conversionOf(view: MetricView, option: string): Conversion | undefined {
+  if (option === 'offset') return displayOf(view).difference;
+  return option === 'min' || option === 'max' ? displayOf(view) : undefined;
+}
+
+function settingsText(view: MetricView): string {
+  const texts = Object.entries(view.settings).map(([option, value]) => {
+    const unit = conversionOf(view, option);
+    if (option === 'maxAgeMs') return `inputs at most ${exactDuration(Number(value))} old`;
+    return `${option} ${unit ? `${unit.field(Number(value))} ${unit.symbol}`.trimEnd() : JSON.stringify(value)}`;
+  });
+  return texts.join(', ');
 }
 
 function AdjustDialog(props: {
@@ -175,15 +197,25 @@ function AdjustDialog(props: {
     if (option === 'label' || settings[option] !== undefined) return true;
     return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
   };
+  const fields = FIELDS.filter(([option]) => isShown(option)).map(([option, name, hint]) => {
+    const [conversion, saved] = [conversionOf(props.view, option), settings[option]];
+    const label = conversion?.symbol ? `${name} (${conversion.symbol})` : name;
+    const initial = String(typeof saved === 'number' && conversion ? conversion.field(saved) : (saved ?? ''));
+    return { option, label, hint, conversion, initial };
+  });
   const save = async (): Promise<void> => {
     // Sends only the edited options, so that a concurrent change to another one is kept.
-    const changes = FIELDS.flatMap(([option, label]): [Option | 'kind', string | number | null][] => {
-      const text = edited[option]?.trim();
-      if (text === undefined) return [];
-      if (text === '' || option === 'label' || option === 'unit') return [[option, text || null]];
-      if (!Number.isFinite(Number(text))) throw new Error(`${label} must be a number, such as -0.7.`);
-      return [[option, Number(text)]];
-    });
+    const changes = fields.flatMap(
+      ({ option, label, conversion, initial }): [Option | 'kind', string | number | null][] => {
+        const text = edited[option]?.trim();
+        if (text === undefined || text === initial) return [];
+        if (text === '' || option === 'label' || option === 'unit') return [[option, text || null]];
+        const typed = numberOf(label, text, conversion?.symbol);
+        return [[option, conversion?.store(typed, settings[option]) ?? typed]];
+      },
+    );
+    const { min, max } = { ...settings, ...Object.fromEntries(changes) };
+    if ((min ?? -Infinity) > (max ?? Infinity)) throw new FieldError('min', 'The minimum is above the maximum.');
     if (kind !== undefined) changes.push(['kind', kind || null]);
     if (changes.length > 0)
       props.onSaved(
@@ -191,16 +223,22 @@ function AdjustDialog(props: {
       );
   };
   return (
-    <FormDialog title={`Adjust ${metric}`} submitLabel="Save" onSubmit={save} onClose={props.onClose}>
+    <FormDialog
+      title={`Adjust ${settings.label ?? metricLabel(metric)}`}
+      submitLabel="Save"
+      onSubmit={save}
+      onClose={props.onClose}
+    >
       {!props.isImported && (
         <p class="hint">Changes apply from the next reading. Empty a field to remove its setting.</p>
       )}
-      {FIELDS.filter(([option]) => isShown(option)).map(([option, label, hint]) => (
+      {fields.map(({ option, label, hint, initial }) => (
         <TextField
           key={option}
+          name={option}
           label={label}
           hint={hint}
-          value={edited[option] ?? String(settings[option] ?? '')}
+          value={edited[option] ?? initial}
           onInput={(text) => setEdited((old) => ({ ...old, [option]: text }))}
         />
       ))}

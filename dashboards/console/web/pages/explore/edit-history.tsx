@@ -1,12 +1,17 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { type DeleteResponse, EDITS, type MoveResponse } from '../../../../../core/operations/edits.ts';
+import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { type ConsoleCall, type DeviceParams, gateway } from '../../api.ts';
 import { reloadCharts } from '../../chart/index.ts';
-import { Card, Dialog, ErrorMessage, SelectField, TextField } from '../../components/index.ts';
+import { Card, Dialog, ErrorMessage, Form, SelectField, TextField } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
 import { useAction, useGateway } from '../../hooks.ts';
+import { FieldError, numberOf } from '../../input.ts';
 import { navigate } from '../../router.ts';
+import { display, displayOf } from '../../units.ts';
+
+const LIMITS = { value: 'Only values equal to', above: 'Or above', below: 'Or below' };
 
 type Edit = (typeof EDITS)['delete' | 'rename' | 'merge'];
 type Planned = Partial<DeleteResponse & MoveResponse>;
@@ -22,40 +27,53 @@ export function DeleteDataDialog({
   initial = {},
   onClose,
 }: Omit<Props, 'params'> & { initial?: Record<string, string> }) {
-  const [form, setForm] = useState(initial);
+  const [edits, setEdits] = useState<Record<string, string>>({});
+  const views = useGateway(METRIC_SETTINGS.list, { query: { device: name } }).data;
+  const unitOf = (metric = '') => {
+    const view = views?.find((each) => each.metric === metric);
+    return view ? displayOf(view) : display(metric);
+  };
+  const metric = (edits['metric'] ?? initial['metric'])?.trim();
+  const { symbol, field, store } = unitOf(metric);
+  const stored = (key: string) => (key in LIMITS && key in initial ? Number(initial[key]) : undefined);
   const bind = (key: string) => ({
-    value: form[key] ?? '',
-    onInput: (value: string) => setForm((old) => ({ ...old, [key]: value })),
+    name: key,
+    value: edits[key] ?? (stored(key) === undefined ? (initial[key] ?? '') : String(field(stored(key)!))),
+    onInput: (value: string) => setEdits((old) => ({ ...old, [key]: value })),
   });
-  const text = (key: string): string | undefined => form[key]?.trim() || undefined;
-  // Non-numeric text is sent unchanged, so that the gateway refuses it.
-  const number = (key: string) => (Number.isFinite(Number(text(key))) ? Number(text(key)) : text(key)) as number;
-  const limits = { value: number('value'), above: number('above'), below: number('below') };
-  const body = {
-    device: [name],
-    metric: text('metric') ? [text('metric')!] : undefined,
-    from: text('from'),
-    to: text('to'),
-    ...limits,
+  const text = (key: string): string | undefined => bind(key).value.trim() || undefined;
+  const limits = Object.entries(LIMITS).map(([key, label]) => ({
+    key,
+    label: symbol ? `${label} (${symbol})` : label,
+  }));
+  const call = () => {
+    const [value, above, below] = limits.map(({ key, label }) =>
+      text(key) ? store(numberOf(label, text(key)!, symbol), stored(key)) : undefined,
+    );
+    if (Number(above) < Number(below)) throw new FieldError('above', 'These two limits would select every value.');
+    const selection = { device: [name], metric: metric ? [metric] : undefined, from: text('from'), to: text('to') };
+    return { body: { ...selection, value, above, below } };
   };
   return (
     <EditDialog
       title={`Delete data of ${name}`}
       submitLabel="Delete"
       op={EDITS.delete}
-      call={{ body }}
+      call={call}
+      inputs={[edits, store(0), symbol]}
+      sampleText={(sample, metric) => (Number.isFinite(+sample) ? unitOf(metric).text(+sample) : sample)}
       onClose={onClose}
     >
-      <TextField label="Metric" hint="Empty for whole readings." {...bind('metric')} />
+      <TextField label="Metric" hint="Empty for whole readings, with the notes of that time." {...bind('metric')} />
       <TextField
         label="From"
         hint="In the site's time zone, such as 2026-03-29 14:30, yesterday or 7d."
         {...bind('from')}
       />
       <TextField label="To" hint="Not included." {...bind('to')} />
-      <TextField label="Only values equal to" {...bind('value')} />
-      <TextField label="Or above" {...bind('above')} />
-      <TextField label="Or below" {...bind('below')} />
+      {limits.map(({ key, label }) => (
+        <TextField key={key} label={label} {...bind(key)} />
+      ))}
     </EditDialog>
   );
 }
@@ -70,7 +88,8 @@ export function MoveDialog({ params, name, onClose }: Props) {
       title={`Rename or replace ${name}`}
       submitLabel={isRename ? 'Rename' : 'Merge'}
       op={isRename ? EDITS.rename : EDITS.merge}
-      call={{ params, body: isRename ? { to } : { to, keep: kind, interleave: overlap === 'mix' } }}
+      call={() => ({ params, body: isRename ? { to } : { to, keep: kind, interleave: overlap === 'mix' } })}
+      inputs={[kind, to, overlap]}
       onClose={onClose}
     >
       <SelectField
@@ -83,7 +102,7 @@ export function MoveDialog({ params, name, onClose }: Props) {
           ['new', "Another device replaced it; keep that device's name"],
         ]}
       />
-      <TextField label={isRename ? 'New name' : 'Replaced by'} required value={to} onInput={setTo} />
+      <TextField label={isRename ? 'New name' : 'Replaced by'} name="to name" required value={to} onInput={setTo} />
       {!isRename && (
         <SelectField
           label="Where both have readings"
@@ -105,33 +124,34 @@ function EditDialog<Op extends Edit>(
     title: string;
     submitLabel: string;
     op: Op;
-    call: ConsoleCall<Op>;
+    call: () => ConsoleCall<Op>;
+    /** All that `call` depends on. */
+    inputs: unknown[];
+    sampleText?: (sample: string, metric?: string) => string;
     children: ComponentChildren;
   },
 ) {
-  const { op, call, onClose } = props;
+  const { op, sampleText, onClose } = props;
   const action = useAction();
-  const key = JSON.stringify([op.path, call]);
+  const key = JSON.stringify(props.inputs);
   const [preview, setPreview] = useState<Planned & { key: string }>();
   const planned = preview?.key === key ? preview : undefined;
   const isReady = planned !== undefined && planned.matches?.length !== 0;
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    action.run(async () => {
-      const result: Planned = await gateway(
-        op as Edit,
-        { ...call, body: { ...call.body, dryRun: !isReady } } as ConsoleCall<Edit>,
-      );
-      if (!isReady) return setPreview({ ...result, key });
-      onClose();
-      void finished(result.id).then(reloadCharts, reloadCharts);
-      if (result.device !== undefined) navigate(`/devices/${encodeURIComponent(result.device)}`);
-    });
+  const submit = async (): Promise<void> => {
+    const call = props.call();
+    const result: Planned = await gateway(
+      op as Edit,
+      { ...call, body: { ...call.body, dryRun: !isReady } } as ConsoleCall<Edit>,
+    );
+    if (!isReady) return setPreview({ ...result, key });
+    onClose();
+    void finished(result.id).then(reloadCharts, reloadCharts);
+    if (result.device !== undefined) navigate(`/devices/${encodeURIComponent(result.device)}`);
   };
   const time = (ms = 0): string => dateAndTime(ms);
   return (
     <Dialog title={props.title} onClose={onClose}>
-      <form class="form" onSubmit={submit}>
+      <Form action={action} onSubmit={submit}>
         {props.children}
         <div role="status">
           {planned?.device && <p>History, settings and rules will be under the name {planned.device}.</p>}
@@ -139,7 +159,8 @@ function EditDialog<Op extends Edit>(
           {planned?.matches?.map(({ metric, count, expiredHours, firstMs, lastMs, samples }) => (
             <p key={metric}>
               {metric ?? 'Whole readings'}: {count} to delete
-              {count > 0 && `, from ${time(firstMs)} to ${time(lastMs)}, such as ${samples[0]}`}
+              {count > 0 &&
+                `, from ${time(firstMs)} to ${time(lastMs)}, such as ${samples[0] && sampleText?.(samples[0], metric)}`}
               {expiredHours > 0 && `, and ${expiredHours} older hourly rollups`}. This cannot be undone.
             </p>
           ))}
@@ -156,7 +177,7 @@ function EditDialog<Op extends Edit>(
             {isReady ? props.submitLabel : 'Preview'}
           </button>
         </div>
-      </form>
+      </Form>
     </Dialog>
   );
 }

@@ -2,13 +2,14 @@ import { useMemo, useState } from 'preact/hooks';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceList, DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
-import { Bands, MetricChart, type SpikeDeletion } from '../../chart/index.ts';
+import { Bands, MetricChart, type SpikeDeletion, WithNotes } from '../../chart/index.ts';
 import { Card, Empty, ErrorMessage, Page } from '../../components/index.ts';
 import { shown } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { unitIn } from '../../units.ts';
 import { DownloadCard } from './download.tsx';
 import { DeleteDataDialog } from './edit-history.tsx';
 import { DevicePicker, MetricPicker } from './pickers.tsx';
@@ -51,7 +52,10 @@ export function ExplorePage() {
             <RangeBar view={view} />
           </Card>
           {isReady ? (
-            hasRows && metrics.map((metric) => <MetricCard key={metric} metric={metric} view={view} known={known} />)
+            <WithNotes devices={devices.map((id) => [id, known.get(id)?.name ?? id])} range={view.range}>
+              {hasRows &&
+                metrics.map((metric) => <MetricCard key={metric} metric={metric} view={view} known={known} />)}
+            </WithNotes>
           ) : (
             <Card>
               <Empty title={devices.length === 0 ? 'Choose devices to compare' : 'Choose a metric'}>
@@ -71,7 +75,7 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
   const [spike, setSpike] = useState<SpikeDeletion>();
   const onSpike = useIsOperator() ? setSpike : undefined;
   const rows = view.devices.flatMap((id) => known.get(id) ?? []);
-  const unit = rows.map((row) => row.units?.[metric]).find(Boolean);
+  const unit = rows.map((row) => unitIn(row, metric)).find(Boolean);
   const kinds = [...rows, { values: { [metric]: 0 } }].flatMap(orderMetrics);
   const kind = kinds.find((each) => each.metric === metric)?.kind ?? 'gauge';
   const { label, symbol } = shown(metric, 0, unit);

@@ -8,12 +8,14 @@ import {
   type SettingsView,
 } from '../../../../../core/operations/settings.ts';
 import { gateway } from '../../api.ts';
-import { FormDialog, SelectField, TextField } from '../../components/index.ts';
+import { FormDialog, SelectField, TextField, UnitsField } from '../../components/index.ts';
+import { chosenUnits } from '../../units.ts';
 
-type Edits = Partial<Record<SettingName, string>>;
+type Edits = Partial<Record<SettingName, string>> & Pick<SettingsView['saved'], 'units'>;
 
 const HINTS: Record<SettingName, string> = {
   timeZone: 'For schedules, daily totals and backups. A schedule for 06:00 then runs at 06:00 in this zone.',
+  units: 'For notifications and reports, and for users and boards that have not chosen. Readings are stored as before.',
   retentionDays: 'The number of days to keep every reading, or "forever".',
   publicUrl: 'The address at which people open this console, such as https://farm.example/lattice.',
   trustedProxies: 'The IP addresses of your reverse proxies, separated by commas.',
@@ -23,7 +25,10 @@ const HINTS: Record<SettingName, string> = {
 export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; onSaved(): void; onClose(): void }) {
   const [edits, setEdits] = useState<Edits>({});
   const [pending, setPending] = useState<{ change: SettingsChange; expiring: Expiring }>();
-  const save = (body: SettingsChange) => gateway(SETTINGS.set, { body }).then(onSaved);
+  const save = async (body: SettingsChange) => {
+    chosenUnits.site = (await gateway(SETTINGS.set, { body })).settings.units;
+    onSaved();
+  };
   const check = async () => {
     const change = changeOf(edits);
     const { expiring } = await gateway(SETTINGS.preview, { body: change });
@@ -36,7 +41,9 @@ export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; o
     if (override !== undefined) return <p key={name}>{overrideText(override, view.saved)}</p>;
     const value = edits[name] ?? [view.settings[name]].flat().join(', ');
     const props = { label: SETTING_LABELS[name], hint: HINTS[name], value };
-    const edit = (text: string) => setEdits((old) => ({ ...old, [name]: text }));
+    const edit = (text: string | null) => setEdits((old) => ({ ...old, [name]: text }));
+    if (name === 'units')
+      return <UnitsField key={name} {...props} value={value === 'us' ? value : 'metric'} onChange={edit} />;
     if (name !== 'timeZone') return <TextField key={name} {...props} onInput={edit} />;
     const zones = [...new Set([view.settings.timeZone, 'UTC', ...Intl.supportedValuesOf('timeZone')])].sort();
     return <SelectField key={name} {...props} options={zones.map((zone) => [zone, zone] as const)} onChange={edit} />;
@@ -61,10 +68,11 @@ export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; o
 }
 
 /** An emptied field restores its default. The gateway checks the values. */
-function changeOf({ timeZone, retentionDays, publicUrl, trustedProxies }: Edits): SettingsChange {
+function changeOf({ timeZone, units, retentionDays, publicUrl, trustedProxies }: Edits): SettingsChange {
   const days = retentionDays?.trim().toLowerCase();
   return {
     timeZone,
+    units,
     retentionDays:
       days === ''
         ? null
