@@ -175,3 +175,12 @@ test('lists the keys that nothing announces, until something does', () => {
   for (const path of ['hc.back', 'outside']) announce(path);
   expect(unread(undefined).topics).toEqual([]);
 });
+
+test.each(['hub/contact', 'shed/binary_sensor/contact/state'])('takes the words for %s from its class', (topic) => {
+  const { send, announce } = account();
+  announce('binary_sensor/shed/contact', { stat_t: topic, dev_cla: 'door', dev: { ids: 'shed' } });
+  expect(send(topic, 'ON')[0]?.reading).toMatchObject({
+    metrics: { 'binary_sensor.contact': true },
+    states: { 'binary_sensor.contact': 'open/closed' },
+  });
+});
