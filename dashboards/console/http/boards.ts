@@ -70,11 +70,20 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
       const { name, state, units, labels } = row;
       return {
         ...pin,
-        series: { name, state, kind, unit: own(units), markedUnit: own(row.markedUnits), label: own(labels), value },
+        series: {
+          name,
+          state,
+          kind,
+          unit: own(units),
+          markedUnit: own(row.markedUnits),
+          label: own(labels),
+          states: own(row.states),
+          value,
+        },
       };
     };
-    const alerts = firing.flatMap(({ rule, device, isSilenced, severity }) =>
-      tiled.includes(device) ? { rule, device, isSilenced, severity } : [],
+    const alerts = firing.flatMap(({ rule, ruleLabel, device, isSilenced, severity }) =>
+      tiled.includes(device) ? { rule, ruleLabel, device, isSilenced, severity } : [],
     );
     return { name, units, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
   }

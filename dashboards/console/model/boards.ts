@@ -12,6 +12,7 @@ export interface SeriesData extends Pick<DeviceRow, 'name' | 'state'> {
   kind: MetricKind | undefined;
   unit: string | undefined;
   markedUnit?: string | undefined;
+  states?: string | undefined;
   label: string | undefined;
   value: DeviceRow['values'][string] | undefined;
 }
@@ -26,5 +27,5 @@ export interface BoardView {
   /** Changes with the page's script. */
   version: string;
   pins: PinView[];
-  alerts: Pick<ActiveAlert, 'rule' | 'device' | 'isSilenced' | 'severity'>[];
+  alerts: Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity'>[];
 }

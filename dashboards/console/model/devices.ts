@@ -58,7 +58,7 @@ interface Device {
   lastValues: Decoded['values'];
   units?: Record<string, string>;
   roles?: DeviceRow['roles'] | undefined;
-  states?: DeviceRow['states'] | undefined;
+  states?: Record<string, string> | undefined;
   /** Defined while a gateway republishes all of the device's readings, with its metric settings applied. */
   settings?: Decoded['settings'];
   /** A summary of the device's imported history, shown until its first live reading. */
@@ -128,6 +128,8 @@ export class DeviceTable {
     if (readings === 0 && Object.keys(values).length === 0) return;
     const device = this.#device(id, now);
     for (const name in device.settings) {
+      // The gateways' entry includes the setting, which may have been removed since.
+      if (device.settings[name]?.states) delete device.states?.[name];
       const isRemoved = device.settings[name]?.formula !== undefined && settings?.[name]?.formula === undefined;
       if (isRemoved) for (const each of [device.values, device.live.values]) delete each?.[name];
     }

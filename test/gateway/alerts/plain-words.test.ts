@@ -19,11 +19,22 @@ async function report(values: Record<string, MetricValue>, device = 'barn'): Pro
 }
 
 it.each<[string, Record<string, MetricValue>[], string[]]>([
-  ['any temperature < 0', [{ 'air.temperature': -5 }, { 'air.temperature': 5 }], ['Air temperature is 23 °F, below 32 °F', 'Air temperature is back at 41 °F']],
+  [
+    'any temperature < 0',
+    [{ 'air.temperature': -5 }, { 'air.temperature': 5 }],
+    ['Air temperature is 23 °F, below 32 °F', 'Air temperature is back at 41 °F'],
+  ],
   ['delta.temperature > 5', [{ 'delta.temperature': 10 }], ['Delta temperature is 18 °F, above 9 °F']],
   ['contact == 0', [{ contact: false }, { contact: true }], ['Contact is open', 'Contact is no longer open']],
   ['battery low', [{ battery: 12 }], ['battery 12%']],
-  ['temperature > 5 and leak == true', [{ temperature: 10, leak: true }, { leak: false }], ['Temperature is 50 °F, above 41 °F; Leak is wet', 'no longer the case: Temperature is above 41 °F and Leak is wet']],
+  [
+    'temperature > 5 and leak == true',
+    [{ temperature: 10, leak: true }, { leak: false }],
+    [
+      'Temperature is 50 °F, above 41 °F; Leak is wet',
+      'no longer the case: Temperature is above 41 °F and Leak is wet',
+    ],
+  ],
   ['mode != eco', [{ mode: '5 °C $&' }], ['Mode is 5 °C $&, not eco']],
 ])('words %s for people, and not for programs', async (when, readings, expected) => {
   await site.add({ when, label: 'My rule' });
@@ -54,5 +65,7 @@ it('keeps an alert through a new label, and the label through other edits', asyn
 
 it('warns about a state word in a condition', async () => {
   await report({ contact: false });
-  expect((await site.add({ when: 'contact == open' })).warnings).toEqual(['contact is true or false, and never equals open.']);
+  expect((await site.add({ when: 'contact == open' })).warnings).toEqual([
+    'contact is true or false, and never equals open.',
+  ]);
 });

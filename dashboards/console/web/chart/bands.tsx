@@ -45,7 +45,9 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
     return [own, { ...previous[color], label: before, color: devices.length > 1 ? color : 7, shiftMs: toMs - fromMs }];
   });
   const thresholds = alerts.data?.flatMap((each) => each.thresholds) ?? [];
-  const limits = [...new Set(thresholds.map(({ rule, operator, value }) => `${rule} ${operator} ${format(value)}`))];
+  const limits = [
+    ...new Set(thresholds.map(({ rule, label = rule, operator, value }) => `${label} ${operator} ${format(value)}`)),
+  ];
   const firings = (alerts.data?.flatMap((each) => each.firings) ?? []).filter(
     (each) => each.fromMs < toMs && (each.toMs ?? toMs) > fromMs,
   );

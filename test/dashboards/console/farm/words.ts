@@ -8,7 +8,8 @@ import { type Farm, WIDTHS } from '../../support/farm.ts';
 const exact = { exact: true };
 
 export default (farm: Farm): void => {
-  const removeLater = (name: string) => onTestFinished(async () => void (await farm.call(ALERTS.remove, { params: { name } })));
+  const removeLater = (name: string) =>
+    onTestFinished(async () => void (await farm.call(ALERTS.remove, { params: { name } })));
 
   describe('words', () => {
     it.each(WIDTHS)('reaches every page from one row at %i px, and can be installed', async (width) => {
@@ -26,7 +27,11 @@ export default (farm: Farm): void => {
       await expect.poll(() => nav.getByRole('link').count()).toBe(width < 1_000 ? 4 : 9);
       const { errors, manifest } = await (await page.context().newCDPSession(page)).send('Page.getAppManifest');
       expect([errors, manifest.startUrl]).toEqual([[], new URL('/', page.url()).href]);
-      expect(await page.evaluate(`fetch('${manifest.icons?.[0]?.url}').then((r) => r.blob()).then(createImageBitmap).then((i) => i.width)`)).toBe(512);
+      expect(
+        await page.evaluate(
+          `fetch('${manifest.icons?.[0]?.url}').then((r) => r.blob()).then(createImageBitmap).then((i) => i.width)`,
+        ),
+      ).toBe(512);
     });
 
     it('alerts on an open door under a free name, on a phone', async () => {
@@ -44,7 +49,10 @@ export default (farm: Farm): void => {
       removeLater('tur-left-open');
       await page.getByRole('row', { name: /Tür left <open>.*Contact is open.*Greenhouse door/ }).waitFor();
       await farm.report('door', { contact: false });
-      await page.getByRole('table', { name: 'Active alerts' }).getByText('Greenhouse door (Greenhouse): Contact is open').waitFor();
+      await page
+        .getByRole('table', { name: 'Active alerts' })
+        .getByText('Greenhouse door (Greenhouse): Contact is open')
+        .waitFor();
       await farm.check(page, 'alerts');
     });
 
@@ -65,7 +73,9 @@ export default (farm: Farm): void => {
       onTestFinished(() => webhook.stop());
       await farm.call(SETTINGS.set, { body: { units: 'us' } });
       onTestFinished(async () => void (await farm.call(SETTINGS.set, { body: { units: 'metric' } })));
-      await expect.poll(async () => JSON.stringify((await farm.api.send('GET', '/api/session')).body)).toContain('"us"');
+      await expect
+        .poll(async () => JSON.stringify((await farm.api.send('GET', '/api/session')).body))
+        .toContain('"us"');
       const page = await farm.open('/alerts');
       await page.getByRole('button', { name: 'New rule' }).click();
       await page.getByLabel('Name', exact).fill('Too warm');
@@ -81,10 +91,12 @@ export default (farm: Farm): void => {
       await page.getByText('Any temperature is above 46.4 °F · ends when back by 1.8 °F').waitFor();
       expect(await farm.call(ALERTS.rules)).toMatchObject([{ when: 'any temperature > 8', hysteresis: 1 }]);
       await farm.report('cold-room', { temperature: 9.5 });
-      await expect.poll(() => webhook.requests[0]).toMatchObject({
-        headers: { title: '[FIRING] Too warm: Cold room' },
-        body: 'Cold room (Cold store): Temperature is 49.1 °F, above 46.4 °F',
-      });
+      await expect
+        .poll(() => webhook.requests[0])
+        .toMatchObject({
+          headers: { title: '[FIRING] Too warm: Cold room' },
+          body: 'Cold room (Cold store): Temperature is 49.1 °F, above 46.4 °F',
+        });
     });
   });
 };

@@ -53,6 +53,7 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
             device={device}
             metric={metric}
             kind={kind}
+            states={series.states}
             range={DAY}
             unit={unit}
             label={label}

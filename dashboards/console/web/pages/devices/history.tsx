@@ -20,10 +20,10 @@ const COUNTER_DAYS = { spanMs: 14 * 86_400_000 };
 type Props = { name: string; row: DeviceRow | undefined; kinds: Record<string, string> } & Parameters<
   typeof orderMetrics
 >[0] &
-  Pick<DeviceRow, 'units' | 'labels'>;
+  Pick<DeviceRow, 'units' | 'labels' | 'states'>;
 
 /** A chart for each of a device's metrics. The range is in the URL, as in Explore. */
-export function HistoryCard({ name, row, values, roles, kinds, units, labels }: Props) {
+export function HistoryCard({ name, row, values, roles, kinds, units, labels, states }: Props) {
   const { searchParams } = useUrl();
   const [isAll, setIsAll] = useState(false);
   const [spike, setSpike] = useState<SpikeDeletion>();
@@ -78,6 +78,7 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels }: 
                 isCompared={view.isCompared}
                 unit={unitOf(units, metric)}
                 label={unitOf(labels, metric)}
+                states={unitOf(states, metric)}
                 value={values[metric] as DeviceRow['values'][string]}
                 atMs={timeOf(metric)}
                 onZoom={(fromMs, toMs) => setParams(rangeParams(fromMs, toMs))}

@@ -10,6 +10,7 @@ import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { unitIn } from '../../units.ts';
+import { unitOf } from '../devices/row-parts.tsx';
 import { DownloadCard } from './download.tsx';
 import { DeleteDataDialog } from './edit-history.tsx';
 import { DevicePicker, MetricPicker } from './pickers.tsx';
@@ -98,7 +99,16 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
             onSpike={onSpike}
           />
         ) : (
-          devices.map(({ id, label }) => <MetricChart key={id} {...props} device={id} kind={kind} label={label} />)
+          devices.map(({ id, label }) => (
+            <MetricChart
+              key={id}
+              {...props}
+              device={id}
+              kind={kind}
+              states={unitOf(known.get(id)?.states, metric)}
+              label={label}
+            />
+          ))
         )}
       </div>
       {kind === 'gauge' && <Totals metric={metric} view={view} known={known} />}
