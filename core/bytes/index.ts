@@ -7,4 +7,4 @@ export { FrameCutter } from './frame-cutter.ts';
 export { decodeJson, tryParseJson } from './json.ts';
 export { splitLines } from './lines.ts';
 export { release } from './release.ts';
-export { decodeLine, decodeText, utf16Of } from './text.ts';
+export { decodeLine, decodeText, escapeHtml, utf16Of } from './text.ts';

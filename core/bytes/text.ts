@@ -23,3 +23,7 @@ export function decodeLine(raw: string): string {
   // Pass `stream`, because without it some Node.js versions decode Windows-1252 as ISO 8859-1.
   return isUtf8(bytes) ? bytes.toString() : new TextDecoder('windows-1252').decode(bytes, { stream: true });
 }
+
+export function escapeHtml(text: string): string {
+  return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
+}

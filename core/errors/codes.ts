@@ -522,6 +522,10 @@ export const ERROR_CODES = {
     what: 'A scheduled job has failed three times in a row.',
     remedy: 'Fix the cause that `lattice jobs` shows. The job is retried by itself, or with `lattice jobs run`.',
   },
+  REPORT_NOT_SENT: {
+    what: 'A monthly record could not be e-mailed.',
+    remedy: 'Correct the contact on the Alerts page, or stop the e-mail under Settings.',
+  },
   JOB_RUNNING: {
     what: 'The job is already running; runs cannot overlap.',
     remedy: 'Retry when `lattice jobs` shows that it has finished.',

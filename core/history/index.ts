@@ -31,11 +31,11 @@ export {
 export { type ExportEvent, type ExportRow, type ExportStart, eventLine, readEvents } from './events.ts';
 export { counterOf, type ExportRequest, type ExportSite, exportEvents, widened } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
-export { chartMeans } from './means/index.ts';
+export { chartMeans, exportMeans, holdsOf, timelineOf } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { nearNames } from './near-names.ts';
 export { periodsOf } from './periods.ts';
 export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeMsOf, timeRangeOf } from './selection.ts';
 export type { Source, SurveySource } from './source.ts';
-export { daysOf } from './summaries.ts';
+export { daysOf, type FieldRange, hasExpired, summariesOf } from './summaries.ts';
 export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';

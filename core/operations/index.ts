@@ -13,6 +13,7 @@ import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
 import { NOTES } from './notes.ts';
 import { PRICES } from './prices.ts';
+import { REPORTS } from './reports.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
 import { SSO } from './sso.ts';
@@ -29,6 +30,7 @@ const AREAS = [
   FLEET,
   DELIVERY,
   EXPORT,
+  REPORTS,
   ALERTS,
   AUTOMATIONS,
   BOARDS,

@@ -1,8 +1,8 @@
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
-import type { AlertContact, AlertContactRequest } from '../../core/protocol/alert-rules.ts';
-import { describeDestinations, encryptDestinations } from './channels/index.ts';
+import type { AlertContact, AlertContactRequest, AlertDestination } from '../../core/protocol/alert-rules.ts';
+import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
 import { contactsOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { type ContactRecord, contactKey } from './records.ts';
@@ -23,6 +23,11 @@ export class Contacts {
   list(): AlertContact[] {
     const views = Array.from(this.#mirror.contacts.values(), (contact) => this.#viewOf(contact));
     return views.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  destinationOf(name: string): AlertDestination | undefined {
+    const contact = this.#mirror.contacts.get(name);
+    return contact && decryptDestinations(contact.secret, this.#keys)[0];
   }
 
   /** Throws ALERT_CONTACT_CONFLICT. */

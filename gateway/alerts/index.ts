@@ -1,3 +1,4 @@
+export { sendMail } from './channels/index.ts';
 export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { ruleKey as alertRuleKey, withoutAcks } from './records.ts';

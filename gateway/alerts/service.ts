@@ -1,6 +1,7 @@
 import type { Sees } from '../../core/auth/index.ts';
 import { inSlices } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import type { TimeRange } from '../../core/history/index.ts';
 import { type AckResult, ALERTS, type MetricAlerts } from '../../core/operations/alerts.ts';
 import type { AlertAckRequest, AlertUnsilence } from '../../core/protocol/alert-rules.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../core/protocol/heartbeat.ts';
@@ -14,6 +15,7 @@ import {
   isProbe,
 } from '../../core/protocol/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
+import type { Limit } from '../../core/report/index.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
@@ -31,6 +33,7 @@ import {
   withParts,
   writtenWhen,
 } from './core/index.ts';
+import { deviceLog } from './device-log.ts';
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
@@ -110,6 +113,20 @@ export class AlertService {
     const all = metricAlerts(this.engine, query, await this.#events(scoped), this.#options.clock.wallMs());
     const isShown = ({ rule }: { rule: string }): boolean => scoped?.devicesOf(rule).includes(query.device) !== false;
     return { thresholds: all.thresholds.filter(isShown), firings: all.firings.filter(isShown) };
+  }
+
+  /** The distinct limits that make a rule fire by themselves, each with the rule's label. */
+  async limitsOf(query: { device: string; metric: string }, sees?: Sees): Promise<Limit[]> {
+    const limits = new Map<string, Limit>();
+    for (const { rule, operator, value } of (await this.ofMetric(query, sees)).thresholds) {
+      const { when = '', label = rule } = this.engine.mirror.rules.get(rule) ?? {};
+      if (!/\b(?:and|not)\b|&&|!(?!=)/i.test(when)) limits.set(operator + value, { operator, value, rule: label });
+    }
+    return [...limits.values()];
+  }
+
+  async ofDevice(query: TimeRange & { device: string }, sees?: Sees): Promise<ReturnType<typeof deviceLog>> {
+    return deviceLog(this.engine.mirror, await this.#events(this.#scoped(sees)), query);
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {

@@ -26,7 +26,7 @@ export interface SiteEditsOptions {
 /** The requesting user. `audit` records the request, and runs it. */
 export interface Requester {
   user: string;
-  audit: (action: () => Promise<string>) => Promise<string>;
+  audit: (action: () => Promise<string>, more?: object) => Promise<string>;
   /** The role of the account with this name. */
   roleOf: (name: string) => string | undefined;
   /** The accounts that may publish for devices named `ACCOUNT.NAME`. */
@@ -96,7 +96,7 @@ export class SiteEdits {
       notes.push(
         'Afterwards, run `lattice jobs run rollups`: InfluxDB does not correct the rollups that the range cuts.',
       );
-    const id = dryRun || matches.length === 0 ? undefined : await audit(() => log.add(deletion, config.id));
+    const id = dryRun || matches.length === 0 ? undefined : await audit(() => log.add(deletion, config.id), { range });
     return { id, notes, timeZone, matches };
   }
 

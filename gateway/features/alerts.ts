@@ -9,7 +9,7 @@ import { Alerts } from '../analytics/anomalies/index.ts';
 import { alertRoutes } from '../api/index.ts';
 import { restartLagMs } from '../devices/live-state/index.ts';
 import { isCaughtUp } from '../pipeline/accounting/index.ts';
-import type { Feature, Site } from '../wiring/index.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
 import { automations } from './automations.ts';
 import { DowntimeWatch } from './downtime.ts';
 
@@ -22,7 +22,7 @@ const FULL_PERCENT = 99.9;
 const EMBEDDED = /^embedded ([^/]+)\//;
 
 /** Anomaly detection, and on a gateway with consensus the users' alert rules. */
-export const alerts: Feature = {
+export const alerts: Feature<Running & { service: AlertService | undefined }> = {
   name: 'alerts',
   start(site) {
     const { config, broker, state } = site;
@@ -32,6 +32,7 @@ export const alerts: Feature = {
     state.settings.onChange(() => engine?.watcher.reindex());
     engine?.start();
     return {
+      service,
       routes: (app) => alertRoutes(app, service),
       observe(batch, from, to) {
         engine?.excursions.note(batch, from, to);

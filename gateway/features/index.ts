@@ -12,6 +12,8 @@ import { notes } from './notes.ts';
 import { polling } from './polling.ts';
 import { prices } from './prices.ts';
 import { prometheus } from './prometheus.ts';
+import { report } from './report.ts';
+import { reportMails } from './report-mails.ts';
 import { scopeFacts } from './scope-facts.ts';
 import { sensorList } from './sensor-list.ts';
 import { siteSettings } from './settings.ts';
@@ -36,6 +38,8 @@ export const FEATURES: readonly Feature[] = [
   scopeFacts,
   prices,
   dataExport,
+  report,
+  reportMails,
   consumption,
   edits,
   polling,

@@ -99,6 +99,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['store export', /note n=7/],
   ['data export --from 1h', /^time,device,metric,value,unit,time_utc\n.*,temperature,/s],
   ['data consumption --metric temperature --counter', /CONSUMPTION.*Total/s],
+  ['data report --device nobody', /No readings of nobody are stored/, 2],
   ['store repair $STORE', /\d/],
   ['store migrate', /uses the embedded store/, 2],
   ['dead-letter list', /No dead letters.*gateway-1 did not respond/s, 3],

@@ -1,6 +1,7 @@
 /** The routes that a reader may call, and that are meant to refuse a user with a scope by having no rule. */
 export const SITE_WIDE = {
   gateway: [
+    'GET /data/report-mails',
     'GET /status',
     'GET /metrics',
     'GET /query',

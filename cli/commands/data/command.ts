@@ -1,6 +1,7 @@
 import type { Command } from '../../arguments/lattice-command.ts';
 import { addDeleteCommands } from './delete-command.ts';
 import { addExportCommands } from './export-command.ts';
+import { addReportCommand } from './report-command.ts';
 
 const HELP = `
 Examples:
@@ -10,5 +11,6 @@ Examples:
 export function addDataCommands(program: Command): void {
   const data = program.command('data').description('export or delete stored readings, and show consumption');
   addExportCommands(data.details(HELP));
+  addReportCommand(data);
   addDeleteCommands(data);
 }

@@ -1,5 +1,6 @@
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { escapeHtml } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
@@ -8,7 +9,6 @@ import { USERS } from '../../../core/operations/users.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import { checked } from './checked.ts';
-import { escapeHtml } from './html.ts';
 import { delegationOf, type Login, type User } from './login.ts';
 import { SCOPE } from './scopes.ts';
 import type { Sessions } from './sessions.ts';

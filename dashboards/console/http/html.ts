@@ -1,6 +1,4 @@
-export function escapeHtml(text: string): string {
-  return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
-}
+import { escapeHtml } from '../../../core/bytes/index.ts';
 
 /** Adds the public URL's path to a page's URLs, and names both for web/base.ts. */
 export function rebaseHtml(html: string, base: string, publicUrl: string): string {

@@ -2,6 +2,7 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
+import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { limitBodies, quotasOf } from '../../../core/net/http/index.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
@@ -22,9 +23,10 @@ import { checked } from './checked.ts';
 import { checkEntry, type ProxySettings, proxyOptions } from './entry.ts';
 import { forwardRoutes } from './forward.ts';
 import { historyRoutes } from './history.ts';
-import { errorPage, escapeHtml } from './html.ts';
+import { errorPage } from './html.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
+import { reportRoute } from './report.ts';
 import { SCOPE } from './scopes.ts';
 import type { Sessions } from './sessions.ts';
 import { SSO_PATHS, ssoButton, ssoRoutes } from './sso.ts';
@@ -206,6 +208,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
 
   app.get('/api/session', SCOPE.open, async (request) => ({ ...request.user, csrfToken: csrfTokenOf(request) }));
   void app.register(forwardRoutes(options.gateways));
+  reportRoute(app, options.gateways);
   app.get('/api/mesh', SCOPE.filter, async (request): Promise<MeshSnapshot> => {
     const view = checked(listQuery, request.query);
     const [list] = await Promise.all([listDevices(view, request), options.poller.refresh()]);

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import type { FastifyPluginAsync } from 'fastify';
+import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SSO, SSO_CALLBACK_PATH } from '../../../core/operations/sso.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import { throttled } from '../feed/throttled.ts';
 import type { ProxySettings } from './entry.ts';
-import { escapeHtml } from './html.ts';
 import type { Login } from './login.ts';
 import { pageUrlOf } from './page-url.ts';
 import { SCOPE } from './scopes.ts';

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import type { ConnectionOptions } from 'node:tls';
+import type { SendMailOptions } from 'nodemailer';
 import { certificatesIn } from '../../../core/files/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import type { AlertDestination, AlertNotification } from '../../../core/protocol/index.ts';
@@ -27,6 +28,20 @@ interface SmtpError {
 
 /** Rejects with a DeliveryError. */
 export async function sendEmail(email: Email, notification: AlertNotification): Promise<void> {
+  const { id, site, rule, when, summary, atMs, sinceMs } = notification;
+  const facts = [`Site: ${site}`, `Rule: ${rule} (${when})`, `Since: ${new Date(sinceMs).toISOString()}`];
+  if (notification.url !== undefined) facts.push(notification.url);
+  const refusal = await sendMail(email, id, {
+    subject: titleOf(notification),
+    date: new Date(atMs),
+    text: [summary, '', ...facts, ''].join('\n'),
+  });
+  // Marks a partial rejection as final, since a retry would send the message to the other recipients again.
+  if (refusal !== undefined) throw new DeliveryError(refusal, true);
+}
+
+/** Resolves with a reason if the server accepted only some recipients. Rejects with a DeliveryError. */
+export async function sendMail(email: Email, id: string, message: SendMailOptions): Promise<string | undefined> {
   const { smtp, to, ca } = email;
   const { createTransport } = await import('nodemailer');
   const url = new URL(smtp);
@@ -51,16 +66,11 @@ export async function sendEmail(email: Email, notification: AlertNotification): 
     socketTimeout: TIMEOUT_MS,
     dnsTimeout: TIMEOUT_MS,
   });
-  const { id, site, rule, when, summary, atMs, sinceMs } = notification;
-  const facts = [`Site: ${site}`, `Rule: ${rule} (${when})`, `Since: ${new Date(sinceMs).toISOString()}`];
-  if (notification.url !== undefined) facts.push(notification.url);
   const { rejected } = await transport
     .sendMail({
       from,
       to,
-      subject: titleOf(notification),
-      date: new Date(atMs),
-      text: [summary, '', ...facts, ''].join('\n'),
+      ...message,
       messageId: `<${id}@${from.slice(from.lastIndexOf('@') + 1)}>`,
       headers: { 'Auto-Submitted': 'auto-generated' },
     })
@@ -68,8 +78,7 @@ export async function sendEmail(email: Email, notification: AlertNotification): 
       throw new DeliveryError(reasonOf(error), (error.responseCode ?? 0) >= 500);
     })
     .finally(() => transport.close());
-  // Marks a partial rejection as final, since a retry would send the message to the other recipients again.
-  if (rejected.length > 0) throw new DeliveryError(`the mail server refused ${rejected.join(', ')}`, true);
+  return rejected.length > 0 ? `the mail server refused ${rejected.join(', ')}` : undefined;
 }
 
 /** Trusts a CA. If the server presents one of the given certificates itself, its host name need not match. */

@@ -83,6 +83,10 @@ POST /gaps/acknowledge operator console gap.ack
 GET /v1/store/count reader
 GET /v1/store/probes reader
 POST /data/export reader console
+GET /data/report reader console
+GET /data/report-mails reader console
+POST /data/report-mails operator console report.mail.add
+DELETE /data/report-mails/:id operator console report.mail.remove
 GET /alerts reader console
 GET /alerts/rules reader console
 POST /alerts/rules operator console alert.add

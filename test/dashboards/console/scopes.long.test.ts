@@ -140,6 +140,7 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
       ['/devices?only=home/NAME'],
       ['/device-metrics?device=NAME'],
       ['/data/export', { device: ['NAME'] }],
+      ['/data/report?device=NAME'],
       ['/alerts/history?device=NAME'],
       ['/alerts/metric?device=NAME&metric=temperature'],
     ];

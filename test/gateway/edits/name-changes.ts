@@ -73,7 +73,7 @@ export function testNameChanges(mesh: () => TestMesh): void {
   async function request(line: string): Promise<string> {
     const [, method = '', path = '', body] = /^(\S+) (\S+)(?: (.*))?/.exec(line) ?? [];
     const { gateways, console: page, username, password } = mesh().endpoints;
-    const { origin } = new URL(path.startsWith('/api/') ? page : gateways[0]!.http);
+    const { origin } = new URL(/^\/(api|record)\b/.test(path) ? page : gateways[0]!.http);
     const headers = {
       authorization: basicAuthHeader(username, password),
       origin,

@@ -62,6 +62,11 @@ export const USES: Use[] = [
   level('data export --device $name'),
   level('POST /data/export {"device":["$name"]}'),
   { run: 'data consumption --device $name --metric level --counter', shows: '$name' },
+  { run: 'data report --device $name --metric level --json', shows: '"device":"$name"' },
+  { run: 'GET /data/report?device=$name&metric=level', shows: '"device":"$name"' },
+  { run: 'GET /record?device=$name&metric=level', shows: 'Device $name of', unknown: 'No readings of $name' },
+  // The device is checked before the contact.
+  { run: 'POST /data/report-mails {"device":"$name","metric":"level","contact":"$tag"}', shows: 'no contact named' },
   fromConsole('devices?ids=$name', '"rows":\\[\\]'),
   fromConsole('mesh?ids=$name', '"rows":\\[\\]'),
   fromConsole('stream?ids=$name&device=$name', '^(?![^]*"level")'),

@@ -12,6 +12,7 @@ import { DeleteDataDialog } from '../explore/edit-history.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
 import { RangeBar } from '../explore/range-picker.tsx';
 import { firstRange, rangeParams, viewOf } from '../explore/view.ts';
+import { RecordButton } from './record.tsx';
 import { unitOf } from './row-parts.tsx';
 
 const CHARTS_AT_FIRST = 8;
@@ -59,9 +60,12 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
       title="History"
       id="history"
       actions={
-        <a class="quiet" href={explore}>
-          Open in Explore
-        </a>
+        <>
+          {row && <RecordButton row={row} />}
+          <a class="quiet" href={explore}>
+            Open in Explore
+          </a>
+        </>
       }
     >
       <RangeBar view={{ ...view, range }} />

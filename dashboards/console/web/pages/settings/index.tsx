@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { REPORTS } from '../../../../../core/operations/reports.ts';
 import { forecastText, notesOf, settingRows } from '../../../../../core/operations/settings.text.ts';
 import { type NodeUsage, SETTINGS } from '../../../../../core/operations/settings.ts';
 import { Card, ErrorMessage, Facts, Loaded, Page, Table } from '../../components/index.ts';
@@ -11,6 +12,7 @@ import { Backups } from '../cluster/backups.tsx';
 import { eachGateway } from '../cluster/each-gateway.ts';
 import { SettingsForm } from './form.tsx';
 import { Prices } from './prices.tsx';
+import { ReportMails } from './report-mails.tsx';
 
 const REFRESH_MS = 15_000;
 const COLUMNS = [
@@ -25,6 +27,7 @@ export function SettingsPage() {
   const [isOperator, isScoped] = [useIsOperator(), useIsScoped()];
   const [isEditing, setIsEditing] = useState(false);
   const view = useGateway(SETTINGS.get, {}, REFRESH_MS);
+  const mails = useGateway(REPORTS.mails, isOperator ? {} : undefined);
   const gateways = useOverview()?.gateways;
   const usage = useResource(
     isScoped ? undefined : gateways?.map(({ id }) => id).join(),
@@ -53,6 +56,7 @@ export function SettingsPage() {
         </Loaded>
       </Card>
       <Prices />
+      <ReportMails mails={mails.data} onChange={mails.reload} />
       {isOperator && <Users />}
       {!isScoped && <Backups />}
       {!isScoped && (

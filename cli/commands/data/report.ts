@@ -1,0 +1,28 @@
+import { printResult } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { REPORTS, type ReportRequest } from '../../../core/operations/reports.ts';
+import { reportFileName, reportHtml, reportSummary } from '../../../core/report/index.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { openSink } from './sink.ts';
+
+export async function writeReport(
+  options: ReportRequest & { data: string; json: boolean; output?: string },
+): Promise<number> {
+  const { device, month, metric, min, max, units, json } = options;
+  if (/\.(?:pdf|csv|json|xlsx?|docx?)$/i.test(options.output ?? ''))
+    throw new LatticeError('USAGE', 'A record is an .html file. For a PDF, open it in a browser and print it.');
+  const report = await callSite(options, REPORTS.get, { query: { device, month, metric, min, max, units } });
+  if (json && (options.output ?? '-') === '-') return printResult(json, report, '');
+  const { output = reportFileName(report) } = options;
+  const sink = await openSink(output === '-' ? undefined : output);
+  try {
+    await sink.write(reportHtml(report));
+    await sink.commit();
+  } catch (error) {
+    await sink.abandon('');
+    throw error;
+  }
+  return output === '-'
+    ? EXIT.ok
+    : printResult(json, report, [...reportSummary(report), `Wrote ${output}.`].join('\n'));
+}

@@ -1,0 +1,50 @@
+import { z } from 'zod';
+import { objectOf, operation } from '../gateway-client/index.ts';
+import type { Report } from '../report/index.ts';
+import { UNIT_SYSTEMS } from '../units/index.ts';
+
+const name = z.string().min(1).max(128);
+const month = z.string().regex(/^(?:19[7-9]|2[01]\d)\d-(?:0[1-9]|1[0-2])$/, 'must be a month, such as 2026-11');
+const limit = z.union([z.number(), z.string().trim().min(1)]).pipe(z.coerce.number('must be a number'));
+const subject = z.strictObject({
+  device: name,
+  metric: name.optional().describe("Default: the device's measurements."),
+  min: limit.optional().describe('Lower limit, in `units`. Default: from the alert rules.'),
+  max: limit.optional().describe('Upper limit, likewise.'),
+  units: z.enum(UNIT_SYSTEMS).optional().describe("Default: the site's."),
+});
+const query = subject.extend({ month: month.optional().describe('Default: last month.') });
+export type ReportRequest = z.output<typeof query>;
+
+const mail = z.object({
+  id: z.string(),
+  contact: name.describe('An alert contact with e-mail addresses.'),
+  subject,
+  firstMonth: month,
+  nextMonth: month.describe('The first month that has not been sent.'),
+  sendingSinceMs: z.number().optional(),
+  error: z.string().optional().describe('Why the last attempt failed.'),
+});
+export type ReportMail = z.output<typeof mail>;
+
+const change = { console: true, isSelfAudited: true, timeoutMs: 300_000 } as const;
+
+export const REPORTS = {
+  get: operation('GET /data/report', "A device's [record](../records.md) of one month.", {
+    scope: 'filter',
+    console: true,
+    timeoutMs: change.timeoutMs,
+    query,
+    response: objectOf<Report>(),
+  }),
+  mails: operation('GET /data/report-mails', 'List the monthly e-mails.', { console: true, response: z.array(mail) }),
+  addMail: operation('POST /data/report-mails', 'Add or change a monthly e-mail, and send the record that is due.', {
+    ...change,
+    audit: 'report.mail.add',
+    body: subject.extend({ contact: mail.shape.contact }),
+  }),
+  removeMail: operation('DELETE /data/report-mails/:id', 'Stop a monthly e-mail.', {
+    ...change,
+    audit: 'report.mail.remove',
+  }),
+};

@@ -1,0 +1,134 @@
+import { escapeHtml } from '../bytes/index.ts';
+import type { TimeRange } from '../history/index.ts';
+import { metricOf } from '../protocol/index.ts';
+import { utcOffsetMs } from '../protocol/payload/timestamps.ts';
+import { minuteAt, monthName } from './calendar.ts';
+import { chartOf } from './chart.ts';
+import type { CheckedLimit, Log, Report, Section } from './types.ts';
+
+const HOUR_MS = 3_600_000;
+const SIDES: Record<string, string> = { '>': 'Above', '>=': 'At or above', '<': 'Below', '<=': 'At or below' };
+const METHOD =
+  'Means are weighted by time; ≈ marks an estimate. An excursion lasts from the first reading beyond a limit to the first one ' +
+  'within it, or to a gap, and is cut at the ends of the month. A gap is a pause of over 5 minutes and 3.5 times the usual one, or ' +
+  'any of over 2 hours; it starts when the next reading was due. Lattice made this record from stored readings. It is not a certificate.';
+
+export const REPORT_STYLE = `
+@page { margin: 14mm; @bottom-right { content: "Page " counter(page) " of " counter(pages); font: 8pt sans-serif } }
+body { font: 14px/1.35 system-ui, sans-serif; color: #111; background: #fff; max-width: 52rem; margin: auto; padding: 12px }
+h1, h2, h3 { margin: 1em 0 0.3em; break-after: avoid }
+h1, h2, h3, p, td { overflow-wrap: anywhere }
+p { margin: 0.3em 0 }
+table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nums }
+th, td { text-align: left; vertical-align: top; padding: 1px 6px 1px 0; border-bottom: 1px solid #ccc }
+td:first-child, td:last-child { min-width: 6.5em }
+tr, svg { break-inside: avoid }
+nav > * { font: inherit; display: inline-block; padding: 10px }
+.small { font-size: 0.85em; color: #444 }
+.caveat { border-left: 3px solid #a15c00; padding-left: 8px }
+@media (max-width: 30rem) { table { font-size: 11px } }
+@media print { body { font-size: 9pt; padding: 0 } nav { display: none } section + section { break-before: page } }`;
+
+export const reportTitle = ({ label, month }: Report): string => `${label}: record for ${monthName(month)}`;
+export const reportFileName = ({ device, month }: Report): string => `${device.replace(/[^\w.-]/g, '_')}-${month}.html`;
+
+const tag = (name: string, text: string, attributes = ''): string =>
+  `<${name}${attributes}>${escapeHtml(text)}</${name}>`;
+const caveat = (text: string): string => tag('p', text, ' class="caveat"');
+const counted = (count: number, noun: string, totalMs: number): string =>
+  count === 0 ? `no ${noun}s found` : `${count} ${noun}${count === 1 ? '' : 's'}, ${durationText(totalMs)} in all`;
+const limitText = ({ operator, value }: CheckedLimit, unit: string): string =>
+  `${SIDES[operator]} ${value} ${unit}`.trim();
+
+/** A page that needs no other file and no script. `toolbar` is HTML. */
+export function reportHtml(report: Report, toolbar = ''): string {
+  const { site, device, location, timeZone, createdAtMs } = report;
+  const facts = `${location ? `${location}. ` : ''}Device ${device} of the site ${site}. Times are in ${timeZone}.`;
+  const notes = report.notes.entries.map((note, at) => ({ ...note, text: `[${at + 1}] ${note.text}` }));
+  return `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
+${tag('title', reportTitle(report))}<style>${REPORT_STYLE}</style>${toolbar}<main>${tag('h1', reportTitle(report))}
+${tag('p', `${facts} Created ${minuteAt(createdAtMs, timeZone)}.`)}${report.warnings.map(caveat).join('')}
+${report.sections.map((section) => sectionHtml(section, report)).join('\n')}
+${logHtml('Alerts and acknowledgements', report.alerts, timeZone)}
+${logHtml('Calibrations and deletions', report.changes, timeZone)}
+${logHtml('Notes', { ...report.notes, entries: notes }, timeZone)}
+<h2>How to read this record</h2>${tag('p', METHOD, ' class="small"')}</main></html>\n`;
+}
+
+/** The findings in a few lines, for an e-mail or a terminal. */
+export function reportSummary(report: Report): string[] {
+  const lines = report.sections.map((section) =>
+    [`${section.label}.`, findingsOf(section), ...section.caveats].join(' '),
+  );
+  return [reportTitle(report), ...report.warnings, ...lines];
+}
+
+function findingsOf({ limits, gaps, unit, bands }: Section): string {
+  if (bands.length === 0) return 'There are no readings, so excursions are unknown.';
+  const gapMs = gaps.reduce((sum, gap) => sum + gap.toMs - gap.fromMs, 0);
+  const beyond = limits.map(
+    (limit) => `${limitText(limit, unit)}: ${counted(limit.count, 'excursion', limit.totalMs)}.`,
+  );
+  return `${beyond.join(' ') || 'No limits were checked.'} Readings: ${counted(gaps.length, 'gap', gapMs)}.`;
+}
+
+function sectionHtml(section: Section, report: Report): string {
+  const [{ metric, label, unit, limits }, { timeZone }] = [section, report];
+  const digits = /^in/.test(unit) ? 2 : (metricOf(metric)?.decimals ?? 2);
+  // Rounding must not put a value on a limit that it has passed.
+  const number = (value: number): string =>
+    limits.some((limit) => limit.value !== value && limit.value.toFixed(digits) === value.toFixed(digits))
+      ? String(Number(value.toPrecision(7)))
+      : value.toFixed(digits);
+  const span = ({ fromMs, toMs, isEstimated }: TimeRange & { isEstimated?: boolean }): string[] => [
+    timeText(fromMs, timeZone),
+    timeText(toMs, timeZone),
+    (isEstimated ? 'up to ' : '') + durationText(toMs - fromMs),
+  ];
+  const days = section.days.map(({ fromMs, toMs, figures: day, gapMs }) => [
+    minuteAt(fromMs, timeZone).slice(0, 10) +
+      (toMs - fromMs === 24 * HOUR_MS ? '' : ` (${durationText(toMs - fromMs)})`),
+    ...(day
+      ? [number(day.min), (day.isEstimated ? '≈ ' : '') + day.mean.toFixed(digits), number(day.max)]
+      : ['–', '–', '–']),
+    String(day?.count ?? 0),
+    gapMs > 0 ? durationText(gapMs) : '',
+  ]);
+  const excursions = limits.map((limit) => {
+    const origin =
+      limit.rule === undefined ? 'was given for this record' : `is the present one of the alert rule “${limit.rule}”`;
+    const rows = limit.excursions.map((each) => [...span(each), `${number(each.peak)} ${unit}`]);
+    return `${tag('h3', limitText(limit, unit))}${tag('p', `This limit ${origin}.`, ' class="small"')}
+${table(['From', 'Until', 'Duration', 'Peak'], rows) || tag('p', section.bands.length > 0 ? 'No stored reading is beyond it.' : 'Unknown.')}
+${rows.length < limit.count ? caveat(`Only the first ${rows.length} of ${limit.count} are listed.`) : ''}`;
+  });
+  return `<section>${tag('h2', unit ? `${label} (${unit})` : label)}<p>${tag('b', findingsOf(section))}</p>
+${section.caveats.map(caveat).join('')}${chartOf(section, report)}
+${table(['Day', 'Min', 'Mean', 'Max', 'Readings', 'Gaps'], days)}${excursions.join('')}
+<h3>Gaps</h3>${table(['From', 'Until', 'Duration'], section.gaps.map(span)) || section.caveats.map(caveat).join('') || '<p>None.</p>'}</section>`;
+}
+
+function logHtml(title: string, log: Log, timeZone: string): string {
+  const rows = log.entries.map(({ atMs, text, by = '' }) => [timeText(atMs, timeZone), text, by]);
+  const content = (log.caveat ? caveat(log.caveat) : '') + table(['Time', 'What', 'Who'], rows);
+  return tag('h2', title) + (content || '<p>None recorded for this month.</p>');
+}
+
+function table(headings: string[], rows: string[][]): string {
+  const row = (cells: string[], name = 'td'): string => `<tr>${cells.map((cell) => tag(name, cell)).join('')}</tr>\n`;
+  return rows.length === 0
+    ? ''
+    : `<table><thead>${row(headings, 'th')}</thead>${rows.map((each) => row(each)).join('')}</table>`;
+}
+
+/** Adds the offset around a daylight-saving change, where a local time can occur twice. */
+function timeText(timeMs: number, timeZone: string): string {
+  const [before, hours = 0, after] = [-HOUR_MS, 0, HOUR_MS].map((ms) => utcOffsetMs(timeZone, timeMs + ms) / HOUR_MS);
+  return minuteAt(timeMs, timeZone) + (before === after ? '' : ` (UTC${hours < 0 ? '' : '+'}${hours})`);
+}
+
+function durationText(ms: number): string {
+  if (ms < 60_000) return `${Math.ceil(ms / 1_000)} s`;
+  const minutes = Math.round(ms / 60_000);
+  return [`${Math.floor(minutes / 60)} h`, `${minutes % 60} min`].filter((part) => part[0] !== '0').join(' ');
+}

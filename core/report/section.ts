@@ -1,0 +1,113 @@
+import {
+  ALL_TIME,
+  exportMeans,
+  type FieldRange,
+  hasExpired,
+  periodsOf,
+  type Source,
+  summariesOf,
+  type TimeRange,
+} from '../history/index.ts';
+import type { Conversion } from '../units/index.ts';
+import { minuteAt } from './calendar.ts';
+import { stretchesOf } from './stretches.ts';
+import type { Band, CheckedLimit, Day, Excursion, Limit, Section } from './types.ts';
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 3_600_000;
+/** A month of readings every 10 s. More are checked by the minute. */
+const EXACT_READINGS_MAX = 270_000;
+const EXCURSIONS_MAX = 2_000;
+
+/** The limits are in the stored unit. */
+type Series = FieldRange & { label: string; limits: Limit[]; unit: Conversion };
+type History = { source: Source; timeZone: string; nowMs: number };
+
+/** One metric's part of a report. Rejects with the store's error. */
+export async function sectionOf(series: Series, history: History): Promise<Section> {
+  const { field: metric, label, unit } = series;
+  const days = await daysOf(series, history);
+  const isDense = days.reduce((sum, { figures }) => sum + (figures?.count ?? 0), 0) > EXACT_READINGS_MAX;
+  const checks = series.limits.map((limit) => limitCheck(limit, unit));
+  const [gaps, bands] = [[] as TimeRange[], [] as Band[]];
+  const summarizedUntilMs = new Map<number, number>();
+  let knownMs = series.fromMs;
+  for await (const stretch of stretchesOf(history.source, series, isDense ? MINUTE_MS : undefined, history.nowMs)) {
+    const { fromMs, toMs, min, max, widthMs } = stretch;
+    if (fromMs > knownMs) gaps.push({ fromMs: knownMs, toMs: fromMs });
+    const band = bands.at(-1);
+    if (band === undefined || fromMs > knownMs || fromMs >= band.fromMs + HOUR_MS)
+      bands.push({ fromMs, toMs, min, max });
+    else Object.assign(band, { toMs, min: Math.min(band.min, min), max: Math.max(band.max, max) });
+    if (widthMs > 0) summarizedUntilMs.set(widthMs, toMs);
+    for (const check of checks) check.add(stretch);
+    knownMs = Math.max(knownMs, toMs);
+  }
+  if (knownMs < series.toMs) gaps.push({ fromMs: knownMs, toMs: series.toMs });
+  for (const day of days)
+    for (const gap of gaps) day.gapMs += Math.max(0, Math.min(gap.toMs, day.toMs) - Math.max(gap.fromMs, day.fromMs));
+  for (const band of bands) [band.min, band.max] = [unit.show(band.min), unit.show(band.max)];
+  const caveats = await caveatsOf(series, history, summarizedUntilMs);
+  return { metric, label, unit: unit.symbol, days, limits: checks.map(({ result }) => result), gaps, bands, caveats };
+}
+
+/** Every day of the range, with the figures of `data export --every 1d`. */
+async function daysOf(series: Series, { source, timeZone, nowMs }: History): Promise<Day[]> {
+  const [periods, { show }] = [periodsOf('1d', timeZone), series.unit];
+  const found = new Map<number, Day['figures']>();
+  for await (const { fromMs, min, mean, max, count, notes } of exportMeans(source, series, periods, nowMs))
+    found.set(fromMs, {
+      min: show(min),
+      mean: show(mean),
+      max: show(max),
+      count,
+      isEstimated: notes.includes('estimated'),
+    });
+  const days: Day[] = [];
+  for (let day = periods.at(series.fromMs); day.fromMs < series.toMs; day = periods.at(day.toMs))
+    days.push({ ...day, figures: found.get(day.fromMs), gapMs: 0 });
+  return days;
+}
+
+/** Collects the excursions beyond one limit. A gap ends an excursion, since the value in it is unknown. */
+function limitCheck(limit: Limit, unit: Conversion): { result: CheckedLimit; add(stretch: Band): void } {
+  const result: CheckedLimit = { ...limit, value: unit.field(limit.value), excursions: [], count: 0, totalMs: 0 };
+  const isUpper = limit.operator.startsWith('>');
+  const isBeyond = (value: number): boolean =>
+    value === limit.value ? limit.operator.endsWith('=') : value > limit.value === isUpper;
+  let open: Excursion | undefined;
+  const add = ({ fromMs, toMs, min, max }: Band): void => {
+    const [worst, best] = isUpper ? [max, min] : [min, max];
+    if (!isBeyond(worst)) return;
+    if (open === undefined || fromMs > open.toMs) {
+      open = { fromMs, toMs: fromMs, peak: unit.show(worst), isEstimated: false };
+      if (result.count++ < EXCURSIONS_MAX) result.excursions.push(open);
+    }
+    result.totalMs += toMs - open.toMs;
+    open.toMs = toMs;
+    open.peak = Math[isUpper ? 'max' : 'min'](open.peak, unit.show(worst));
+    open.isEstimated ||= !isBeyond(best);
+  };
+  return { result, add };
+}
+
+async function caveatsOf(series: Series, { source, timeZone }: History, summarizedUntilMs: Map<number, number>) {
+  const isExpired = await hasExpired(source, { ...series, fields: [series.field] });
+  const caveats = Array.from(summarizedUntilMs, ([widthMs, untilMs]) => {
+    const [step, hidden] =
+      widthMs > MINUTE_MS ? ['hour', ', and a gap shorter than two hours may be missing'] : ['minute', ''];
+    const cause = isExpired
+      ? 'The single readings are no longer kept'
+      : 'There are too many readings to check one by one';
+    return `${cause}. Until ${minuteAt(untilMs, timeZone)}, times are known only to the ${step}${hidden}.`;
+  });
+  for await (const [first] of summariesOf(source, { ...series, ...ALL_TIME })) {
+    if (first === undefined) continue;
+    if (first.timeMs > series.fromMs)
+      caveats.push(
+        `The stored history begins ${minuteAt(first.timeMs, timeZone)}. Earlier readings were never taken, or are no longer kept.`,
+      );
+    break;
+  }
+  return caveats;
+}

@@ -1,0 +1,53 @@
+import type { TimeRange } from '../history/index.ts';
+
+/* A device's record of one month, as `lattice data report --json` prints it. Values are in their section's unit. */
+
+export interface Limit {
+  /** The comparison that is true during an excursion: `>`, `>=`, `<` or `<=`. */
+  operator: string;
+  value: number;
+  /** Absent for a limit that was given with the request. */
+  rule?: string;
+}
+
+/** `isEstimated`: it includes summaries that were only partly beyond the limit, so it may have been shorter. */
+export type Excursion = TimeRange & { peak: number; isEstimated: boolean };
+/** `count` and `totalMs` include the excursions that the list has no room for. */
+export type CheckedLimit = Limit & { excursions: Excursion[]; count: number; totalMs: number };
+export type Band = TimeRange & { min: number; max: number };
+
+export interface Day extends TimeRange {
+  /** Absent on a day without readings. */
+  figures?: { min: number; mean: number; max: number; count: number; isEstimated: boolean } | undefined;
+  gapMs: number;
+}
+
+export interface Section {
+  metric: string;
+  label: string;
+  unit: string;
+  days: Day[];
+  limits: CheckedLimit[];
+  gaps: TimeRange[];
+  /** The range of values in each hour, split at gaps. */
+  bands: Band[];
+  /** Sentences on where the stored history is missing or coarse. */
+  caveats: string[];
+}
+
+export type LogEntry = { atMs: number; text: string; by?: string | undefined };
+/** With a caveat, the entries may be incomplete. */
+export type Log = { entries: LogEntry[]; caveat?: string | undefined };
+
+/** The range ends at `createdAtMs` if the month is not over. */
+export interface Report extends TimeRange, Record<'alerts' | 'changes' | 'notes', Log> {
+  site: string;
+  device: string;
+  label: string;
+  location?: string | undefined;
+  month: string;
+  timeZone: string;
+  createdAtMs: number;
+  sections: Section[];
+  warnings: string[];
+}

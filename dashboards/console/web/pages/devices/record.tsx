@@ -1,0 +1,97 @@
+import { useState } from 'preact/hooks';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import { REPORTS } from '../../../../../core/operations/reports.ts';
+import { SETTINGS } from '../../../../../core/operations/settings.ts';
+import { addMonths, monthAt, monthName } from '../../../../../core/report/calendar.ts';
+import { orderMetrics } from '../../../model/metric-order.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { gateway, queryString } from '../../api.ts';
+import { withBase } from '../../base.ts';
+import { FormDialog, labelIn, Picker, Segmented, SelectField, TextField } from '../../components/index.ts';
+import { useGateway } from '../../hooks.ts';
+import { FieldError, numberOf, optional } from '../../input.ts';
+import { nowMs } from '../../live.ts';
+import { useIsOperator } from '../../session.ts';
+import { display, unitIn, unitSystem } from '../../units.ts';
+import { ReportMails } from '../settings/report-mails.tsx';
+
+const MONTHS = 60;
+const MODES = [
+  ['print', 'Print'],
+  ['mail', 'E-mail monthly'],
+] as const;
+
+/** Opens a month's record of one of a device's measurements, or has it e-mailed each month. */
+export function RecordButton({ row }: { row: DeviceRow }) {
+  const [isOpen, setIsOpen] = useState(false);
+  const metrics = orderMetrics(row).flatMap(({ metric, kind }) => (kind === 'gauge' ? metric : []));
+  if (metrics.length === 0) return null;
+  return (
+    <>
+      <button type="button" class="quiet" onClick={() => setIsOpen(true)}>
+        Monthly record
+      </button>
+      {isOpen && <RecordDialog row={row} metrics={metrics} onClose={() => setIsOpen(false)} />}
+    </>
+  );
+}
+
+function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: string[]; onClose: () => void }) {
+  const [form, setForm] = useState({ mode: 'print', metric: metrics[0]!, month: '', min: '', max: '', contact: '' });
+  const set = (key: keyof typeof form) => (value: string) => setForm((old) => ({ ...old, [key]: value }));
+  const [isOperator, isMail, { metric, contact }] = [useIsOperator(), form.mode === 'mail', form];
+  const mails = useGateway(REPORTS.mails, isMail ? {} : undefined);
+  const contacts = useGateway(ALERTS.view, isMail ? {} : undefined).data?.contacts ?? [];
+  const thisMonth = monthAt(nowMs(), useGateway(SETTINGS.get, {}).data?.settings.timeZone ?? 'UTC');
+  const months = Array.from({ length: MONTHS }, (_, ago) => addMonths(thisMonth, -ago));
+  const month = form.month || addMonths(thisMonth, -1);
+  const { symbol } = display(metric, unitIn(row, metric));
+  const [lower = '', upper = ''] = ['Lower', 'Upper'].map((side) => `${side} limit${symbol && ` (${symbol})`}`);
+  const submit = async () => {
+    const [min, max] = [optional(numberOf, lower, form.min), optional(numberOf, upper, form.max)];
+    if (min !== undefined && max !== undefined && min >= max)
+      throw new FieldError(upper, 'This must be above the lower limit.');
+    const subject = { device: row.id, metric, min, max, units: unitSystem() };
+    if (!isMail) return location.assign(withBase(`/record${queryString({ ...subject, month })}`));
+    if (contact === '') throw new FieldError('Send to', 'Choose a contact. You can add one under Alerts.');
+    await gateway(REPORTS.addMail, { body: { ...subject, contact } }).finally(mails.reload);
+    return 'stay open';
+  };
+  return (
+    <FormDialog
+      title={`Record of ${row.name}`}
+      submitLabel={isMail ? 'Start e-mails' : 'Open record'}
+      onSubmit={submit}
+      onClose={onClose}
+    >
+      {isOperator && <Segmented label="Delivery" value={form.mode} options={MODES} onChange={set('mode')} />}
+      {isMail ? (
+        <Picker
+          label="Send to"
+          hint="A contact from the Alerts page. Last month's record is sent now, and then one on each 1st."
+          value={contact}
+          options={contacts.filter(({ label }) => label.includes('@')).map(({ name, label }) => [name, label])}
+          onChange={set('contact')}
+        />
+      ) : (
+        <SelectField
+          label="Month"
+          value={month}
+          options={months.map((each) => [each, monthName(each)])}
+          onChange={set('month')}
+        />
+      )}
+      <Picker
+        label="Measurement"
+        value={metric}
+        options={metrics.map((each) => [each, labelIn(row, each)])}
+        onChange={set('metric')}
+      />
+      <div class="field-row">
+        <TextField label={lower} placeholder="from the alert rules" value={form.min} onInput={set('min')} />
+        <TextField label={upper} placeholder="from the alert rules" value={form.max} onInput={set('max')} />
+      </div>
+      <ReportMails mails={mails.data?.filter(({ subject }) => subject.device === row.id)} onChange={mails.reload} />
+    </FormDialog>
+  );
+}

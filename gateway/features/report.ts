@@ -1,0 +1,140 @@
+import type { Sees } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { counterOf, HEADER_FIELDS, nearNames, type Source, timeRangeOf } from '../../core/history/index.ts';
+import { quotasOf } from '../../core/net/http/index.ts';
+import { REPORTS, type ReportRequest } from '../../core/operations/reports.ts';
+import { deviceKey, isRawField, rolesOf } from '../../core/protocol/index.ts';
+import { metricLabel } from '../../core/protocol/words.ts';
+import { addMonths, type Limit, type Log, minuteAt, monthAt, type Report, sectionOf } from '../../core/report/index.ts';
+import { displayUnit, markedUnit } from '../../core/units/index.ts';
+import { factsOf, openSource, router } from '../api/index.ts';
+import { auditLogLines } from '../cluster/audit-log/index.ts';
+import { changesOf, type Subject } from '../reports/index.ts';
+import type { Feature, Site } from '../wiring/index.ts';
+import { alerts } from './alerts.ts';
+import { notesOf } from './notes.ts';
+
+const RUNNING_MAX = 8;
+const SECTIONS_MAX = 12;
+
+/** A device's record of one month. */
+export const report: Feature = {
+  name: 'report',
+  start: (site) => ({
+    routes(app) {
+      const running = quotasOf(app).of('reports', RUNNING_MAX);
+      router(app)(REPORTS.get, ({ query, user, sees }) => {
+        if (!running.take(user)) throw new LatticeError('UNREACHABLE', 'Too many records are being made. Try again.');
+        return reportOf(site, query, sees).finally(() => running.add(user, -1));
+      });
+    },
+  }),
+};
+
+/** Throws USAGE, SETTINGS_NOT_LOADED, or the error of the store or the KV store. */
+export async function reportOf(site: Site, request: ReportRequest, sees?: Sees): Promise<Report> {
+  const { config, clock, devices, settings } = site;
+  if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The time zone is not known yet.');
+  const [{ timeZone }, nowMs] = [settings.current, Math.floor(clock.wallMs())];
+  const { device, month = addMonths(monthAt(nowMs, timeZone), -1) } = request;
+  const whole = timeRangeOf({ from: month, to: addMonths(month, 1) }, timeZone, nowMs);
+  if (whole.fromMs >= nowMs) refuse(`The month ${month} has not begun.`);
+  const range = { device, fromMs: whole.fromMs, toMs: Math.min(whole.toMs, nowMs) };
+  await devices.labels.load();
+  const { label = device, location } = devices.labels.labelOf(device) ?? {};
+  const { source, readers } = openSource({ ...config, clock });
+  try {
+    const metrics = await metricsOf(site, source, request, sees);
+    const sections: Report['sections'] = [];
+    for (const metric of metrics) {
+      const ofRules = await site.features.get(alerts)?.service?.limitsOf({ device, metric: metric.field }, sees);
+      const limits = limitsOf(request, metric.unit.store, ofRules);
+      sections.push(await sectionOf({ ...metric, ...range, limits }, { source, timeZone, nowMs }));
+    }
+    const logs = await logsOf(site, { ...range, timeZone, metrics }, sees);
+    const warnings = readers.flatMap(({ warnings = [] }) => [...warnings]);
+    if (nowMs < whole.toMs) warnings.push('The month is not over yet.');
+    return {
+      site: config.site,
+      ...range,
+      label,
+      location,
+      month,
+      timeZone,
+      createdAtMs: nowMs,
+      sections,
+      ...logs,
+      warnings,
+    };
+  } finally {
+    for (const reader of readers) reader.close();
+  }
+}
+
+/** The named metric, or else the device's measurements, temperatures first. A hidden device is refused like an unknown one. */
+async function metricsOf(site: Site, source: Source, { device, metric, min, max, units }: ReportRequest, sees?: Sees) {
+  const numeric = [...(await source.fields(device))].flatMap(([field, isNumeric]) =>
+    isNumeric && !HEADER_FIELDS.has(field) && !isRawField(field) && sees?.(device, field) !== false ? field : [],
+  );
+  if (numeric.length === 0)
+    refuse(`No readings of ${device} are stored.${sees ? '' : nearNames(device, await source.devices())}`);
+  const entry = site.devices.entry(device);
+  const settings = site.state.settings.latest(deviceKey(site.config.site, device))?.settings;
+  const describe = (_device: string, field: string) => factsOf(field, entry, settings?.get(field));
+  const roles = rolesOf({ ...Object.fromEntries(numeric.map((field) => [field, 0])), ...entry?.metrics }, entry?.roles);
+  const isMeasured = (field: string): boolean =>
+    !['state', 'diagnostic'].includes(roles[field] ?? '') && !counterOf({ describe }, device, field);
+  const fields = numeric.filter((field) => (metric === undefined ? isMeasured(field) : field === metric)).sort();
+  const choice = `Choose one metric of ${device}: ${numeric.join(', ')}.`;
+  if (fields.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
+  if (fields.length > 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
+  const system = units ?? site.settings.current.units ?? 'metric';
+  return fields
+    .sort((a, b) => Number(/temp/i.test(b)) - Number(/temp/i.test(a)))
+    .map((field) => ({
+      field,
+      label: settings?.get(field)?.label ?? metricLabel(field),
+      unit: displayUnit(system, field, markedUnit(field, entry) ?? describe(device, field).unit),
+    }));
+}
+
+/** A given limit replaces those of the rules on its side. */
+function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number, ofRules: Limit[] = []): Limit[] {
+  if (min !== undefined && max !== undefined && min >= max) refuse('The lower limit must be below the upper limit.');
+  return Object.entries({ '>': max, '<': min }).flatMap(([operator, given]) =>
+    given === undefined ? ofRules.filter((each) => each.operator[0] === operator) : { operator, value: store(given) },
+  );
+}
+
+async function logsOf(
+  site: Site,
+  subject: Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string },
+  sees?: Sees,
+) {
+  const [{ device, fromMs, toMs, timeZone }, { names, edits }] = [subject, site.fleet];
+  const everNamed = [device, ...edits.edits.flatMap((edit) => (edit.kind === 'delete' ? [] : edit.from))];
+  const namesAt = (atMs: number) => everNamed.filter((name) => (names.moveSince(name, atMs)?.to ?? name) === device);
+  const group = site.cluster.agreement?.coordinator;
+  const own = { site: site.config.site, ownName: names.ownName(device), namesAt };
+  const changes = await changesOf(group ? auditLogLines(group) : [], { ...subject, ...own });
+  const events = await site.features.get(alerts)?.service?.ofDevice(subject, sees);
+  const notes = await notesOf(site)?.list({ device, fromMs, toMs });
+  // The audit log outlasts the alert history, but does not say whether a rule read a hidden device.
+  const older = changes.acks.filter(({ atMs }) => !sees && atMs < (events?.sinceMs ?? 0));
+  const log = (name: string, sinceMs: number, entries: Log['entries'] = []): Log => {
+    if (sinceMs <= fromMs) return { entries };
+    const reach = Number.isFinite(sinceMs) ? `reaches back only to ${minuteAt(sinceMs, timeZone)}` : 'cannot be read';
+    return { entries, caveat: `The ${name} ${reach}, so this list may be incomplete.` };
+  };
+  const ofMonth = notes?.map(({ atMs, text, by }) => ({ atMs, text, by }));
+  return {
+    // The audit log begins with the site, before which there were no alerts either.
+    alerts: log('alert history', Math.max(changes.sinceMs, events?.sinceMs ?? 0), older.concat(events?.entries ?? [])),
+    changes: log('audit log', changes.sinceMs, changes.entries),
+    notes: { entries: ofMonth ?? [] },
+  };
+}
+
+function refuse(reason: string): never {
+  throw new LatticeError('USAGE', reason);
+}

@@ -1,0 +1,2 @@
+export { changesOf, type Subject } from './changes.ts';
+export { MAILS_KEY, mailsIn, ReportMails } from './mails.ts';

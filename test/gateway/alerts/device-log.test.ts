@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { deviceLog } from '../../../gateway/alerts/device-log.ts';
+import type { EventRecord } from '../../../gateway/alerts/records.ts';
+
+function logOf(...sequences: number[]) {
+  const events = sequences.map((sequence) => {
+    const notification = {
+      rule: 'warm',
+      state: 'firing',
+      devices: ['room'],
+      count: 1,
+      atMs: sequence,
+      sinceMs: sequence,
+    };
+    return { sequence, queuedMs: sequence, notification } as EventRecord;
+  });
+  const mirror = { events: new Map(events.map((event) => [String(event.sequence), event])), rules: new Map() };
+  return deviceLog(mirror, events, { device: 'room', fromMs: 2, toMs: 3 });
+}
+
+it('reaches back only to the last trimmed event', () => {
+  expect(logOf(1, 2, 3)).toEqual({ sinceMs: 0, entries: [{ atMs: 2, text: '“warm” began' }] });
+  expect([logOf(), logOf(5, 6), logOf(1, 7, 8)].map(({ sinceMs }) => sinceMs)).toEqual([0, 5, 7]);
+});
