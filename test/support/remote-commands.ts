@@ -108,6 +108,9 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   // The repair job fails if its schedule comes up while node-1 is down.
   ['site set --retention forever', /Retention +forever/],
   ['site show', /Retention +forever.*gateway-1 .*unavailable/s],
+  ['price set water 2 --currency EUR --from 2026-01-01', /2 EUR per m³/],
+  ['price list', /water from 2026-01-01/],
+  ['price remove water --from 2026-01-01', /No prices/],
   ['note add nobody hello', /No live device matches nobody/, 2],
   ['note list nobody', /No notes/],
   ['note remove 0', /does not exist/, 2],

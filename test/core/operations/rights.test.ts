@@ -139,6 +139,9 @@ GET /settings reader console
 POST /settings admin console site.set
 POST /settings/preview operator console
 GET /settings/node reader console
+GET /prices reader console
+POST /prices admin console price.set
+POST /prices/remove admin console price.remove
 GET /backups reader console
 POST /backups admin console backups.set
 GET /v1/admin/site reader console

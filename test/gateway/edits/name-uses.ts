@@ -144,6 +144,14 @@ export const USES: Use[] = [
   level(`POST ${DEVICE}/metrics/add {"metric":"two","formula":"level * 1"}`, { unknown: false }),
   { run: 'metric remove $name one', shows: 'Removed one of $name' },
   { run: `POST ${DEVICE}/metrics/remove {"metric":"two"}`, shows: '"device":"$name"' },
+  { run: 'price set $name:level $level --currency EUR --from 2026-01-01', shows: '$name:level from \\S+ +$level EUR' },
+  { run: 'price remove $name:level --from 2026-01-01', shows: '^(?![^]*\\s$name:level)', unknown: 'no price' },
+  level('POST /prices {"device":"$name","metric":"level","from":"2026-01-01","amount":$level,"currency":"EUR"}'),
+  {
+    run: 'POST /prices/remove {"device":"$name","metric":"level","from":"2026-01-01"}',
+    shows: '^{"prices":(?!.*"$name")',
+    unknown: 'no price',
+  },
 
   { run: 'note add $name $tag', shows: '$tag', in: 'GET /notes?device=$name' },
   { run: 'POST /notes {"device":"$name","text":"$tag"}', shows: '$tag', in: 'GET /notes?device=$name' },
