@@ -75,7 +75,12 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   // A device may be named as in its topic, such as `Cold room`.
   const names = new Set(stored);
   const wanted = request.device?.map((name) => (!names.has(name) && names.has(deviceId(name)) ? deviceId(name) : name));
-  const { selected: devices, warnings } = await select('device', wanted, stored, stored);
+  // Exact names, as from a page of tiles, need no match against each device of a large site.
+  const candidates =
+    wanted?.length && wanted.every((name) => names.has(name) && !name.includes('*'))
+      ? [...new Set(wanted)].sort()
+      : stored;
+  const { selected: devices, warnings } = await select('device', wanted, candidates, stored);
   const [extra, limits] = [extraColumns(request), limitsOf(request)];
   if (request.cost && site.prices === undefined) warnings.push('The prices cannot be read, so costs are unknown.');
   yield { type: 'start', timeZone, everyMs: periods?.widthMs, devices: devices.length, ...(extra && { extra }) };

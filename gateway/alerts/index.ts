@@ -1,3 +1,4 @@
+export { listBatteries } from './batteries.ts';
 export { sendMail } from './channels/index.ts';
 export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { fillAlertMetrics } from './metrics.ts';

@@ -1,7 +1,7 @@
 import { DEVICES } from '../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../core/process/index.ts';
 import { moveLabel, writeLabelPoints } from '../admin/index.ts';
-import { listBatteries } from '../alerts/batteries.ts';
+import { listBatteries } from '../alerts/index.ts';
 import { auditLogOf, deviceRoutes, router } from '../api/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 

@@ -96,7 +96,8 @@ it("takes the site's day from one export, without hidden or unknown amounts", as
 
 it('keeps spellings of a location together, and folds only simulated devices without one', () => {
   const devices = new DeviceTable();
-  for (const id of ['a', 'test']) devices.meta(id, { manufacturer: SIMULATOR, area: 'Attic' }, NOW);
+  for (const id of ['a', 'test'])
+    devices.meta(id, { name: id, model: '', source: 'simulated', manufacturer: SIMULATOR, area: 'Attic' }, NOW);
   for (const [id, location] of Object.entries({ a: 'Barn', b: 'barn', c: 'Barn' }))
     devices.describe(id, { location }, NOW);
   const ids = (tests?: 'omit' | 'last') =>

@@ -17,7 +17,7 @@ const PERIODS = [
   { every: '1d', name: 'day', widthMs: DAY_MS, style: { day: 'numeric', month: 'short' } },
   { every: '1mo', name: 'month', widthMs: (365 * DAY_MS) / 12, style: { month: 'short', year: 'numeric' } },
 ] as const;
-const AMOUNT = new Intl.NumberFormat('en', {
+export const AMOUNT = new Intl.NumberFormat('en', {
   maximumFractionDigits: 2,
   maximumSignificantDigits: 3,
   roundingPriority: 'morePrecision',

@@ -1,4 +1,5 @@
 export { Bands } from './bands.tsx';
+export { AMOUNT } from './bars.tsx';
 export { Chart } from './chart.tsx';
 export { boundsOf, reloadCharts, type TimeRange } from './history.ts';
 export { DailyBars, MetricChart } from './metric-chart.tsx';

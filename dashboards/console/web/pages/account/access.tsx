@@ -27,8 +27,7 @@ export function AccessDialog({ label, user, onSubmit, onClose }: Props) {
   const [sees, setSees] = useState(user?.scope ? 'some' : 'all');
   const [locations, setLocations] = useState(user?.scope?.locations ?? []);
   const [names, setNames] = useState(user?.scope?.devices.join(', ') ?? '');
-  // Every spelling in the scope keeps its checkbox, or one could not be revoked.
-  const all = [...new Set([...useLocations(user?.scope?.locations), ...(user?.scope?.locations ?? [])])];
+  const all = useLocations(user?.scope?.locations);
   const isScoped = role !== 'operator' && sees === 'some';
   const submit = async (): Promise<unknown> => {
     const devices = names.split(/[\s,]+/).filter(Boolean);

@@ -45,7 +45,8 @@ export function Wall() {
     const observer = new ResizeObserver(() => requestAnimationFrame(fitToScreen));
     observer.observe(document.body);
     return () => observer.disconnect();
-  }, [view?.pins.length, view?.alerts.length, error === undefined]);
+    // Content that shrinks leaves the page's size alone, so the text grows again each minute.
+  }, [view?.pins.length, Math.floor((view?.atMs ?? 0) / 60_000)]);
   return (
     <main class="wall">
       {view ? (

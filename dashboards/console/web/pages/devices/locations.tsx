@@ -5,10 +5,11 @@ import { useGateway } from '../../hooks.ts';
 
 const CHOICES_MAX = 12;
 
-/** The locations that operators have set, and `own`, whose spellings win. */
+/** The locations that operators have set, and every spelling in `own`, so that each of those can be unchecked. */
 export function useLocations(own: readonly string[] = []): string[] {
   const { labels = [] } = useGateway(DEVICES.labels, {}).data ?? {};
-  return distinctLocations([...own, ...labels.flatMap(([, { location }]) => location || [])]);
+  const set = labels.flatMap(([, { location }]) => location || []);
+  return [...new Set([...distinctLocations([...own, ...set.sort()]), ...own])];
 }
 
 /** Offers the known locations as buttons. With too many to show, typing narrows them. */

@@ -5,12 +5,13 @@ import type { ActiveAlert } from '../../../../../core/protocol/alert-rules.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';
 import { toneOf } from '../../alert-tone.ts';
-import { Ago, Badge, Icon, Spark, Value } from '../../components/index.ts';
+import { AMOUNT } from '../../chart/index.ts';
+import { Ago, Badge, Icon, Spark } from '../../components/index.ts';
 import { metricLabel, shown } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { nowMs, useIsDisconnected } from '../../live.ts';
 import { useMayOperate } from '../../session.ts';
-import { unitIn } from '../../units.ts';
+import { display, unitIn } from '../../units.ts';
 import { outputOf, SwitchToggle } from '../automations/switch.tsx';
 import { RowValue, StateBadge, unitOf } from '../devices/row-parts.tsx';
 import { lookOf } from './looks.ts';
@@ -111,7 +112,13 @@ function Amount({ row, amounts, metric }: TileData & { metric: string }) {
   const { amount, notes = '' } = amounts?.find((each) => each.metric === metric && nowMs() < each.toMs) ?? {};
   const name = (unitOf(row.labels, metric) ?? metricLabel(metric)).replace(/ (?:today|total)$/i, '');
   const caveat = /doubtful/.test(notes) ? ', doubtful' : /estimated|gap|jump/.test(notes) ? ', about' : '';
-  return <Value metric={metric} value={amount ?? '–'} unit={unitIn(row, metric)} label={`${name} today${caveat}`} />;
+  const { show, symbol } = display(metric, unitIn(row, metric)).difference;
+  return (
+    <span class="value" data-metric={metric}>
+      <small>{`${name} today${caveat}`}</small> <b>{amount === undefined ? '–' : AMOUNT.format(show(amount))}</b>
+      <small> {symbol}</small>
+    </span>
+  );
 }
 
 /** `isNamed`: the figures are not those of the first value, so without a unit they need a label. */
