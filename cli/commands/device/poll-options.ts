@@ -1,16 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
+import type { PollOptions } from '../../../core/polling/settings.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
-
-export interface PollOptions {
-  modbus?: string;
-  map?: string;
-  poll?: string;
-  header?: string[];
-  /** In ms. */
-  every?: number;
-  node?: string;
-}
 
 function intervalOf(text: string): number {
   const ms = /^\d+ms$/.test(text) ? Number.parseInt(text, 10) : durationMs(text);

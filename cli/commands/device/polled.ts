@@ -5,7 +5,8 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { decodePoll, type Polling, parsePolling } from '../../../core/polling/index.ts';
+import { decodePoll, type Polling } from '../../../core/polling/index.ts';
+import { auditDetails, type PollOptions, pollingOf } from '../../../core/polling/settings.ts';
 import {
   type DeviceLabel,
   deviceMetaSchema,
@@ -23,8 +24,6 @@ import { valueRows } from '../../views/value-rows.ts';
 import { setLabel } from './labels.ts';
 import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
-import type { PollOptions } from './poll-options.ts';
-import { pollingOf } from './poll-settings.ts';
 
 /** Enough for an election and a request's timeout. */
 const FIRST_POLL_MS_MAX = 20_000;
@@ -88,12 +87,6 @@ export async function savePolled(
       client.end(true);
     }
   });
-}
-
-/** Readers can read the audit log, so it gets no secrets. */
-function auditDetails(polling: Polling, { map }: PollOptions): Record<string, string | number> {
-  const { poller, settings, everyMs, node = 'any' } = parsePolling(polling);
-  return { source: poller.sourceOf(settings), everyMs, node, ...(map !== undefined && { map }) };
 }
 
 /** Subscribes, and returns a function that waits for a poll under an account record newer than `revision`. */

@@ -3,27 +3,27 @@ import { resolve } from 'node:path';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { deviceId, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
+import { ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import { csvHistory, type HistoryOptions } from '../../clients/csv-history.ts';
+import type { ImportPiece } from '../../../gateway/imports/bodies.ts';
+import { hasForeignLines } from '../../../gateway/imports/influx-mapping.ts';
+import type { KindSetting } from '../../../gateway/imports/kinds.ts';
+import { type ReadOptions, readImport } from '../../../gateway/imports/read.ts';
+import { withLiveTypes } from '../../../gateway/imports/sources.ts';
+import { retentionNote, type StoreRemote } from '../../../gateway/imports/store-remote.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
-import { bodiesOf, type ImportPiece } from './bodies.ts';
-import { ImportKinds, saveKinds } from './import-kinds.ts';
-import { formatOf, type ImportFormat, pointLines, TimestampScaler, withLiveTypes } from './import-sources.ts';
-import { type LayoutOptions, laidOut } from './influx-layout.ts';
-import { hasForeignLines, InfluxMapping } from './influx-mapping.ts';
-import type { StoreRemote } from './remote.ts';
 
 const REFUSALS_MAX = 100;
 const DEVICES_SHOWN = 5;
 const SERIES_SHOWN = 30;
 
-export interface ImportOptions extends HistoryOptions, LayoutOptions {
+export interface ImportOptions extends ReadOptions {
+  data: string;
   json: boolean;
-  format?: ImportFormat;
-  kind?: string[];
   dryRun?: boolean;
 }
 
@@ -38,28 +38,13 @@ interface Written {
 export async function storeImport(options: ImportOptions, path: string): Promise<number> {
   const file = openTextFile(path, { encoding: options.encoding, unreadable: 'USAGE' });
   const { report } = file;
-  const format = options.format ?? (await formatOf(file));
-  const scaler = new TimestampScaler(report, options.precision);
-  const devices = new Set<string>();
-  const { timeZone, site: ownSite } = await siteDecoding(options.data);
-  const site = deviceId(options.site ?? ownSite);
-  const series = new InfluxMapping(options, site, report);
-  const kinds = new ImportKinds(options.kind ?? [], report);
-  const isInstant = kinds.given.length > 0 && kinds.given.every(({ kind }) => kind !== 'amount');
-  const pieces = kinds.watch(
-    format === 'csv'
-      ? bodiesOf(pointLines(csvHistory(file, { ...options, isInstant }, timeZone), { site, report, devices }))
-      : laidOut(file, options, scaler, series),
-  );
+  const { timeZone, site } = await siteDecoding(options.data);
+  const { format, scaler, devices, series, kinds, pieces } = await readImport(file, options, site, timeZone);
   const moved = new Map<string, Set<string>>();
   const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options, moved)).finally(() =>
     report.warnings.forEach(printWarning),
   );
-  const settings = kinds
-    .settings()
-    .flatMap((each) =>
-      Array.from(moved.get(`${each.site}/${each.device}`) ?? [each.device], (device) => ({ ...each, device })),
-    );
+  const settings = kinds.settings(moved);
   if (!options.dryRun) await saveKinds(settings, options);
   const { skipped, warnings } = report;
   const mapping: Mapping = format === 'csv' ? report.mapping : series.mapping;
@@ -120,7 +105,7 @@ async function store(
   moved: Map<string, Set<string>>,
 ): Promise<Written> {
   const { withStores } = await import('./remote.ts');
-  const { retentionNote, startRecomputing } = await import('./rollups.ts');
+  const { startRecomputing } = await import('./rollups.ts');
   const { importEditor } = await import('./edited.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
     const endpoints = loadEndpoints(resolve(data));
@@ -165,4 +150,22 @@ function showProgress(text: string): void {
   replaceLine(process.stderr, text);
   // Returns the cursor to the start of the line, so that a warning overwrites the progress text.
   if (process.stderr.isTTY) writeRaw(process.stderr, '\r');
+}
+
+async function saveKinds(settings: readonly KindSetting[], options: { data: string }): Promise<void> {
+  for (const { site, device, metric, kind } of settings) {
+    await callSite(options, METRIC_SETTINGS.set, { params: { site, device }, body: { metric, kind } }).catch(
+      (cause: unknown) => {
+        if (!(cause instanceof LatticeError)) throw cause;
+        throw new LatticeError(
+          cause.code,
+          `The readings are stored, but the kind of ${metric} on ${device} is not set: ${cause.message}`,
+          {
+            cause,
+            remedy: 'While the site runs, repeat the import or use `lattice metric set --kind`.',
+          },
+        );
+      },
+    );
+  }
 }

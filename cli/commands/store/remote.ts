@@ -1,69 +1,19 @@
-import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { loadConfig } from '../../../core/config/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { outputOf, type StoreConfig, type StoreTask, streamRequest } from '../../../core/store-client/index.ts';
+import { outputOf, type StoreTask } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { StoreRemote } from '../../../gateway/imports/store-remote.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { externalStoreError, externalTarget } from '../../clients/external-store.ts';
 
 const PING_TIMEOUT_MS = 10_000;
-const BAD_REQUEST = 400;
-const UNAUTHORIZED = 401;
 
-type Account = Pick<StoreConfig, 'username' | 'password' | 'token'>;
-
-/** An HTTP client for one store. It has no timeout, since merging a year of readings takes long. */
-export class StoreRemote {
-  readonly database: string;
-  readonly id: string;
-  readonly url: string;
-  /** The store did not respond to withStores' ping. */
-  isOffline = false;
-  /** The operator's credentials, or an external store's. */
-  readonly account: Account;
-
-  constructor(url: string, database: string, account: Account, id = 'store') {
-    this.url = url;
-    this.account = { username: account.username, password: account.password, token: account.token };
-    this.id = id;
-    this.database = database;
-  }
-
-  /** The response as JSON. Rejects with STORE_UNREACHABLE, STORE_AUTH, STORE_REFUSED. */
-  async ask(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<unknown> {
-    return JSON.parse(await text(await this.open(method, path, parameters)));
-  }
-
-  async open(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<IncomingMessage> {
-    const answer = await streamRequest({ url: this.url, ...this.account }, { method, path, parameters });
-    if ((answer.statusCode as number) < BAD_REQUEST) return answer;
-    throw this.#refusal(answer, await text(answer));
-  }
-
-  /** Resolves with the store's error message if it rejected lines. */
-  async write(lines: string, parameters: Record<string, string>): Promise<string | undefined> {
-    const request = { method: 'POST', path: '/write', parameters, body: lines } as const;
-    const answer = await streamRequest({ url: this.url, ...this.account }, request);
-    const body = await text(answer);
-    if ((answer.statusCode as number) < BAD_REQUEST) return undefined;
-    if (answer.statusCode === BAD_REQUEST) return errorIn(body);
-    throw this.#refusal(answer, body);
-  }
-
-  #refusal({ statusCode }: IncomingMessage, body: string): LatticeError {
-    if (statusCode === 429) return new LatticeError('AUTH_THROTTLED', `${this.url} is throttling logins.`);
-    if (statusCode === UNAUTHORIZED)
-      return new LatticeError('STORE_AUTH', `${this.url} rejected the operator's credentials.`);
-    const reason = errorIn(body).replace(/\.$/, '');
-    return new LatticeError('STORE_REFUSED', `${this.url} returned HTTP ${statusCode}: ${reason}.`);
-  }
-}
+export { StoreRemote };
 
 /** A mesh's stores. Each maintains its own files, and the first serves queries for all. */
 export type Stores = readonly [StoreRemote, ...StoreRemote[]];
@@ -124,12 +74,4 @@ function startTemporary(dataDir: string, id: string): Promise<StoreService> {
   // Replicated stores need their usual ports to find each other; a single store takes a random port.
   const listen = config.group === undefined ? { host: '127.0.0.1', port: 0 } : config.listen;
   return startStore({ ...config, listen }, { clock: systemClock, log: pino({ level: 'silent' }) });
-}
-
-function errorIn(body: string): string {
-  try {
-    return String((JSON.parse(body) as { error?: unknown }).error ?? body);
-  } catch {
-    return body.trimStart().startsWith('<') ? 'an HTML page, not a store response' : body.trim();
-  }
 }

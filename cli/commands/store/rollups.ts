@@ -3,13 +3,11 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
-import { outputOf, policyDurationMs, quoteIdentifier, type Series } from '../../../core/store-client/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import type { StoreRemote } from './remote.ts';
 
 const ATTEMPTS = 10;
 const RETRY_MS = 1_000;
-const DAY_MS = 86_400_000;
 
 /**
  * After a write that bypassed the gateways, starts to update the stored consumption, and the rollups of InfluxDB, which does not
@@ -37,15 +35,4 @@ async function startJob(endpoints: ReturnType<typeof loadEndpoints>, name: strin
     await delay(systemClock, RETRY_MS);
   }
   return false;
-}
-
-/** A note on imported readings that are older than the embedded store's retention; undefined if retention is unlimited. */
-export async function retentionNote(store: StoreRemote, database: string): Promise<string | undefined> {
-  const q = `SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`;
-  const { results } = (await store.ask('GET', '/query', { q })) as { results?: { series?: Series[] }[] };
-  const { columns = [], values = [] } = results?.[0]?.series?.[0] ?? {};
-  const duration = values.find((row) => row[columns.indexOf('default')] === true)?.[columns.indexOf('duration')];
-  const days = policyDurationMs(String(duration ?? '0s')) / DAY_MS;
-  if (!Number.isFinite(days) || !values.some(([name]) => name === '1m')) return undefined;
-  return `Readings older than ${days} days are kept only as rollups. A rollup that already counts as many readings stays as it is.`;
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { RecentTimestamps } from '../../../../cli/commands/store/recent-timestamps.ts';
+import { RecentTimestamps } from '../../../gateway/imports/recent-timestamps.ts';
 
 it('counts repeats like two generations of a plain map, in any order of rows', () => {
   const timeNs = fc.oneof(

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkNotDeleted } from '../../../../cli/commands/store/edited.ts';
+import { checkNotDeleted } from '../../../gateway/imports/edited.ts';
 
 const deletes = { devices: ['bed-*'], fromMs: 1_000, toMs: 2_000 };
 const deletions = [{ id: '1', summary: 'delete bed-*', state: 'waiting' as const, waitingFor: ['store-2'], deletes }];

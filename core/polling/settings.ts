@@ -1,9 +1,21 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
-import { loadMap } from '../../../core/modbus/index.ts';
-import { type Endpoint, type Polling, parsePolling } from '../../../core/polling/index.ts';
-import type { AccountAdmin } from '../../clients/account-admin.ts';
-import type { PollOptions } from './poll-options.ts';
+import type { AccountDirectory } from '../auth/index.ts';
+import { LatticeError } from '../errors/index.ts';
+import { loadMap, type RegisterMap } from '../modbus/index.ts';
+import type { Endpoint } from './descriptor.ts';
+import { type Polling, parsePolling } from './pollers.ts';
+
+type Endpoints = { gateways: readonly { id: string }[]; nodes?: unknown };
+
+export interface PollOptions {
+  modbus?: string;
+  /** A text names a shipped map or a file on this machine. */
+  map?: string | RegisterMap;
+  poll?: string;
+  header?: string[];
+  /** In ms. */
+  every?: number;
+  node?: string;
+}
 
 const EVERY_MS_DEFAULT = 10_000;
 
@@ -14,7 +26,7 @@ const usage = (text: string): LatticeError => new LatticeError('USAGE', text);
  * other accounts there whose node changes. Throws USAGE, and the errors of loadMap.
  */
 export function pollingOf(
-  { directory: { records }, endpoints }: AccountAdmin,
+  { directory: { records }, endpoints }: { directory: AccountDirectory; endpoints: Endpoints },
   account: string,
   options: PollOptions,
 ): { polling: Polling; moved: [account: string, Polling][] } {
@@ -45,7 +57,7 @@ function withOptions(before: Polling | undefined, options: PollOptions): Polling
   if (kind !== 'http' && options.header !== undefined) throw usage('--header needs --poll.');
   const kept = (before?.kind === kind ? before.settings : {}) as { url?: string; map?: unknown; headers?: string[] };
   const url = options.modbus ?? options.poll ?? kept.url;
-  const map = options.map === undefined ? kept.map : loadMap(options.map);
+  const map = typeof options.map === 'string' ? loadMap(options.map) : (options.map ?? kept.map);
   if (kind === 'modbus' && map === undefined) throw usage('--modbus needs --map, a shipped map or a YAML file.');
   // Headers may be secrets, which must not follow the device to another server.
   const isSameServer = URL.parse(url ?? '')?.origin === URL.parse(kept.url ?? '')?.origin;
@@ -64,4 +76,10 @@ function gatewayOf({ gateways, nodes }: Endpoints, name: string): string | undef
   if (found !== undefined || name === 'any') return found?.id;
   const names = gateways.map(({ id }) => (nodes ? id.replace('gateway-', 'node-') : id));
   throw usage(`--node must be \`any\` or one that runs a gateway: ${names.join(', ')}.`);
+}
+
+/** Readers can read the audit log, so it gets no secrets. */
+export function auditDetails(polling: Polling, { map }: PollOptions): Record<string, string | number> {
+  const { poller, settings, everyMs, node = 'any' } = parsePolling(polling);
+  return { source: poller.sourceOf(settings), everyMs, node, ...(typeof map === 'string' && { map }) };
 }

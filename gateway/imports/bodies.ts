@@ -1,6 +1,6 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { isDerived } from '../../../core/protocol/index.ts';
-import type { TimestampScaler } from './import-sources.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { isDerived } from '../../core/protocol/index.ts';
+import type { TimestampScaler } from './sources.ts';
 
 /** Part of an import: a DDL statement, or lines for one database and policy. */
 export type ImportPiece =

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { bodiesOf, type ImportPiece } from '../../../../cli/commands/store/bodies.ts';
+import { bodiesOf, type ImportPiece } from '../../../gateway/imports/bodies.ts';
 
 async function piecesOf(...lines: string[]): Promise<(string | undefined)[][]> {
   async function* input(): AsyncGenerator<string> {

@@ -1,11 +1,9 @@
-import type { FileReport } from '../../../core/data-files/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { HEADER_FIELDS } from '../../../core/history/index.ts';
-import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
-import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
-import { isRawField, MEASUREMENTS, metricOf, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
-import { guessedKindOf, isNumberKind, NUMBER_KINDS, type NumberKind } from '../../../core/protocol/number-kinds.ts';
-import { callSite } from '../../clients/gateway-api.ts';
+import type { FileReport } from '../../core/data-files/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { HEADER_FIELDS } from '../../core/history/index.ts';
+import { type ParsedLine, parseLines, parseSeriesKey } from '../../core/line-protocol/index.ts';
+import { isRawField, MEASUREMENTS, metricOf, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
+import { guessedKindOf, isNumberKind, NUMBER_KINDS, type NumberKind } from '../../core/protocol/number-kinds.ts';
 import type { ImportPiece } from './bodies.ts';
 
 /** Each setting is one replicated write. */
@@ -44,8 +42,8 @@ export class ImportKinds {
     }
   }
 
-  /** Call after the last piece. Throws FILE_INVALID if an option matches nothing. */
-  settings(): KindSetting[] {
+  /** Call after the last piece, with the `moved` of lineEditor. Throws FILE_INVALID if an option matches nothing. */
+  settings(moved: ReadonlyMap<string, Set<string>>): KindSetting[] {
     const imported = [...this.#imported.values()];
     const metrics = [...new Set(imported.map(({ metric }) => metric))];
     const kinds = new Map<string, NumberKind>();
@@ -63,7 +61,8 @@ export class ImportKinds {
     }
     return imported.flatMap((each) => {
       const kind = kinds.get(each.metric);
-      return kind === undefined ? [] : { ...each, kind };
+      const devices = moved.get(`${each.site}/${each.device}`) ?? [each.device];
+      return kind === undefined ? [] : Array.from(devices, (device) => ({ ...each, device, kind }));
     });
   }
 
@@ -82,23 +81,5 @@ export class ImportKinds {
       if (site && device && this.#imported.set(`${key} ${metric}`, { site, device, metric }).size > METRICS_MAX)
         throw this.#report.error(`--kind is limited to files with ${METRICS_MAX} metrics over all devices`);
     }
-  }
-}
-
-export async function saveKinds(settings: readonly KindSetting[], options: { data: string }): Promise<void> {
-  for (const { site, device, metric, kind } of settings) {
-    await callSite(options, METRIC_SETTINGS.set, { params: { site, device }, body: { metric, kind } }).catch(
-      (cause: unknown) => {
-        if (!(cause instanceof LatticeError)) throw cause;
-        throw new LatticeError(
-          cause.code,
-          `The readings are stored, but the kind of ${metric} on ${device} is not set: ${cause.message}`,
-          {
-            cause,
-            remedy: 'While the site runs, repeat the import or use `lattice metric set --kind`.',
-          },
-        );
-      },
-    );
   }
 }

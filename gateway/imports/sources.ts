@@ -7,9 +7,9 @@ import {
   type Precision,
   type TableRow,
   type TextFile,
-} from '../../../core/data-files/index.ts';
-import { isProbe, MEASUREMENTS, type Point, textField } from '../../../core/protocol/index.ts';
-import { encodeLine, encodeSeries } from '../../../gateway/outputs/line-protocol/index.ts';
+} from '../../core/data-files/index.ts';
+import { isProbe, MEASUREMENTS, type Point, textField } from '../../core/protocol/index.ts';
+import { encodeLine, encodeSeries } from '../outputs/line-protocol/index.ts';
 import { RecentTimestamps } from './recent-timestamps.ts';
 
 export type ImportFormat = 'csv' | 'line-protocol';

@@ -1,8 +1,8 @@
-import { count } from '../../../core/command/output.ts';
-import { headOf, type TextFile } from '../../../core/data-files/index.ts';
+import { count } from '../../core/command/output.ts';
+import { headOf, type TextFile } from '../../core/data-files/index.ts';
 import { bodiesOf, type ImportPiece } from './bodies.ts';
-import type { TimestampScaler } from './import-sources.ts';
 import { hasForeignLines, type InfluxMapping, type MappingOptions, SERIES_MAX } from './influx-mapping.ts';
+import type { TimestampScaler } from './sources.ts';
 
 export interface LayoutOptions extends MappingOptions {
   db?: string;

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../core/collections/index.ts';
 import {
   ColumnChoices,
   type FileOptions,
@@ -6,8 +6,8 @@ import {
   mapSeries,
   quantityOf,
   standardUnit,
-} from '../../../core/data-files/index.ts';
-import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+} from '../../core/data-files/index.ts';
+import { type ParsedLine, parseLines, parseSeriesKey } from '../../core/line-protocol/index.ts';
 import {
   type Converter,
   converterOf,
@@ -17,8 +17,8 @@ import {
   MEASUREMENTS,
   metricOf,
   textField,
-} from '../../../core/protocol/index.ts';
-import { escapeName, quoteString } from '../../../core/store-client/index.ts';
+} from '../../core/protocol/index.ts';
+import { escapeName, quoteString } from '../../core/store-client/index.ts';
 import type { ImportPiece } from './bodies.ts';
 
 /** Limit on converted series. Beyond it, a tag probably has a unique value per point, which would exhaust the series cardinality. */

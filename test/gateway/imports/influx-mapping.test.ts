@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { hasForeignLines, InfluxMapping } from '../../../../cli/commands/store/influx-mapping.ts';
-import { FileReport } from '../../../../core/data-files/index.ts';
+import { FileReport } from '../../../core/data-files/index.ts';
+import { hasForeignLines, InfluxMapping } from '../../../gateway/imports/influx-mapping.ts';
 
 it("makes no reading of an unplugged probe's error value", () => {
   const report = new FileReport('test.lp');

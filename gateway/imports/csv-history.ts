@@ -10,7 +10,7 @@ export interface HistoryOptions extends FileOptions {
 /** The rows of a CSV file that have values, in batches, each with a valid device id. Throws FILE_INVALID. */
 export async function* csvHistory(
   file: TextFile,
-  options: HistoryOptions,
+  options: Omit<HistoryOptions, 'data'>,
   siteTimeZone: string,
 ): AsyncGenerator<Iterable<TableRow>> {
   const { report } = file;

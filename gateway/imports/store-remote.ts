@@ -1,0 +1,82 @@
+import type { IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { LatticeError } from '../../core/errors/index.ts';
+import {
+  policyDurationMs,
+  quoteIdentifier,
+  type Series,
+  type StoreConfig,
+  streamRequest,
+} from '../../core/store-client/index.ts';
+
+const DAY_MS = 86_400_000;
+const BAD_REQUEST = 400;
+const UNAUTHORIZED = 401;
+
+type Account = Pick<StoreConfig, 'username' | 'password' | 'token'>;
+
+/** An HTTP client for one store. It has no timeout, since merging a year of readings takes long. */
+export class StoreRemote {
+  readonly database: string;
+  readonly id: string;
+  readonly url: string;
+  /** The store did not respond to withStores' ping. */
+  isOffline = false;
+  /** The operator's credentials, or an external store's. */
+  readonly account: Account;
+
+  constructor(url: string, database: string, account: Account, id = 'store') {
+    this.url = url;
+    this.account = { username: account.username, password: account.password, token: account.token };
+    this.id = id;
+    this.database = database;
+  }
+
+  /** The response as JSON. Rejects with STORE_UNREACHABLE, STORE_AUTH, STORE_REFUSED. */
+  async ask(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<unknown> {
+    return JSON.parse(await text(await this.open(method, path, parameters)));
+  }
+
+  async open(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<IncomingMessage> {
+    const answer = await streamRequest({ url: this.url, ...this.account }, { method, path, parameters });
+    if ((answer.statusCode as number) < BAD_REQUEST) return answer;
+    throw this.#refusal(answer, await text(answer));
+  }
+
+  /** Resolves with the store's error message if it rejected lines. */
+  async write(lines: string, parameters: Record<string, string>): Promise<string | undefined> {
+    const request = { method: 'POST', path: '/write', parameters, body: lines } as const;
+    const answer = await streamRequest({ url: this.url, ...this.account }, request);
+    const body = await text(answer);
+    if ((answer.statusCode as number) < BAD_REQUEST) return undefined;
+    if (answer.statusCode === BAD_REQUEST) return errorIn(body);
+    throw this.#refusal(answer, body);
+  }
+
+  #refusal({ statusCode }: IncomingMessage, body: string): LatticeError {
+    if (statusCode === 429) return new LatticeError('AUTH_THROTTLED', `${this.url} is throttling logins.`);
+    if (statusCode === UNAUTHORIZED)
+      return new LatticeError('STORE_AUTH', `${this.url} rejected the operator's credentials.`);
+    const reason = errorIn(body).replace(/\.$/, '');
+    return new LatticeError('STORE_REFUSED', `${this.url} returned HTTP ${statusCode}: ${reason}.`);
+  }
+}
+
+function errorIn(body: string): string {
+  try {
+    return String((JSON.parse(body) as { error?: unknown }).error ?? body);
+  } catch {
+    return body.trimStart().startsWith('<') ? 'an HTML page, not a store response' : body.trim();
+  }
+}
+
+/** A note on imported readings that are older than the embedded store's retention; undefined if retention is unlimited. */
+export async function retentionNote(store: StoreRemote, database: string): Promise<string | undefined> {
+  const q = `SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`;
+  const { results } = (await store.ask('GET', '/query', { q })) as { results?: { series?: Series[] }[] };
+  const { columns = [], values = [] } = results?.[0]?.series?.[0] ?? {};
+  const duration = values.find((row) => row[columns.indexOf('default')] === true)?.[columns.indexOf('duration')];
+  const days = policyDurationMs(String(duration ?? '0s')) / DAY_MS;
+  if (!Number.isFinite(days) || !values.some(([name]) => name === '1m')) return undefined;
+  return `Readings older than ${days} days are kept only as rollups. A rollup that already counts as many readings stays as it is.`;
+}
