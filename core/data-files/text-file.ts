@@ -1,4 +1,5 @@
 import { createReadStream, statSync } from 'node:fs';
+import { Readable } from 'node:stream';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
 import { decodeLines, peek } from './lines.ts';
 import { FileReport } from './report.ts';
@@ -15,14 +16,15 @@ export interface TextFile {
   reopen?: (() => LineBatches) | undefined;
 }
 
-/** Opens a path, or standard input for `-`. Reading throws FILE_INVALID, or `unreadable` after an I/O error. */
+/** Opens a path, or standard input for `-`, or else `bytes`. Reading throws FILE_INVALID, or `unreadable` after an I/O error. */
 export function openTextFile(
   path: string,
   {
     encoding,
     unreadable,
+    bytes,
     report = new FileReport(path),
-  }: { encoding?: string | undefined; unreadable: ErrorCode; report?: FileReport },
+  }: { encoding?: string | undefined; unreadable: ErrorCode; report?: FileReport; bytes?: Buffer },
 ): TextFile {
   const coded = (cause: unknown): LatticeError =>
     cause instanceof LatticeError
@@ -30,18 +32,23 @@ export function openTextFile(
       : new LatticeError(unreadable, `${report.name}: ${messageOf(cause)}.`, { cause });
   async function* read(to: FileReport): LineBatches {
     try {
-      yield* decodeLines(path === '-' ? process.stdin : createReadStream(path), to, encoding);
+      const source = bytes ? Readable.from(chunksOf(bytes)) : path === '-' ? process.stdin : createReadStream(path);
+      yield* decodeLines(source, to, encoding);
     } catch (cause) {
       throw coded(cause);
     }
   }
   try {
-    const isRegular = path !== '-' && statSync(path).isFile();
+    const isRegular = bytes !== undefined || (path !== '-' && statSync(path).isFile());
     // A second pass gets a throwaway report, so that it does not repeat the warnings of the first.
     return { report, lines: read(report), reopen: isRegular ? () => read(new FileReport(path)) : undefined };
   } catch (cause) {
     throw coded(cause);
   }
+}
+
+function* chunksOf(bytes: Buffer, size = 65_536): Generator<Buffer> {
+  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
 }
 
 /** The first lines, without consuming them: `count` of them, or fewer once a line satisfies `isLast`. */

@@ -1,4 +1,5 @@
 import type { Operation } from '../gateway-client/index.ts';
+import { IMPORT, POLLING } from './adding.ts';
 import { ALERTS } from './alerts.ts';
 import { AUTOMATIONS } from './automations.ts';
 import { BACKUPS } from './backups.ts';
@@ -24,6 +25,8 @@ import { USERS } from './users.ts';
 const AREAS = [
   GATEWAY,
   DEVICES,
+  POLLING,
+  IMPORT,
   INPUTS,
   METRIC_SETTINGS,
   SHADOWS,

@@ -36,21 +36,24 @@ export function editRoutes(
   route(EDITS.merge, ({ params, body }, request) =>
     service.merge(checked(params, body.to), body, requester(request, { ...params, ...body })),
   );
-  route(EDITS.log, () =>
-    log.edits.map((edit) => {
-      const { state, driver } = log.statusOf(edit.id);
-      return { edit, isDone: state === 'done', driver, isVacated: edit.kind !== 'delete' && !isTaken(edit.from) };
-    }),
-  );
-  route(EDITS.list, () => ({
-    edits: log.edits
-      .map((edit) => ({
-        id: edit.id,
-        summary: edit.summary,
-        ...log.statusOf(edit.id),
-        ...(edit.kind === 'delete' && { deletes: { devices: edit.devices, fromMs: edit.fromMs, toMs: edit.toMs } }),
-      }))
-      .filter(({ state }, at, all) => state !== 'done' || at >= all.length - 20),
-    renamed: names.renamed,
-  }));
+  route(EDITS.log, () => fullEdits(log, isTaken));
+  route(EDITS.list, () => recentEdits(log, names));
 }
+
+export const fullEdits = (log: EditLog, isTaken: (name: string) => boolean) =>
+  log.edits.map((edit) => {
+    const { state, driver } = log.statusOf(edit.id);
+    return { edit, isDone: state === 'done', driver, isVacated: edit.kind !== 'delete' && !isTaken(edit.from) };
+  });
+
+export const recentEdits = (log: EditLog, names: DeviceNames) => ({
+  edits: log.edits
+    .map((edit) => ({
+      id: edit.id,
+      summary: edit.summary,
+      ...log.statusOf(edit.id),
+      ...(edit.kind === 'delete' && { deletes: { devices: edit.devices, fromMs: edit.fromMs, toMs: edit.toMs } }),
+    }))
+    .filter(({ state }, at, all) => state !== 'done' || at >= all.length - 20),
+  renamed: names.renamed,
+});

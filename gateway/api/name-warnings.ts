@@ -12,7 +12,7 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
 ];
 const NAMES_MAX = 200;
 const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
-const OWN = /^POST \/(devices\/:site\/:device|inputs\/add)$/;
+const OWN = /^POST \/(devices\/:site\/:device(\/polling.*)?|inputs\/add)$/;
 /** These routes take logins or probes. The name lookup has its warning in the body. */
 const SILENT = /\/v1\/(admin|store|coordination)|\/name$/;
 

@@ -6,6 +6,7 @@ import { consumption } from './consumption.ts';
 import { devices } from './devices.ts';
 import { edits } from './edits.ts';
 import { dataExport } from './export.ts';
+import { dataImport } from './import.ts';
 import { inputs } from './inputs.ts';
 import { metrics } from './metrics.ts';
 import { notes } from './notes.ts';
@@ -42,6 +43,7 @@ export const FEATURES: readonly Feature[] = [
   reportMails,
   consumption,
   edits,
+  dataImport,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.
   automations,

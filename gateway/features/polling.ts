@@ -1,19 +1,25 @@
-import { messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { quotasOf } from '../../core/net/http/index.ts';
+import { POLLING } from '../../core/operations/adding.ts';
+import { adminAccess, router } from '../api/index.ts';
 import type { PollingService } from '../polling/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 import { automations } from './automations.ts';
 
+const PREVIEWS_MAX = 4;
+
 /** Reads Modbus and HTTP devices. The code for that is loaded once an account has polling settings. */
 export const polling: Feature = { name: 'polling', start };
 
-function start({ config, clock, log, cluster, broker, devices, decoding, features, authenticator }: Site): Running {
+function start(site: Site): Running {
+  const { config, clock, log, cluster, broker, devices, decoding, features, authenticator } = site;
   const accounts = authenticator.directory;
   let service: PollingService | undefined;
   let isRequested = false;
   let isStopped = false;
   const load = async (): Promise<void> => {
     const { PollingService } = await import('../polling/index.ts');
-    if (isStopped) return;
+    if (isStopped || service !== undefined) return;
     service = new PollingService({
       site: config.site,
       gateway: config.id,
@@ -45,6 +51,17 @@ function start({ config, clock, log, cluster, broker, devices, decoding, feature
   accounts.onChange(update);
   for (const name of accounts.records.keys()) update(name);
   return {
+    routes(app) {
+      const route = router(app, adminAccess(config));
+      const previews = quotasOf(app).of('previews of polled devices', PREVIEWS_MAX);
+      route(POLLING.add, async (input, request) => (await import('./polled-devices.ts')).add(site, input, request));
+      route(POLLING.preview, async (input, request) => {
+        const [{ preview }] = await Promise.all([import('./polled-devices.ts'), load()]);
+        if (service === undefined || !previews.take(input.user))
+          throw new LatticeError('QUOTA_EXCEEDED', 'Other devices are being read. Try again in a moment.');
+        return preview(site, input, request, service).finally(() => previews.add(input.user, -1));
+      });
+    },
     findings: () => service?.problems() ?? [],
     status: () => ({ polling: service?.status() }),
     stop() {

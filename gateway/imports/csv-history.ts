@@ -17,7 +17,7 @@ export async function* csvHistory(
   const { devices, batches } = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
   if (options.device !== undefined && devices.filter(Boolean).length > 1) {
     throw report.error(
-      `--device would merge the rows of ${devices.length} devices (${devices.slice(0, 3).join(', ')}); omit it, or --drop their column`,
+      `--device would merge the rows of ${devices.length} devices (${devices.slice(0, 3).join(', ')}); omit it, or name their column in --drop`,
     );
   }
   const fileName = file.reopen === undefined ? 'csv' : basename(report.name).replace(/\.\w+(\.gz)?$/i, '');

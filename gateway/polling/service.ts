@@ -1,6 +1,6 @@
 import type { AccountDirectory } from '../../core/auth/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
-import { parsePolling, Scheduler } from '../../core/polling/index.ts';
+import { type Poll, type Polling, parsePolling, Scheduler } from '../../core/polling/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { repeat, type Timer } from '../../core/time/index.ts';
 import { type Beat, Election, SILENCE_MS } from '../automations/index.ts';
@@ -61,6 +61,13 @@ export class PollingService {
       this.#timer = repeat(clock, TICK_MS, () => this.#tick());
     }
     this.#reconcile(name);
+  }
+
+  /** Polls once. It takes its turn on the connection of the devices that are polled at the same endpoint. */
+  readOnce(polling: Polling): Promise<Poll | Error> {
+    const { promise, resolve } = Promise.withResolvers<Poll | Error>();
+    const job = this.#host.scheduler.add({ ...parsePolling(polling), timeZone: this.#host.timeZone, onPoll: resolve });
+    return promise.finally(job.remove);
   }
 
   status(): GatewayStatus['polling'] {

@@ -34,7 +34,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['clock-sync', 'devices', 'jobs'],
     ['pipeline'],
     ['admin', 'analytics', 'sso'],
-    ['edits'],
+    ['edits', 'imports'],
     ['alerts'],
     ['automations', 'consumption', 'reports', 'sensor-list'],
     ['api', 'polling'],

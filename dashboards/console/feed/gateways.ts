@@ -15,6 +15,7 @@ import {
   tryGateways,
   urlOf,
 } from '../../../core/gateway-client/index.ts';
+import { IMPORT } from '../../../core/operations/adding.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -86,7 +87,7 @@ export class GatewayClient {
       },
       body: body?.length ? Buffer.from(body) : undefined,
       redirect: 'error',
-      timeoutMs: url === EXPORT.readings.path ? EXPORT.readings.timeoutMs : REQUEST_TIMEOUT_MS,
+      timeoutMs: [EXPORT.readings, IMPORT.file].find(({ path }) => path === url)?.timeoutMs ?? REQUEST_TIMEOUT_MS,
       signal,
     });
   }

@@ -1,10 +1,11 @@
 import { Readable } from 'node:stream';
 import type { ReadableStream } from 'node:stream/web';
-import type { FastifyPluginAsync } from 'fastify';
+import type { FastifyPluginAsync, RouteOptions } from 'fastify';
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { errorSchema, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
+import { IMPORT } from '../../../core/operations/adding.ts';
 import { isForConsole } from '../../../core/operations/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { ApiFault } from '../model/types.ts';
@@ -23,7 +24,7 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
     const inFlight = quotasOf(scope).of('requests to gateways', IN_FLIGHT_MAX);
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
-    scope.route({
+    const route: RouteOptions = {
       method: ['GET', 'POST', 'DELETE'],
       url: `${PREFIX}/*`,
       // The gateway applies the operation's own rule.
@@ -57,7 +58,9 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
           return reply.code(502).send({ code: error.code, message: error.message, remedy: error.remedy });
         }
       },
-    });
+    };
+    scope.route(route);
+    scope.route({ ...route, method: 'POST', url: PREFIX + IMPORT.file.path, bodyLimit: IMPORT.file.bodyLimit });
   };
 }
 

@@ -44,6 +44,9 @@ GET /devices reader console
 GET /devices/:site/:device reader console
 POST /devices/:site/:device admin console device.add
 DELETE /devices/:site/:device admin console device.remove
+POST /devices/:site/:device/polling/preview admin console device.preview
+POST /devices/:site/:device/polling admin console device.add
+POST /data/import operator console data.import
 POST /simulated-devices/remove admin console device.remove
 POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call

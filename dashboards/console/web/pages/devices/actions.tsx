@@ -15,8 +15,8 @@ interface ActionProps {
   kind: Kind;
 }
 
-export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
-  const { params, name, hasLogin } = props;
+export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled: boolean }) {
+  const { params, name, hasLogin, isPolled } = props;
   const [open, setOpen] = useState<'label' | 'move' | 'delete' | 'rotate' | 'remove'>();
   const [rotated, setRotated] = useState<Credentials>();
   const close = (): void => setOpen(undefined);
@@ -35,7 +35,7 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
       <button type="button" class="quiet" onClick={() => setOpen('delete')}>
         Delete data
       </button>
-      {hasLogin && (
+      {hasLogin && !isPolled && (
         <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
           Rotate password
         </button>
@@ -50,9 +50,11 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
       {open === 'remove' && (
         <FormDialog title={`Remove ${name}?`} submitLabel="Remove device" isDanger onSubmit={remove} onClose={close}>
           <p>
-            {hasLogin
-              ? 'Its passwords and certificates are revoked, and its connections are closed. Its history and shadow are kept.'
-              : 'Its history is kept. It comes back if the account that publishes for it sends another reading.'}
+            {isPolled
+              ? 'It is no longer read or switched. Its history is kept.'
+              : hasLogin
+                ? 'Its passwords and certificates are revoked, and its connections are closed. Its history and shadow are kept.'
+                : 'Its history is kept. It comes back if the account that publishes for it sends another reading.'}
           </p>
         </FormDialog>
       )}

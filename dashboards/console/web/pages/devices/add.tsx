@@ -1,28 +1,40 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
 import { gateway } from '../../api.ts';
-import { Badge, Card, Empty, ErrorMessage, Page, TextField } from '../../components/index.ts';
+import { Badge, Card, Empty, ErrorMessage, Form, Page, Segmented, TextField } from '../../components/index.ts';
 import { useAction } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
+import { AddPolled } from './add-polled.tsx';
 import { CredentialsView, type Kind, KindField } from './credentials.tsx';
+import { ImportFile } from './import.tsx';
 import { Rejections } from './rejections.tsx';
 import { Values } from './row-parts.tsx';
 
 const NAME_RULE = 'Up to 64 letters, digits, dots, dashes and underscores. It is also the MQTT username.';
 
+const WAYS = [
+  ['sender', 'Sends readings'],
+  ['modbus', 'Modbus'],
+  ['http', 'Web address'],
+  ['file', 'Import a file'],
+] as const;
+
 export function AddDevice({ site }: { site: string }) {
   const [added, setAdded] = useState<Credentials>();
-  const isReader = !useIsOperator();
+  const [chosen, setWay] = useState<(typeof WAYS)[number][0]>('sender');
+  const isOperator = useIsOperator();
+  const way = isOperator && added === undefined && chosen;
   return (
-    <Page title="Add a device">
-      {isReader && (
-        <Card>
-          <Empty title="Only operators can add devices." />
-        </Card>
-      )}
-      {!isReader &&
-        (added === undefined ? <AddForm site={site} onAdded={setAdded} /> : <Added site={site} credentials={added} />)}
+    <Page
+      title="Add a device"
+      actions={way && <Segmented label="Source" value={way} options={WAYS} onChange={setWay} />}
+    >
+      {!isOperator && <Empty title="Only operators can add devices." />}
+      {way === 'sender' && <AddForm site={site} onAdded={setAdded} />}
+      {(way === 'modbus' || way === 'http') && <AddPolled key={way} site={site} kind={way} />}
+      {way === 'file' && <ImportFile />}
+      {added && <Added site={site} credentials={added} />}
     </Page>
   );
 }
@@ -32,16 +44,13 @@ function AddForm({ site, onAdded }: { site: string; onAdded: (credentials: Crede
   const [kind, setKind] = useState<Kind>('');
   const action = useAction();
   const isValid = /^(?!\.+$)[\w.-]*$/.test(name.trim());
-  const submit = (event: Event): void => {
-    event.preventDefault();
+  const submit = async (): Promise<void> => {
     if (!isValid || name.trim() === '') return;
-    action.run(async () =>
-      onAdded(await gateway(DEVICES.add, { params: { site, device: name.trim() }, body: { kind: kind || undefined } })),
-    );
+    onAdded(await gateway(DEVICES.add, { params: { site, device: name.trim() }, body: { kind: kind || undefined } }));
   };
   return (
     <Card>
-      <form class="card-body form device-form" onSubmit={submit}>
+      <Form action={action} class="card-body form device-form" onSubmit={submit}>
         <TextField
           label="Name"
           placeholder="kitchen"
@@ -67,7 +76,7 @@ function AddForm({ site, onAdded }: { site: string; onAdded: (credentials: Crede
             Cancel
           </a>
         </div>
-      </form>
+      </Form>
     </Card>
   );
 }

@@ -14,6 +14,7 @@ import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
 import { MetricsCard, useMetricViews } from './metrics.tsx';
+import { PollingCard } from './polling.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
@@ -21,7 +22,8 @@ import { ShadowCard } from './shadow.tsx';
 export function DevicePage({ site, name }: { site: string; name: string }) {
   const params = { site, device: name };
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
-  const { data: entry, error, reload } = useGateway(DEVICES.get, { params });
+  const isPolled = row?.model === 'modbus' || row?.model === 'http';
+  const { data: entry, error, reload } = useGateway(DEVICES.get, { params }, isPolled ? 3_000 : undefined);
   const { ownName = name, warning } = useGateway(DEVICES.name, { params }).data ?? {};
   const views = useMetricViews(name);
   const isOperator = useIsOperator();
@@ -71,7 +73,13 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       }
       actions={
         isOperator && (
-          <DeviceActions params={params} name={name} row={row} kind={kindOf(entry?.input)} hasLogin={hasLogin} />
+          <DeviceActions
+            params={params}
+            name={name}
+            row={row}
+            kind={kindOf(entry?.input)}
+            {...{ hasLogin, isPolled }}
+          />
         )
       }
     >
@@ -101,6 +109,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
           {Object.keys(values).length > 0 && <Values {...row} values={values} units={units} labels={labels} />}
         </div>
       </Card>
+      {entry?.meta?.poll && <PollingCard poll={entry.meta.poll} />}
       <MetricsCard
         params={params}
         name={name}

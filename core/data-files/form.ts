@@ -1,0 +1,51 @@
+export const UPLOAD_MB_MAX = 10;
+
+interface FormField {
+  label: string;
+  hint?: string;
+  choices?: Record<string, string>;
+  /** Takes one entry on each line. */
+  isList?: true;
+}
+
+/** The options of an import, as the console asks for them. */
+export const IMPORT_FIELDS: Record<string, FormField> = {
+  device: { label: 'Device', hint: 'An existing or a new one. If empty, the file names it.' },
+  dateFormat: {
+    label: 'Date order',
+    choices: { dmy: 'Day first', mdy: 'Month first', ymd: 'Year first', serial: 'Spreadsheet day numbers' },
+  },
+  decimal: { label: 'Decimal mark', choices: { point: 'Point: 1,234.5', comma: 'Comma: 1.234,5' } },
+  timeZone: { label: 'Time zone', hint: 'Such as Europe/Berlin or UTC+01:00.' },
+  kind: {
+    label: 'Meter values',
+    choices: { total: 'Meter readings', amount: 'Use in each interval', daily: 'Use so far that day' },
+  },
+  timeColumn: { label: 'Time column' },
+  deviceColumn: { label: 'Device column' },
+  metricColumn: { label: 'Quantity column' },
+  oneSeries: { label: 'One sensor', choices: { true: 'All rows are from one sensor' } },
+  keepNames: { label: 'Keep headings', choices: { true: 'Use the headings as they are' } },
+  rename: { label: 'Column names', hint: 'One on each line, such as Probe 1=temperature.', isList: true },
+  unit: { label: 'Column units', hint: 'One on each line, such as Temp=°F.', isList: true },
+  drop: { label: 'Columns to ignore', hint: 'One on each line.', isList: true },
+  missing: { label: 'Marks for no value', hint: 'One on each line, such as -999.', isList: true },
+  precision: { label: 'Time unit', choices: { s: 'Seconds', ms: 'Milliseconds', us: 'µs', ns: 'ns' } },
+  separator: { label: 'Column separator' },
+  encoding: { label: 'Text encoding' },
+};
+
+/** A quotation from the file, which stays as it is, or a flag with its placeholder or choice. */
+const FLAG = /"[^"]*"|(?<= )--([a-z-]+)(?: (?:[A-Z/=]+[a-z]*|[dmy]{3}|serial|point|comma|s|column2=\w+)(?![\w+-]))?/g;
+
+/** Restates a message about a file for the form. `fields` are the options that it asks for, or whose given value it quotes. */
+export function inFormWords(message: string, given: object = {}): { text: string; fields: string[] } {
+  const fields = Object.entries(given).flatMap(([key, value]) => (message.includes(`"${value}"`) ? key : []));
+  const text = message.replace(/with --layout \w+/, 'on the command line').replace(FLAG, (all, flag = '') => {
+    const key = flag.replace(/-(.)/g, (_: string, letter: string) => letter.toUpperCase());
+    if (!Object.hasOwn(IMPORT_FIELDS, key)) return all;
+    fields.push(key);
+    return `“${IMPORT_FIELDS[key]?.label}”`;
+  });
+  return { text: text.replace(/(“[^”]+”)( or \1)+/, '$1').replace(/(set “[^”]+”) (?=["\dU-])/, '$1 to '), fields };
+}

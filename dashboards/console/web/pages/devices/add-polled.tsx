@@ -1,0 +1,67 @@
+import { useState } from 'preact/hooks';
+import { SHIPPED_MAPS } from '../../../../../core/modbus/shipped-maps.ts';
+import { POLLING } from '../../../../../core/operations/adding.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
+import { gateway } from '../../api.ts';
+import { SelectField, TextField } from '../../components/index.ts';
+import { durationMsOf } from '../../input.ts';
+import { useOverview } from '../../live.ts';
+import { navigate } from '../../router.ts';
+import { linesOf, nameFor, PreviewForm } from './preview-form.tsx';
+import { Values } from './row-parts.tsx';
+
+const LINKS = { tcp: 'Network (Modbus TCP)', 'rtu+tcp': 'Serial server (RTU over TCP)', rtu: 'Serial port (RS-485)' };
+const MODELS = Object.entries(SHIPPED_MAPS).map(([name, { description }]) => [name, description] as const);
+const MAP = 'registers:\n  - { name: temperature, input: 0, type: int16, scale: 0.1 }';
+const MODBUS = { link: 'tcp', unit: '1', baud: '9600', parity: 'none', model: 'sdm120', map: MAP };
+const EMPTY = { ...MODBUS, name: '', url: '', headers: '', everyMs: '10 seconds', node: '' };
+
+function urlOf({ url, link, unit, baud, parity }: typeof EMPTY, isHttp: boolean): string {
+  if (/^\s*[\w+-]+:\/\//.test(url)) return url.trim();
+  if (isHttp) return `http://${url.trim()}`;
+  return `${link}://${url.trim()}?unit=${unit.trim()}${link === 'rtu' ? `&baud=${baud.trim()}&parity=${parity}` : ''}`;
+}
+
+export function AddPolled({ site, kind }: { site: string; kind: 'modbus' | 'http' }) {
+  const [form, setForm] = useState(EMPTY);
+  const nodes = useOverview()?.gateways.map(({ id }) => [id, id] as const) ?? [];
+  const [isHttp, isSerial] = [kind === 'http', form.link === 'rtu'];
+  const set = (name: string) => (value: string) => setForm((old) => ({ ...old, [name]: value }));
+  const text = (name: keyof typeof form) => ({ name, value: form[name], onInput: set(name) });
+  const choice = (name: keyof typeof form) => ({ name, value: form[name], onChange: set(name) });
+  const params = { site, device: nameFor(form.name) };
+  const call = () => {
+    const [everyMs, headers] = [durationMsOf('Read every', form.everyMs), linesOf(form.headers)];
+    const body = { kind, url: urlOf(form, isHttp), map: form.model || form.map, headers, everyMs, node: form.node };
+    return { params, body, ...(form.node && { gateway: form.node }) };
+  };
+  const preview = async () => {
+    const { metrics, units = {}, problems } = await gateway(POLLING.preview, call());
+    const view = <Values values={metrics} units={units} />;
+    return { view, notes: problems, isDoubtful: problems.length > 0 };
+  };
+  const save = async (): Promise<undefined> => {
+    await gateway(POLLING.add, call());
+    // The device exists now, and its page can set a label that failed here.
+    await gateway(DEVICES.label, { params, body: { label: form.name.trim() } }).catch(() => {});
+    navigate(`/devices/${params.device}`);
+  };
+  const example = isHttp ? 'http://192.168.1.60/status, which returns JSON' : '192.168.1.50 or 192.168.1.50:502';
+  return (
+    <PreviewForm input={form} preview={preview} save={save} saveLabel="Add device">
+      <TextField label="Name" required maxLength={64} {...text('name')} />
+      {!isHttp && <SelectField label="Connection" options={Object.entries(LINKS)} {...choice('link')} />}
+      <TextField label="Address" required hint={`Such as ${isSerial ? '/dev/ttyUSB0' : example}.`} {...text('url')} />
+      {isSerial && <TextField label="Baud rate" {...text('baud')} />}
+      {isSerial && <TextField label="Parity" hint="None, even or odd." {...text('parity')} />}
+      {!isHttp && <TextField label="Unit ID" hint="Its number on the bus, usually 1." {...text('unit')} />}
+      {!isHttp && <SelectField label="Model" options={[...MODELS, ['', 'Another model']]} {...choice('model')} />}
+      {form.model === '' && (
+        <TextField label="Register map" rows={6} hint="One line for each value." {...text('map')} />
+      )}
+      {isHttp && <TextField label="Headers" rows={2} hint="Optional, such as X-Api-Key: KEY." {...text('headers')} />}
+      <TextField label="Read every" {...text('everyMs')} />
+      {nodes.length > 1 && <SelectField label="Read by" options={[['', 'Automatic'], ...nodes]} {...choice('node')} />}
+    </PreviewForm>
+  );
+}

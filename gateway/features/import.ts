@@ -1,0 +1,51 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { IMPORT } from '../../core/operations/adding.ts';
+import { outputOf } from '../../core/store-client/index.ts';
+import { aborted } from '../../core/time/index.ts';
+import { fullEdits, recentEdits } from '../api/edits.ts';
+import { auditedRequest, router } from '../api/index.ts';
+import { parseEditLog } from '../imports/edited.ts';
+import { retentionNote, StoreRemote } from '../imports/store-remote.ts';
+import { importUpload, type Upload } from '../imports/upload.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
+
+const IMPORT_MS_MAX = 240_000;
+
+/** Files of history that an operator uploads, one at a time. */
+export const dataImport: Feature = { name: 'import', start };
+
+function start({ config: { site, store }, admin, clock, cluster, decoding, devices, fleet }: Site): Running {
+  const { isEmbedded, hasRollups } = outputOf(store);
+  let running: AbortController | undefined;
+  const run = async (upload: Upload, signal: AbortSignal) => {
+    const remote = new StoreRemote(store.url, store.database, store);
+    const result = await importUpload(upload, (lines) => remote.write(lines, { db: store.database }), signal);
+    for (const job of upload.dryRun ? [] : isEmbedded ? ['consumption'] : ['rollups', 'consumption']) {
+      try {
+        cluster.leaderTasks?.runNow(job);
+      } catch {
+        // Only the leader runs jobs. Scheduled runs find new consumption, but InfluxDB does not track changes for rollups.
+        if (job === 'rollups') result.notes.push('Long charts show these readings after `lattice jobs run rollups`.');
+      }
+    }
+    const note = await Promise.race([retentionNote(remote, store.database), aborted(signal)]).catch(() => {});
+    return { ...result, notes: result.notes.concat(note ?? []) };
+  };
+  return {
+    routes: (app) =>
+      router(app)(IMPORT.file, async ({ body }, request) => {
+        if (!isEmbedded && !hasRollups) throw new LatticeError('USAGE', "This site's database takes no imports.");
+        if (running) throw new LatticeError('QUOTA_EXCEEDED', 'Another file is being read. Try again in a moment.');
+        const log = parseEditLog(fullEdits(fleet.edits, devices.has));
+        const known = { ...recentEdits(fleet.edits, fleet.names), site, log };
+        running = new AbortController();
+        const timer = clock.setTimer(IMPORT_MS_MAX, () => running?.abort());
+        const work = run.bind(undefined, { ...body, known, timeZone: decoding.timeZone }, running.signal);
+        return (body.dryRun ? work() : auditedRequest(admin, request, { site, file: body.name }, work)).finally(() => {
+          timer.cancel();
+          running = undefined;
+        });
+      }),
+    stop: () => running?.abort(),
+  };
+}
