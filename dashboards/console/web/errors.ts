@@ -44,11 +44,9 @@ export function explain(
     return { field: keyed, text: `${keyed.label}${/^must/.test(fault) ? '' : ':'} ${fault.replace(/\.*$/, '.')}` };
   }
   const flags = [...message.matchAll(FLAG)].map(([, flag]) => flag);
-  const keys = [label, ...flags, code, code?.endsWith('_EXISTS') ? 'name' : undefined];
-  return {
-    field:
-      keys.map((each) => fieldFor(each, fields)).find(Boolean) ??
-      fields.find((each) => message.startsWith(`${each.label} `)),
-    text: plainText(message, fields) || message.replace(FLAG, '$1'),
-  };
+  const keys = [label, ...flags, code, code?.endsWith('_EXISTS') ? 'name' : '', /\^\n/.test(message) ? 'formula' : ''];
+  const subject = message.toLowerCase().replace(/^(cannot use )?the /, '');
+  const named = fields.find((each) => subject.startsWith(`${each.label.toLowerCase()} `));
+  const field = keys.map((each) => fieldFor(each, fields)).find(Boolean) ?? named;
+  return { field, text: plainText(message, fields) || message.replace(FLAG, '$1') };
 }

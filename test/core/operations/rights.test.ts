@@ -110,6 +110,8 @@ GET /alerts/metric reader console
 GET /automations reader console
 GET /automations/history reader console
 POST /automations admin console automation.add
+POST /automations/preview operator console
+GET /automations/switches reader console
 DELETE /automations/:name operator console automation.remove
 POST /automations/:name/pause operator console automation.pause
 POST /automations/:name/resume operator console automation.resume

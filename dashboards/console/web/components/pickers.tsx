@@ -26,10 +26,6 @@ export function Picker({ options, ...props }: PickerProps & { options: (readonly
   return <SelectField {...props} options={all} />;
 }
 
-export function DeviceField({ rows, ...props }: PickerProps & { rows: readonly DeviceRow[] }) {
-  return <Picker {...props} options={rows.filter(({ isHub }) => !isHub).map(({ id, name }) => [id, name])} />;
-}
-
 export function MetricField({ row, ...props }: PickerProps & { row: DeviceRow | undefined }) {
   return (
     <Picker {...props} options={row ? orderMetrics(row).map(({ metric }) => [metric, labelIn(row, metric)]) : []} />

@@ -9,6 +9,7 @@ it.each([
   ["Use --until, as in --until 'a < 27'.", 'Stay on until', "Use “Stay on until”, as in 'a < 27'."],
   ['fan--until exists. Add --force to change it.', undefined, 'fan--until exists.'],
   ['No such device; see `lattice device list`.', undefined, 'No such device.'],
+  ['The name is taken.', 'Name', 'The name is taken.'],
   ['name: must be short; keep: must be whole.', 'Name', 'Name must be short.'],
   ['✖ Too small: expected number to be >=1\n  → at keep', 'Copies', 'Copies must be at least 1.'],
 ])('places and rewords %j', (message, label, text) => {

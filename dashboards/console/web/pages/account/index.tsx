@@ -15,6 +15,7 @@ import {
 } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
 import { useAction, useApi } from '../../hooks.ts';
+import { FieldError } from '../../input.ts';
 import { useUrl } from '../../router.ts';
 import { useSession } from '../../session.ts';
 import { chosenUnits } from '../../units.ts';
@@ -105,7 +106,7 @@ function PasswordDialog({ onClose }: { onClose: () => void }) {
   const [form, setForm] = useState({ current: '', password: '', again: '' });
   const submit = async (): Promise<void> => {
     const { again, ...body } = form;
-    if (again !== body.password) throw new Error('The two new passwords differ.');
+    if (again !== body.password) throw new FieldError('again', 'The two new passwords differ.');
     renewal.isPending = true;
     const { missed } = await api<{ missed: string[] }>('/api/account/password', { body }).catch((error: unknown) => {
       renewal.isPending = false;
@@ -120,7 +121,7 @@ function PasswordDialog({ onClose }: { onClose: () => void }) {
     const onInput = (event: { currentTarget: HTMLInputElement }) =>
       setForm({ ...form, [key]: event.currentTarget.value });
     return (
-      <Field label={label}>
+      <Field label={label} name={key}>
         {(control) => <input {...control} {...rules} type="password" required onInput={onInput} />}
       </Field>
     );

@@ -12,7 +12,7 @@ export const FIELDS = {
   until: ['Stay on until', 'the condition ends'],
   devices: ['Sensors', 'greenhouse, bed-*', 'device METRIC_UNKNOWN'],
   cron: ['Cron schedule', 'none'],
-  durationMs: ['Run time', '10 minutes', 'duration'],
+  durationMs: ['Run time', 'such as 10 min', 'duration'],
   hysteresis: ['Margin before turning off', 'default'],
   between: ['Only between', 'such as 22:00-06:00'],
   forMs: ['Delay before turning on', 'none', 'for'],
@@ -39,7 +39,7 @@ export interface Form extends Partial<Record<Key | 'label' | 'sensor' | 'metric'
   days: string[];
   safe: 'on' | 'off';
 }
-type Settings = Partial<AutomationRequest>;
+type Settings = Partial<Omit<AutomationRequest, 'replace' | 'requireSensors'>>;
 
 export const NEW_FORM: Form = { kind: 'thermostat', test: '>', days: DAYS, time: '06:00', safe: 'off' };
 
@@ -128,7 +128,7 @@ function conditionOf(form: Form, rows: Rows): Settings {
   const number = (key: Key): number => parsed(form, key, (label, text) => numberOf(label, text, unit.symbol));
   const name = /^[\w.-]+$/.test(metric) ? metric : `"${metric}"`;
   const [devices, start] = [[row.id], `${name} ${form.kind === 'schedule' ? opposite(form.test) : form.test}`];
-  if (isStateTest(form.test)) return { devices, when: start };
+  if (isStateTest(form.test)) return { devices, when: start, hysteresis: form.hysteresis === '0' ? 0 : undefined };
   if (typeof value === 'string') return { devices, when: `${start} "${form.limit?.trim() ?? ''}"` };
   const when = `${start} ${unit.store(number('limit'))}`;
   if (form.kind !== 'thermostat')
@@ -150,8 +150,7 @@ function durationsByInput(label: string, text: string): Record<string, number> {
 
 /** A setting whose fields still give what they gave `before` keeps its stored value, which the form may have rounded. */
 export function editOf(rule: Automation, before: Settings, after: Settings): AutomationRequest {
-  const keys = Object.keys({ ...before, ...after, exclude: [], locations: [] }) as (keyof Settings &
-    keyof Automation)[];
+  const keys = [...Object.keys({ ...before, ...after }), 'exclude', 'locations'] as (keyof Settings)[];
   const isSame = (key: keyof Settings): boolean => JSON.stringify(before[key]) === JSON.stringify(after[key]);
   const settings = Object.fromEntries(keys.map((key) => [key, (isSame(key) ? rule : after)[key]]));
   const requireSensors = !(isSame('when') && isSame('until') && isSame('devices'));

@@ -18,8 +18,8 @@ export function LastDay({ body, timeZone }: { body: AutomationRequest | undefine
   const { format } = new Intl.DateTimeFormat('en-GB', { timeStyle: 'short', timeZone });
   const onMs = runs.reduce((sum, [from, to]) => sum + to - from, 0);
   const total = onMs < 600_000 ? duration(onMs) : exactDuration(Math.round(onMs / 60_000) * 60_000);
-  const times =
-    runs.length > LISTED_MAX ? `${runs.length} runs` : runs.map((run) => run.map(format).join('–')).join(', ');
+  const listed = runs.map(([from, to]) => `${format(from)}–${to === toMs ? 'now' : format(to)}`);
+  const times = runs.length > LISTED_MAX ? `${runs.length} runs` : listed.join(', ');
   const share = (ms: number): string => `${(100 * ms) / (toMs - fromMs)}%`;
   return (
     <>

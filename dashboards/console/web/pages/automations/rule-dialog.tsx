@@ -121,7 +121,8 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
         </div>
       </details>
       <p class="hint">
-        {rule && editNotes(rule, form, rows)} This is no safety system: give the device a timeout of its own.
+        {rule && editNotes(rule, form, rows)} {row && `Without a fresh reading it is ${form.safe}.`} This is no safety
+        system: give the device a timeout of its own.
       </p>
     </FormDialog>
   );

@@ -36,7 +36,7 @@ export function SwitchState(props: Omit<SwitchView, 'switch'> & { rows: Rows; wa
 }
 
 /** Shows nothing for a device without outputs. */
-export function SwitchCard({ params, rows = [] }: { params: DeviceParams; rows?: Rows }) {
+export function SwitchCard({ params, rows }: { params: DeviceParams; rows: Rows }) {
   const outputs = useGateway(AUTOMATIONS.outputs, { params }, 2_000);
   const [asked, setAsked] = useState<Asked>();
   const [mayOperate, isScoped] = [useMayOperate(), useIsScoped()];

@@ -1,20 +1,15 @@
 import { triggerText } from '../../../../../core/protocol/automation-text.ts';
 import type { Automation } from '../../../../../core/protocol/automations.ts';
 import { stateWord } from '../../../../../core/protocol/words.ts';
+import { RELATIONS } from '../../../../../core/units/conditions.ts';
 import { labelIn } from '../../components/index.ts';
 import { plainText } from '../../errors.ts';
 import { withUnit } from '../../format.ts';
 import { unitIn } from '../../units.ts';
+import * as alerts from '../alerts/wording.ts';
 import { DAYS, type Form, formOf, isStateTest, offTest, type Rows, sensorOf } from './form.ts';
 
-export const TESTS: Record<string, string> = {
-  '>': 'above',
-  '<': 'below',
-  '>=': 'at or above',
-  '<=': 'at or below',
-  '==': 'equal to',
-  '!=': 'other than',
-};
+export const TESTS: Record<string, string> = { ...RELATIONS, '==': 'equal to' };
 
 export function testText(test: string, { metric, states }: ReturnType<typeof sensorOf>): string {
   return TESTS[test] ?? stateWord(metric, test === '== true', states);
@@ -64,8 +59,14 @@ export function sentenceOf(form: Form, rows: Rows): string {
 
 export function ruleText(rule: Automation, rows: Rows): string {
   const form = formOf(rule, rows);
-  if (form.kind === 'custom')
-    return `${rule.switch ? `Turn ${switchText(rule.switch, rows)} on` : 'Active'} ${triggerText(rule)}`;
+  if (form.kind === 'custom') {
+    const sensors = alerts.rowsFor(rule.devices, rows);
+    const [when, until] = [rule.when, rule.until].map((text) => text && (alerts.sentenceOf(text, sensors) ?? text));
+    const devices = rule.devices.map((sensor) => sensorOf({ sensor }, rows).row?.name ?? sensor);
+    const hysteresis = rule.hysteresis && alerts.marginUnitOf(rule.when ?? '', sensors).field(rule.hysteresis);
+    const start = rule.switch ? `Turn ${switchText(rule.switch, rows)} on` : 'Active';
+    return `${start} ${triggerText({ ...rule, when, until, devices, hysteresis })}`;
+  }
   const limits = triggerText({ ...rule, when: '', until: '', cron: '', hysteresis: 0 });
   return `${sentenceOf(form, rows)}${limits && ` (${limits})`}`;
 }

@@ -84,7 +84,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       }
     >
       {seesAll && <UnfinishedEdits />}
-      <SwitchCard params={params} />
+      <SwitchCard params={params} rows={row ? [row] : []} />
       {seesAll && <Inputs account={ownName} />}
       <HistoryCard
         name={name}

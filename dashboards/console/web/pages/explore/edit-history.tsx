@@ -106,6 +106,7 @@ export function MoveDialog({ params, name, onClose }: Props) {
       {!isRename && (
         <SelectField
           label="Where both have readings"
+          name="interleave"
           value={overlap}
           onChange={setOverlap}
           options={[

@@ -1,1 +1,0 @@
-export { durationMsOf } from '../../input.ts';
