@@ -94,6 +94,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     site: config.site,
     gateway: config.id,
     timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
+    units: () => site.settings.current.units,
     publicUrl: () => site.settings.current.publicUrl,
     machines: config.machines,
     keys: config,

@@ -3,8 +3,8 @@ import type { ConnectionOptions } from 'node:tls';
 import type { SendMailOptions } from 'nodemailer';
 import { certificatesIn } from '../../../core/files/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
-import type { AlertDestination, AlertNotification } from '../../../core/protocol/index.ts';
-import { connectionFault, DeliveryError, loginOf, TIMEOUT_MS, titleOf } from './message.ts';
+import type { AlertDestination } from '../../../core/protocol/index.ts';
+import { connectionFault, DeliveryError, loginOf, TIMEOUT_MS, titleOf, type Worded } from './message.ts';
 
 type Email = Extract<AlertDestination, { channel: 'email' }>;
 
@@ -27,14 +27,19 @@ interface SmtpError {
 }
 
 /** Rejects with a DeliveryError. */
-export async function sendEmail(email: Email, notification: AlertNotification): Promise<void> {
-  const { id, site, rule, when, summary, atMs, sinceMs } = notification;
-  const facts = [`Site: ${site}`, `Rule: ${rule} (${when})`, `Since: ${new Date(sinceMs).toISOString()}`];
+export async function sendEmail(email: Email, notification: Worded): Promise<void> {
+  const { id, site, summary, atMs, sinceMs, words } = notification;
+  const { rule, when } = words ?? notification;
+  const facts = [
+    `Site: ${site}`,
+    `Rule: ${rule} (${when})`,
+    `Since: ${words?.since ?? new Date(sinceMs).toISOString()}`,
+  ];
   if (notification.url !== undefined) facts.push(notification.url);
   const refusal = await sendMail(email, id, {
     subject: titleOf(notification),
     date: new Date(atMs),
-    text: [summary, '', ...facts, ''].join('\n'),
+    text: [words?.text ?? summary, '', ...facts, ''].join('\n'),
   });
   // Marks a partial rejection as final, since a retry would send the message to the other recipients again.
   if (refusal !== undefined) throw new DeliveryError(refusal, true);

@@ -21,7 +21,7 @@ const LONG_WORD = 'x'.repeat(120);
 /** Each page, and something that appears on it only once its data has loaded. */
 const PAGES = [
   ['/', 'article >> text=Alert: warm'],
-  ['/cluster/overview', '#attention >> text=warm on freezer'],
+  ['/cluster/overview', '#attention >> text=Temperature is -12.5 °C'],
   ['/devices', 'tbody >> text=°C'],
   ['/devices/freezer', 'canvas'],
   [EXPLORE, 'canvas'],

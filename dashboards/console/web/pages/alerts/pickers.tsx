@@ -61,7 +61,7 @@ export function ComparisonPicker(props: {
       ) : (
         <TextField
           label="Value"
-          hint={unit.symbol}
+          hint={unit.symbol || 'As stored'}
           error={own?.error}
           value={own?.text ?? String(shown ?? value)}
           onInput={type}

@@ -54,6 +54,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
   // The entry is reloaded after a change to the metric settings, whereas the row follows with the next reading.
   const units = { ...row?.units, ...entry?.units };
+  const states = (entry ?? row)?.states ?? {};
   const labels = Object.fromEntries(
     Object.entries(entry?.settings ?? {}).flatMap(([metric, { label }]) => (label ? [[metric, label]] : [])),
   );
@@ -94,6 +95,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         kinds={kinds}
         units={units}
         labels={labels}
+        states={states}
       />
       <Card title="Details">
         <div class="card-body device-facts">
@@ -106,7 +108,9 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
             ]}
           />
-          {Object.keys(values).length > 0 && <Values {...row} values={values} units={units} labels={labels} />}
+          {Object.keys(values).length > 0 && (
+            <Values {...row} values={values} units={units} labels={labels} states={states} />
+          )}
         </div>
       </Card>
       {entry?.meta?.poll && <PollingCard poll={entry.meta.poll} />}
@@ -114,6 +118,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         params={params}
         name={name}
         metrics={views}
+        states={states}
         imported={row?.importedUntilMs === undefined ? undefined : row.values}
         onSaved={reload}
       />

@@ -11,11 +11,13 @@ import { FieldError, numberOf } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 import { displayOf } from '../../units.ts';
 import { FormulaDialog } from './formula.tsx';
+import { unitOf } from './row-parts.tsx';
 
 const REFRESH_MS = 5_000;
 const PAGE_SIZE = 25;
 const FIELDS = [
   ['label', 'Label', undefined],
+  ['states', 'Words for on and off', 'For true or 1 first, such as open/closed.'],
   ['scale', 'Scale', 'The value is raw × scale + offset. The scale applies in the unit of the raw value.'],
   ['offset', 'Offset', 'For a sensor that reads 0.7 too high, enter -0.7.'],
   ['min', 'Minimum', 'A corrected value below the minimum or above the maximum is unavailable.'],
@@ -48,10 +50,11 @@ interface MetricsCardProps {
   metrics: ReturnType<typeof useMetricViews>;
   /** The last values of a device that has only imported history. Their kinds can be set. */
   imported: Readonly<Record<string, MetricView['value']>> | undefined;
+  states?: Readonly<Record<string, string>>;
   onSaved: () => void;
 }
 
-export function MetricsCard({ params, name, metrics, imported, onSaved }: MetricsCardProps) {
+export function MetricsCard({ params, name, metrics, states, imported, onSaved }: MetricsCardProps) {
   const importedRows =
     imported &&
     Object.entries(imported)
@@ -108,7 +111,8 @@ export function MetricsCard({ params, name, metrics, imported, onSaved }: Metric
               },
               {
                 label: 'Value',
-                cell: (view) => valueText(view) + (view.problem ? ` (${view.problem})` : ''),
+                cell: (view) =>
+                  valueText(view, unitOf(states, view.metric)) + (view.problem ? ` (${view.problem})` : ''),
               },
               { label: 'Raw value', cell: rawText },
               { label: 'Settings', class: 'wide', cell: (view) => settingsText(view) || '–' },
@@ -156,9 +160,9 @@ export function MetricsCard({ params, name, metrics, imported, onSaved }: Metric
   );
 }
 
-function valueText(view: MetricView): string {
+function valueText(view: MetricView, states?: string): string {
   const [{ metric, value }, { field, symbol }] = [view, displayOf(view)];
-  return typeof value === 'number' ? `${field(value)} ${symbol}` : withUnit(metric, value);
+  return typeof value === 'number' ? `${field(value)} ${symbol}` : withUnit(metric, value, '', states);
 }
 
 /** A raw value is never converted, so it names its unit where that differs from the one shown. */
@@ -195,6 +199,7 @@ function AdjustDialog(props: {
   const isShown = (option: Option): boolean => {
     if (props.isImported) return false;
     if (option === 'label' || settings[option] !== undefined) return true;
+    if (option === 'states') return !unit && [0, 1].includes(Number(value));
     return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
   };
   const fields = FIELDS.filter(([option]) => isShown(option)).map(([option, name, hint]) => {
@@ -209,7 +214,8 @@ function AdjustDialog(props: {
       ({ option, label, conversion, initial }): [Option | 'kind', string | number | null][] => {
         const text = edited[option]?.trim();
         if (text === undefined || text === initial) return [];
-        if (text === '' || option === 'label' || option === 'unit') return [[option, text || null]];
+        if (text === '' || option === 'label' || option === 'unit' || option === 'states')
+          return [[option, text || null]];
         const typed = numberOf(label, text, conversion?.symbol);
         return [[option, conversion?.store(typed, settings[option]) ?? typed]];
       },
