@@ -18,8 +18,13 @@ export function editRoutes(
   const route = router(app);
   const requester = (request: FastifyRequest, details: object): Requester => ({
     user: request.identity?.username ?? '',
-    audit: (action) =>
-      auditedRequest(api, request, JSON.parse(JSON.stringify({ site, ...details, dryRun: undefined })), action),
+    audit: (action, more) =>
+      auditedRequest(
+        api,
+        request,
+        JSON.parse(JSON.stringify({ site, ...details, ...more, dryRun: undefined })),
+        action,
+      ),
     hubs: [...directory.records].flatMap(([name, { acl }]) => (acl?.publish?.length ? name : [])),
     roleOf: (name) =>
       directory.users.has(name) ? 'user' : directory.records.get(name)?.isRemoved === false ? 'device' : undefined,

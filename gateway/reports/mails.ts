@@ -45,8 +45,11 @@ export class ReportMails {
     const isSame = (mail: ReportMail): boolean =>
       mail.contact === contact && mail.subject.device === subject.device && mail.subject.metric === subject.metric;
     const act = { act: REPORTS.addMail.audit, details: { ...(subject as Act['details']), contact, ...actor } };
+    // Saving again also repeats a month that only some recipients got.
+    const again = ({ error, nextMonth }: ReportMail): string => (error && nextMonth > month ? month : nextMonth);
     const saved = await this.#update((mails) => {
-      if (mails.some(isSame)) return mails.map((mail) => (isSame(mail) ? { ...mail, subject } : mail));
+      if (mails.some(isSame))
+        return mails.map((mail) => (isSame(mail) ? { ...mail, subject, nextMonth: again(mail) } : mail));
       if (mails.length >= MAILS_MAX)
         throw new LatticeError('USAGE', `A site can have at most ${MAILS_MAX} monthly e-mails.`);
       return [...mails, { id: randomUUID(), contact, subject, firstMonth: month, nextMonth: month }];

@@ -68,11 +68,13 @@ it('takes over from a gateway that hangs, which cannot revive a stopped e-mail',
   expect(await mails.list()).toEqual([]);
 });
 
-it('does not repeat an e-mail that some recipients got', async () => {
+it('repeats an e-mail that some recipients got only on request', async () => {
   const { mails, send, run, months } = await open();
   send.mockResolvedValueOnce('refused one');
   await run('2026-12-01T06', '2026-12-01T07');
   expect([months(), await mails.list()]).toMatchObject(['2026-10 2026-11', [{ error: 'refused one' }]]);
+  await mails.add('office', { device: 'room' }, {});
+  expect(months()).toBe('2026-10 2026-11 2026-11');
 });
 
 it('sends a month again that a fast clock sent early, and nothing for a clock in the past', async () => {

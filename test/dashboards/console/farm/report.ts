@@ -12,8 +12,10 @@ import { METRIC_SETTINGS } from '../../../../core/operations/metrics.ts';
 import { NOTES } from '../../../../core/operations/notes.ts';
 import { REPORTS } from '../../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../../core/operations/settings.ts';
+import { USERS } from '../../../../core/operations/users.ts';
 import { addMonths, monthName } from '../../../../core/report/calendar.ts';
 import type { Farm } from '../../support/farm.ts';
+import { logIn } from '../../support/session.ts';
 
 const POLL = { timeout: 30_000, interval: 100 };
 const device = 'cold-room';
@@ -36,12 +38,21 @@ export default (farm: Farm): void => {
       const { id } = await farm.call(NOTES.add, {
         body: { device, at: String(excursion.fromMs), text: 'Door <left> open' },
       });
-      await farm.call(SETTINGS.setUnits, { body: { units } });
+      const username = `records-${units}`;
+      const { password } = await farm.call(USERS.add, {
+        body: { username, role: 'staff', scope: { locations: ['Cold store'] } },
+      });
       onTestFinished(async () => {
-        await farm.call(SETTINGS.setUnits, { body: { units: null } });
+        await farm.call(USERS.remove, { params: { username } });
         await farm.call(NOTES.remove, { params: { id } });
       });
-      const page = await farm.open(`/devices/${device}`, { width });
+      const user = { username, password };
+      const session = await vi.waitFor(() => logIn(farm.mesh, user), { ...POLL, interval: 1_000 });
+      await session.send('POST', `/api/gateway${SETTINGS.setUnits.path}`, { units });
+      expect((await session.send('GET', '/record?device=gh-air')).body.message).toBe(
+        'No readings of gh-air are stored.',
+      );
+      const page = await farm.open(`/devices/${device}`, { width, user });
       await page.getByRole('button', { name: 'Monthly record' }).click();
       await page.getByLabel('Lower limit').fill('-0,7');
       await page.getByRole('button', { name: 'Open record' }).click();
@@ -49,7 +60,7 @@ export default (farm: Farm): void => {
       const shown = await page.locator('main').innerText();
       expect(shown).toContain(`Above ${limit}: 1 excursion, 2 h in all. Below -0.7`);
       expect(shown).toContain(`${lastMonth}-20 14:00\t${lastMonth}-20 16:00\t2 h\t${peak}`);
-      expect(shown).toContain(`${lastMonth}-10 02:00\t${lastMonth}-10 09:00\t7 h`);
+      expect(shown).toContain(`${lastMonth}-10 02:10\t${lastMonth}-10 09:00\t6 h 50 min`);
       expect(shown).toMatch(/alert history reaches back only.*audit log reaches back only.*Door <left> open/s);
       await page.evaluate('void (window.print = () => { document.body.id = "printed"; })');
       await page.getByRole('button', { name: 'Print' }).click();
@@ -67,7 +78,7 @@ export default (farm: Farm): void => {
         POLL,
       );
       for (const max of [500, null])
-        await farm.call(METRIC_SETTINGS.setUnits, { params, body: { metric: 'soil_moisture', max } });
+        await farm.call(METRIC_SETTINGS.set, { params, body: { metric: 'soil_moisture', max } });
       await farm.write('gh-soil', [[farm.calendar.todayMs + 1, { soil_moisture: 999 }]]);
       await farm.call(EDITS.delete, { body: { device: ['gh-soil'], from: 'today', above: 900 } });
       const file = join(farm.mesh.dataDir, 'record.html');
@@ -133,7 +144,9 @@ export default (farm: Farm): void => {
       await page.getByRole('button', { name: 'Try again' }).click();
       await page.getByText(`Last sent: ${monthName(lastMonth)}`).waitFor();
       expect(mails).toHaveLength(2);
-      expect(mails[1]).toMatch(new RegExp(`Subject: Cold room: record.*1 gap, 7 h.*cold-room-${lastMonth}.html`, 's'));
+      expect(mails[1]).toMatch(
+        new RegExp(`Subject: Cold room: record.*1 gap, 6 h 50 min.*cold-room-${lastMonth}.html`, 's'),
+      );
       const settings = await farm.open('/settings');
       await settings.getByRole('button', { name: 'Stop e-mails' }).click();
       await expect.poll(() => farm.call(REPORTS.mails), POLL).toEqual([]);
