@@ -6,7 +6,7 @@ import { decodeMessage } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
-import { changeSettings, LiveSettings } from '../../../gateway/settings/index.ts';
+import { changePrices, changeSettings, LiveSettings, readPrices } from '../../../gateway/settings/index.ts';
 import { KEYS, type SettingsConfig } from '../../../gateway/settings/record.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
@@ -34,7 +34,7 @@ async function site() {
   const a = await start('a');
   const set = (change: SettingsChange, at = clock) =>
     changeSettings({ ...log, clock: at, settings: a }, change, { by: 'ada' });
-  return { a, clock, group, start, set };
+  return { a, clock, group, log, start, set };
 }
 
 it('follows a model on every gateway, and never shortens the retention unconfirmed', async () => {
@@ -134,4 +134,19 @@ it.each([
   { retentionDays: 0 },
 ])('refuses %j', (change) => {
   expect(SETTINGS.set.body.safeParse(change).success).toBe(false);
+});
+
+it('keeps concurrent prices, reads them without a quorum, and never takes damaged ones for none', async () => {
+  const { a, group, log, start } = await site();
+  const base = { quantity: 'gas' as const, currency: 'EUR', per: 'kWh', rates: [] };
+  const add = (from: string, amount: number) =>
+    changePrices({ ...log, settings: a }, { act: 'price.set', details: {} }, (all) => [
+      ...all,
+      { ...base, from, amount },
+    ]);
+  await Promise.all([add('2026-02-01', 2), add('2026-01-01', 1)]);
+  await add('2026-01-01', 3);
+  expect(await readPrices(await start('b', {}, false))).toMatchObject([{ amount: 3 }, { amount: 2 }]);
+  await group.put(KEYS.prices, '[{');
+  expect(await readPrices(a)).toBeUndefined();
 });

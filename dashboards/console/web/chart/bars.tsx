@@ -125,7 +125,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
             }
           >
             <span>{title}</span>
-            {cost && <span class="cost">{cost}</span>}
+            {cost && <span>{cost}</span>}
             <div>
               {before !== undefined && <i class="before" style={{ height: `${(100 * heightOf(before)) / max}%` }} />}
               <i
@@ -157,8 +157,8 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
           {costs && (
             <li>
               {month && <b>This month's cost: {costText(month.costs?.slice(-1) ?? []) ?? 'unknown'} · </b>}
-              these bars {costText(priced)}
-              {priced.length < costs.length && `, without ${costs.length - priced.length} of unknown cost`}
+              all bars {costText(priced)}
+              {priced.length < costs.length && `, except ${costs.length - priced.length} marked ?`}
               {bars[0]?.exported !== undefined && ' · export is not credited'}
             </li>
           )}

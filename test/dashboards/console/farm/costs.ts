@@ -57,7 +57,8 @@ export default (farm: Farm): void => {
       await page.getByLabel('Per', { exact: true }).selectOption('month');
       await page.getByRole('button', { name: 'Calculate' }).click();
       const cells = page.getByRole('table', { name: 'Totals' }).locator('tbody tr').first().locator('td');
-      await expect.poll(() => cells.allTextContents()).toEqual(['Cold room, total', '2.0', degreeDays, '7.0']);
+      // The reading before the seven-hour gap counts for its usual ten minutes.
+      await expect.poll(() => cells.allTextContents()).toEqual(['Cold room, total', '2.0', degreeDays, '6.8']);
       if (units === 'metric') await farm.check(page, 'totals');
     });
 
