@@ -108,6 +108,10 @@ export const USES: Use[] = [
     run: 'POST /automations {"name":"a$level","when":"level@$name > 0","onEnter":["call $name ping"]}',
     shows: '$name',
   },
+  {
+    run: 'POST /automations/preview {"name":"p","when":"level@$name > 0","onEnter":["call $name ping"],"requireSensors":true}',
+    shows: '"runs":',
+  },
   level('automation test a$level --value level@$name=$level'),
   {
     ...called('POST /automations/a$level/test {"values":[["level@$name","1"]],"run":"enter"}'),

@@ -36,7 +36,7 @@ function edited(rule: object, change: Partial<Form>) {
 }
 
 afterEach(() => {
-  chosenUnits.user = undefined;
+  chosenUnits.own = undefined;
 });
 
 it.each([
@@ -58,14 +58,14 @@ it.each([
 ])('opens as %s, and a new name changes nothing else of %j', (kind, settings) => {
   const rule = ruleOf(settings);
   for (const system of ['metric', 'us'] as const) {
-    chosenUnits.user = system;
+    chosenUnits.own = system;
     expect(formOf(rule, ROWS).kind).toBe(kind);
     expect(edited(rule, { label: 'Fan 1' })).toEqual({ ...rule, label: 'Fan 1', requireSensors: false });
   }
 });
 
 it('converts a limit as a temperature, and a margin as a difference', () => {
-  chosenUnits.user = 'us';
+  chosenUnits.own = 'us';
   const rule = ruleOf({ when: 'temperature > 30', hysteresis: 5 });
   expect(formOf(rule, ROWS)).toMatchObject({ limit: '86', hysteresis: '9' });
   expect(edited(rule, { limit: '95 °F', hysteresis: '1,8' })).toMatchObject({
