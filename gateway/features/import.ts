@@ -15,18 +15,14 @@ const IMPORT_MS_MAX = 240_000;
 export const dataImport: Feature = { name: 'import', start };
 
 function start({ config: { site, store }, admin, clock, cluster, decoding, devices, fleet }: Site): Running {
-  const { isEmbedded, hasRollups } = outputOf(store);
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
     const remote = new StoreRemote(store.url, store.database, store);
     const result = await importUpload(upload, (lines) => remote.write(lines, { db: store.database }), signal);
-    for (const job of upload.dryRun ? [] : isEmbedded ? ['consumption'] : ['rollups', 'consumption']) {
-      try {
-        cluster.leaderTasks?.runNow(job);
-      } catch {
-        // Only the leader runs jobs. Scheduled runs find new consumption, but InfluxDB does not track changes for rollups.
-        if (job === 'rollups') result.notes.push('Long charts show these readings after `lattice jobs run rollups`.');
-      }
+    try {
+      if (!upload.dryRun) cluster.leaderTasks?.runNow('consumption');
+    } catch {
+      // Only the leader runs jobs. Its scheduled runs find the new readings too.
     }
     const note = await Promise.race([retentionNote(remote, store.database), aborted(signal)]).catch(() => {});
     return { ...result, notes: result.notes.concat(note ?? []) };
@@ -34,7 +30,9 @@ function start({ config: { site, store }, admin, clock, cluster, decoding, devic
   return {
     routes: (app) =>
       router(app)(IMPORT.file, async ({ body }, request) => {
-        if (!isEmbedded && !hasRollups) throw new LatticeError('USAGE', "This site's database takes no imports.");
+        // As on the command line, a remote operator does not get the use of an external store's credentials.
+        if (!outputOf(store).isEmbedded)
+          throw new LatticeError('USAGE', 'This site has an external database. Import on the command line of a node.');
         if (running) throw new LatticeError('QUOTA_EXCEEDED', 'Another file is being read. Try again in a moment.');
         const log = parseEditLog(fullEdits(fleet.edits, devices.has));
         const known = { ...recentEdits(fleet.edits, fleet.names), site, log };

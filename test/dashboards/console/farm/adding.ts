@@ -26,15 +26,21 @@ export default (farm: Farm): void => {
   const open = async (way: string, width: number): Promise<Page> => {
     const page = await farm.open('/devices/-/new', { width });
     await press(page, way);
+    if (way !== 'Import a file') await field(page, 'Read every').fill('2 seconds');
     return page;
   };
   const listed = async () => (await farm.call(DEVICES.list)).map(({ device }) => device);
-  async function addAndRemove(page: Page, device: string, source: string): Promise<void> {
+  async function addAndRemove(
+    page: Page,
+    device: string,
+    source: string,
+    whileAdded?: () => Promise<void>,
+  ): Promise<void> {
     expect(await listed()).not.toContain(device);
     await press(page, 'Add device');
-    expect(await card(page, 'Connection')).toContain(source);
+    await page.getByText(`Read every 2 s from ${source}`).waitFor();
     expect(await listed()).toContain(device);
-    await farm.check(page, `added-${device}`);
+    await whileAdded?.();
     await press(page, 'Remove');
     await press(page, 'Remove device');
     await vi.waitFor(async () => expect(await listed()).not.toContain(device), 30_000);
@@ -65,8 +71,9 @@ export default (farm: Farm): void => {
 
   describe('adding', () => {
     it('previews, adds and removes a web address, and hides its key', async () => {
+      let key = 'sesame';
       const server = createServer(({ headers }, response) =>
-        response.writeHead(headers['x-key'] === 'sesame' ? 200 : 401).end('{"power":1500}'),
+        response.writeHead(headers['x-key'] === key ? 200 : 401).end('{"power":1500}'),
       );
       await once(server.listen(0, '127.0.0.1'), 'listening');
       onTestFinished(() => void server.close());
@@ -79,7 +86,11 @@ export default (farm: Farm): void => {
       await field(page, 'Headers').fill('X-Key: sesame');
       await press(page, 'Preview');
       expect(await card(page, 'Preview')).toMatch(/1,?500/);
-      await addAndRemove(page, 'roof-inverter', `${address}?…`);
+      await addAndRemove(page, 'roof-inverter', `http://${address}?…`, async () => {
+        key = 'changed';
+        await page.getByText('The server answered 401').waitFor();
+        await farm.check(page, 'adding-failed');
+      });
     });
 
     it('asks about an ambiguous file, and stores it only after its preview', async () => {

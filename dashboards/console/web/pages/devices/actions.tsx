@@ -35,7 +35,7 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled
       <button type="button" class="quiet" onClick={() => setOpen('delete')}>
         Delete data
       </button>
-      {hasLogin && !isPolled && (
+      {hasLogin && (
         <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
           Rotate password
         </button>

@@ -1,8 +1,8 @@
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import type { NumberKind } from '../../../../../core/protocol/index.ts';
 import { chartRolesOf } from '../../../model/metric-order.ts';
-import { Ago, Card, Empty, Facts, Page } from '../../components/index.ts';
-import { duration } from '../../format.ts';
+import { Ago, Card, Empty, ErrorMessage, Facts, Page } from '../../components/index.ts';
+import { duration, exactDuration } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
@@ -14,7 +14,6 @@ import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
 import { MetricsCard, useMetricViews } from './metrics.tsx';
-import { PollingCard } from './polling.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
@@ -61,6 +60,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   // Shadows, calls and passwords derived from the site key exist only on Lattice's own topics. Calls also need availability.
   const isNative = entry !== undefined && entry.input === undefined;
   const takesCalls = isNative && entry.availability !== undefined;
+  const poll = entry?.meta?.poll;
   const hasLogin = isNative || row?.hasAccount === true;
   return (
     <Page
@@ -85,6 +85,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       }
     >
       {seesAll && <UnfinishedEdits />}
+      {poll && poll.state !== 'ok' && <ErrorMessage error={new Error(poll.error)} />}
       <SwitchCard params={params} rows={row ? [row] : []} />
       {seesAll && <Inputs account={ownName} />}
       <HistoryCard
@@ -108,12 +109,12 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
             ]}
           />
+          {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}
           {Object.keys(values).length > 0 && (
             <Values {...row} values={values} units={units} labels={labels} states={states} />
           )}
         </div>
       </Card>
-      {entry?.meta?.poll && <PollingCard poll={entry.meta.poll} />}
       <MetricsCard
         params={params}
         name={name}
