@@ -27,7 +27,7 @@ nav > * { font: inherit; display: inline-block; padding: 10px }
 .small { font-size: 0.85em; color: #444 }
 .caveat { border-left: 3px solid #a15c00; padding-left: 8px }
 @media (max-width: 30rem) { table { font-size: 11px } }
-@media print { body { font-size: 9pt; padding: 0 } nav { display: none } section + section { break-before: page } }`;
+@media print { body { font: 9pt/1.2 sans-serif; padding: 0 } nav { display: none } section + section { break-before: page } }`;
 
 export const reportTitle = ({ label, month }: Report): string => `${label}: record for ${monthName(month)}`;
 export const reportFileName = ({ device, month }: Report): string => `${device.replace(/[^\w.-]/g, '_')}-${month}.html`;

@@ -80,7 +80,9 @@ export default (farm: Farm): void => {
       for (const max of [500, null])
         await farm.call(METRIC_SETTINGS.set, { params, body: { metric: 'soil_moisture', max } });
       await farm.write('gh-soil', [[farm.calendar.todayMs + 1, { soil_moisture: 999 }]]);
-      await farm.call(EDITS.delete, { body: { device: ['gh-soil'], from: 'today', above: 900 } });
+      await farm.call(EDITS.delete, {
+        body: { device: ['gh-soil'], metric: ['soil_moisture'], from: 'today', above: 900 },
+      });
       const file = join(farm.mesh.dataDir, 'record.html');
       const { stdout } = await farm.run(
         'data',
