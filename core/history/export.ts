@@ -1,7 +1,15 @@
 import type { Sees } from '../auth/index.ts';
 import { nextTurn } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
-import { counterKindOf, deviceId, guessedKindOf, isRawField, metricOf, type NumberKind } from '../protocol/index.ts';
+import {
+  counterKindOf,
+  deviceId,
+  guessedKindOf,
+  isMeshName,
+  isRawField,
+  metricOf,
+  type NumberKind,
+} from '../protocol/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
 import { billOf, type Price, pricesOf, QUARTER_MS } from './costs/index.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
@@ -71,16 +79,12 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const { source, timeZone, nowMs, sees = () => true } = site;
   const periods = request.every === undefined ? undefined : periodsOf(request.every, timeZone);
   const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
-  const stored = (await source.devices()).filter((device) => sees(device)).sort();
+  const named = await fieldsOfNamed(request.device, site);
+  const stored = (named ? [...named.keys()] : await source.devices()).filter((device) => sees(device)).sort();
   // A device may be named as in its topic, such as `Cold room`.
   const names = new Set(stored);
   const wanted = request.device?.map((name) => (!names.has(name) && names.has(deviceId(name)) ? deviceId(name) : name));
-  // Exact names, as from a page of tiles, need no match against each device of a large site.
-  const candidates =
-    wanted?.length && wanted.every((name) => names.has(name) && !name.includes('*'))
-      ? [...new Set(wanted)].sort()
-      : stored;
-  const { selected: devices, warnings } = await select('device', wanted, candidates, stored);
+  const { selected: devices, warnings } = await select('device', wanted, stored, stored);
   const [extra, limits] = [extraColumns(request), limitsOf(request)];
   if (request.cost && site.prices === undefined) warnings.push('The prices cannot be read, so costs are unknown.');
   yield { type: 'start', timeZone, everyMs: periods?.widthMs, devices: devices.length, ...(extra && { extra }) };
@@ -88,7 +92,9 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const [found, known] = [new Set<string>(), new Set<string>()];
   for (const [done, device] of devices.entries()) {
     yield { type: 'rows', done, rows: [] };
-    const fields = new Map([...(await source.fields(device))].filter(([field]) => sees(device, field)));
+    const fields = new Map(
+      [...(named?.get(device) ?? (await source.fields(device)))].filter(([field]) => sees(device, field)),
+    );
     for (const field of fields.keys()) if (!BOOKKEEPING.has(field)) known.add(field.replace(/_text$/, ''));
     const columns = columnsOf(request, site, device, fields);
     if (columns.length === 0) continue;
@@ -143,6 +149,17 @@ function extraColumns(request: ExportRequest): string[] | undefined {
   if (totals.length === 0) return ['cost', 'currency'];
   if (request.metric?.length && !request.cost) return [...totals, 'hours_unknown'];
   throw new LatticeError('USAGE', '--above and --below need --metric, and cannot be combined with --cost.');
+}
+
+/** The fields by device, if each name is a stored device's own. That saves listing a large site, which takes seconds. */
+async function fieldsOfNamed(names: readonly string[] = [], { source, sees = () => true }: ExportSite) {
+  const found = new Map<string, Map<string, boolean>>();
+  for (const name of new Set(names)) {
+    const fields = isMeshName(name) && sees(name) ? await source.fields(name) : undefined;
+    if (!fields?.size) return undefined;
+    found.set(name, fields);
+  }
+  return found.size > 0 ? found : undefined;
 }
 
 /** Widens a range to whole periods. */

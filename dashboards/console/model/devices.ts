@@ -260,14 +260,15 @@ export class DeviceTable {
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
     const retired = this.#retired();
     const states = show === 'not-online' ? ['silent', 'offline'] : [show];
-    let matches = this.#inOrder(sort, order, now).filter(
+    const matches = this.#inOrder(sort, order, now).filter(
       (device) =>
         (chosen?.has(device.id) ?? !retired.has(device.id)) &&
         sees?.(device.id) !== false &&
+        (tests !== 'omit' || !isTest(device)) &&
         words.every((word) => device.text.includes(word)) &&
         (show === 'all' || (hasPublished(device) && !isHub(device) && states.includes(stateOf(device, now)))),
     );
-    if (tests) matches = matches.filter((each) => !isTest(each)).concat(tests === 'last' ? matches.filter(isTest) : []);
+    if (tests === 'last') matches.sort((a, b) => +isTest(a) - +isTest(b));
     const rows = matches.slice(offset, offset + limit).map((device) => visibleRow(rowOf(device, now), sees));
     return { matched: matches.length, rows };
   }

@@ -201,7 +201,8 @@ const CONSOLE: Api = {
       response: outline<DeviceList>({ matched: 'number', rows: 'array' }),
     },
     'GET /api/tiles': {
-      summary: "The rows of up to 100 devices, each with its main metric's low and high today and its 24-hour trend.",
+      summary:
+        "The rows of up to 100 devices, each with its main metric's extremes today and over 24 hours, and its trend.",
       query: tilesQuery,
     },
     'GET /api/clock-offsets': {
