@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { eraseRequestSchema } from '../../../core/history/index.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
+import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
@@ -177,6 +178,7 @@ const CONSOLE: Api = {
       body: { [FORM]: inviteForm },
       status: 303,
     },
+    'GET /api/account/units': { summary: "The user's and the site's units.", response: SETTINGS.units.response },
     'GET /api/account/sessions': { summary: "The user's sessions.", response: z.array(z.object({})) },
     'POST /api/account/sessions/end': {
       summary: "End the user's sessions.",

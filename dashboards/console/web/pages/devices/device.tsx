@@ -52,8 +52,9 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const kinds: Record<string, NumberKind> = { ...entry?.kinds, ...Object.fromEntries(set) };
   const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
   // The entry is reloaded after a change to the metric settings, whereas the row follows with the next reading.
-  const units = { ...row?.units, ...entry?.units };
   const states = (entry ?? row)?.states ?? {};
+  const marked = (views.data ?? []).flatMap(({ metric, markedUnit }) => (markedUnit ? [[metric, markedUnit]] : []));
+  const units = { ...row?.units, ...entry?.units, ...(views.data ? Object.fromEntries(marked) : row?.markedUnits) };
   const labels = Object.fromEntries(
     Object.entries(entry?.settings ?? {}).flatMap(([metric, { label }]) => (label ? [[metric, label]] : [])),
   );
