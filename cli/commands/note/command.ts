@@ -10,17 +10,17 @@ export function addNoteCommands(program: Command): void {
     .argument('<text>', 'up to 200 characters')
     .option('--at <time>', "when it happened, in the site's time zone, or how long ago, such as 2h (default: now)")
     .details(examples)
-    .run(async (device, text, options) => (await load()).addNote(device, text, options));
+    .run(async (options, device, text) => (await load()).addNote(device, text, options));
   meshOptions(note.command('list'))
     .description("list a device's notes")
     .argument('<device>', 'name of the device')
     .details('\nExamples:\n  $ lattice note list cold-room')
-    .run(async (device, options) => (await load()).listNotes(device, options));
+    .run(async (options, device) => (await load()).listNotes(device, options));
   meshOptions(note.command('remove'))
     .description('remove a note')
     .argument('<id>', 'as `lattice note list` shows it')
     .details('\nExamples:\n  $ lattice note remove 3f9c01b2a7d4')
-    .run(async (id, options) => (await load()).removeNote(id, options));
+    .run(async (options, id) => (await load()).removeNote(id, options));
 }
 
 const load = () => import('./note.ts');

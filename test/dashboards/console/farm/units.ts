@@ -52,8 +52,12 @@ export default (farm: Farm): void => {
       }
       await set({ min: -12.3456789 });
       await farm.report('cold-room', {});
-      await farm.call(SETTINGS.setUnits, { body: { units: 'us' } });
-      undo(() => farm.call(SETTINGS.setUnits, { body: { units: null } }));
+      undo(() => farm.call(SETTINGS.set, { body: { units: null } }));
+      const settings = await farm.open('/settings');
+      await settings.getByRole('button', { name: 'Change settings' }).first().click();
+      await settings.getByLabel('Units').selectOption('us');
+      await press(settings, 'Save');
+      await shows(settings, 'main', /Units\s+US/);
       const page = await farm.open('/devices/cold-room?range=90d');
       await shows(page, '.chart[data-metric=lift] header', /36\.0 °F/);
       await press(page, 'Adjust probe');

@@ -51,7 +51,9 @@ export function FormulaDialog(props: {
       onSubmit={save}
       onClose={props.onClose}
     >
-      {unitSystem() === 'us' && <p>A formula works in the stored units, such as °C. Its result is shown in yours.</p>}
+      {unitSystem() === 'us' && (
+        <p>A formula works in the stored units, such as °C. Enter its unit to have the result converted.</p>
+      )}
       {FIELDS.slice(view ? 2 : 0).map(([field, label, hint]) => (
         <TextField
           key={field}
