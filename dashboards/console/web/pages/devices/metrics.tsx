@@ -22,7 +22,7 @@ const FIELDS = [
   ['offset', 'Offset', 'For a sensor that reads 0.7 too high, enter -0.7.'],
   ['min', 'Minimum', 'A corrected value below the minimum or above the maximum is unavailable.'],
   ['max', 'Maximum', undefined],
-  ['unit', 'Unit', undefined],
+  ['unit', 'Unit', 'Of the stored numbers. Changing it converts nothing.'],
 ] as const;
 const KINDS = [
   ['', 'Automatic'],
