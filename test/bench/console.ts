@@ -6,6 +6,7 @@ import { meshTopic } from '../../core/protocol/index.ts';
 import type { DeviceList } from '../../dashboards/console/model/types.ts';
 import { launchBrowser } from '../dashboards/support/browser.ts';
 import { fleetOf, type TestDevice } from '../dashboards/support/fleet.ts';
+import { loginLinkOf } from '../dashboards/support/session.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { median } from './figures.ts';
@@ -22,8 +23,8 @@ const SETUP_TIMEOUT_MS = 180_000;
 
 const HELP = `npm run bench:console [-- OPTIONS]
 
-Starts a mesh with one broker and one gateway, in which every device reports each 10 s, and opens pages in Chromium with an empty
-cache. Measures the time until Home is painted with values, and with today's lows and highs; until the device list is painted,
+Starts \`lattice serve\`, to which every device reports each 10 s, and opens pages in Chromium with an empty
+cache. Measures the time until Home is painted with values, and with 24-hour lows and highs; until the device list is painted,
 searched and sorted; and until a chart shows a year of readings, one a minute, without rollups (medians of 7).
 Exit code 1 when a goal is missed, 2 when it cannot run.
 
@@ -41,12 +42,13 @@ const fleet = fleetOf(wholeNumber('devices', options.devices, options.quick ? 50
 await runIn(tmpdir(), 'bench-console', async (folder) => {
   await using cleanup = new AsyncDisposableStack();
   const mesh = cleanup.adopt(await TestMesh.prepare(folder), (started) => started.destroy());
-  await mesh.up('--no-demo', '--brokers', '1', '--gateways', '1');
+  mesh.command = 'serve';
+  await mesh.up();
   await writeHistory(mesh);
   cleanup.defer(await startFleet(mesh));
   const { context } = cleanup.adopt(await launchBrowser(), (browser) => browser.close());
   const page = await context.newPage();
-  await page.goto(mesh.endpoints.console);
+  await page.goto(loginLinkOf(mesh));
   const devtools = await context.newCDPSession(page);
 
   const runs: Awaited<ReturnType<typeof measure>>[] = [];
@@ -59,7 +61,7 @@ await runIn(tmpdir(), 'bench-console', async (folder) => {
   };
   const figures = [
     figure('home page usable', 'homeMs'),
-    figure("home page with today's extremes", 'extremesMs'),
+    figure('home page with 24-hour extremes', 'extremesMs'),
     figure('device list usable', 'loadMs'),
     figure('search', 'searchMs'),
     figure('sort', 'sortMs'),
@@ -97,7 +99,7 @@ async function measure(page: Page, origin: string, clearCache: () => Promise<unk
 
   await open('/');
   const homeMs = await painted('article', (text) => text.includes('°C'));
-  const extremesMs = await painted('article', (text) => text.includes('Today'));
+  const extremesMs = await painted('article', (text) => text.includes('24 h'));
 
   await open('/devices');
   const loadMs = await painted('tbody tr', (text) => text.includes('°C'));
