@@ -6,11 +6,17 @@ import { InfluxDB } from 'influx';
 import mqtt from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
+import { prepareDemo, withdrawCooling } from '../../cli/commands/up/demo-site.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { callGateways } from '../../core/gateway-client/index.ts';
+import { ALERTS } from '../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import { BOARDS } from '../../core/operations/boards.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
+import { PRICES } from '../../core/operations/prices.ts';
 import type { ShadowDocument } from '../../core/protocol/index.ts';
+import { isProbe, SIMULATOR } from '../../core/protocol/index.ts';
+import { DemoFarm } from '../../device-sim/demo/index.ts';
 import { launchBrowser } from '../dashboards/support/browser.ts';
 import { checkPanels } from '../dashboards/support/check-panels.ts';
 import { chronydOffsetMs } from '../gateway/clock-sync/ntp/ntp-clients.ts';
@@ -73,21 +79,56 @@ describe('lattice up', () => {
     });
   });
 
-  it('has a greenhouse with history, and a plug that obeys its automation', async () => {
+  it('has a farm with history, and a plug that obeys its automation', async () => {
     await eventually(async () => {
       const { automations } = await callGateways(mesh.endpoints, AUTOMATIONS.view);
       expect(automations).toMatchObject([{ name: 'demo-cooling', warnings: [] }]);
       expect(automations[0]?.reported ?? 'nothing').toBe(automations[0]?.state);
     });
     const { labels } = await callGateways(mesh.endpoints, DEVICES.labels);
-    expect(labels).toContainEqual(['demo-cooler', { label: 'Cooling unit', location: 'Cold room (demo)' }]);
+    expect(labels).toContainEqual(['demo-cooler', { label: 'Cooling unit', location: 'Demo cold room' }]);
     const [cooler] = await queryStore(
       mesh.endpoints,
       `SELECT min("energy"), count("energy"), count("tq") FROM "reading" WHERE "device" = 'demo-cooler'`,
     );
     const [, first, all, live] = cooler?.values[0] ?? [];
-    expect(first).toBe(412);
-    expect((all as number) - (live as number)).toBeGreaterThan(8 * 288 - 20);
+    expect(first).toBeGreaterThan(412);
+    expect((all as number) - (live as number)).toBeGreaterThan(8 * 96);
+  });
+
+  it('has a board, a firing alert and prices, for demo devices alone', async () => {
+    await eventually(async () => {
+      const { rules, active } = await callGateways(mesh.endpoints, ALERTS.view);
+      expect(rules).toMatchObject(['demo-door', 'demo-cold'].map((device) => ({ device, warnings: [] })));
+      expect(active).toContainEqual(expect.objectContaining({ rule: 'demo-battery', state: 'firing' }));
+      const { boards } = await callGateways(mesh.endpoints, BOARDS.list);
+      expect(boards).toMatchObject([{ pins: Array(6).fill({ isRemoved: false }) }]);
+      const { prices } = await callGateways(mesh.endpoints, PRICES.list);
+      expect(prices).toMatchObject(Array(5).fill({ device: expect.stringMatching(/^demo-/) }));
+    });
+  });
+
+  it('marks every device but this machine as simulated', async () => {
+    await eventually(async () => {
+      const devices = await callGateways(mesh.endpoints, DEVICES.list);
+      const real = devices.filter(({ device, meta }) => !isProbe(device) && meta?.manufacturer !== SIMULATOR);
+      expect(real.map(({ device }) => device)).toEqual(['this-machine']);
+    });
+  });
+
+  it('withdraws its unchanged automation, as it does on Ctrl-C', async () => {
+    const revisions = async () =>
+      (await callGateways(mesh.endpoints, AUTOMATIONS.view)).automations.map(({ revision }) => revision);
+    const before = await revisions();
+    await withdrawCooling(mesh.dataDir, mesh.endpoints.site);
+    // The running demo adds it again, with another revision.
+    await expect.poll(revisions).not.toEqual(before);
+  });
+
+  it('would continue the farm at the next start, and create nothing again', async () => {
+    const model = new DemoFarm(0);
+    expect(await prepareDemo(mesh.dataDir, model, Date.now())).toMatchObject({ isNew: false, names: { length: 11 } });
+    expect(model.plugs['demo-cooler'].energyKwh).toBeGreaterThan(500);
   });
 
   it("balances the delivery accounting, and the store's count matches", async () => {
@@ -110,7 +151,7 @@ describe('lattice up', () => {
       const { rows, sources } = JSON.parse(stdout);
       expect(rows).toMatchObject([{ site: 'home' }]);
       // The distinct count is approximate, and may be off by one.
-      expect(Math.abs(rows[0].value - 35)).toBeLessThanOrEqual(1);
+      expect(Math.abs(rows[0].value - 40)).toBeLessThanOrEqual(1);
       expect(sources.map(({ isAway }: { isAway: boolean }) => isAway)).toEqual([false, false, false]);
     });
     const { username, password, gateways } = mesh.endpoints;

@@ -20,17 +20,20 @@ export function fitToSite(data: string, scenario: Scenario): Promise<Scenario> {
         );
       return fleet;
     });
-    for (const fleet of fleets.filter(({ dialect }) => dialect !== 'lattice')) {
-      const meta = { manufacturer: SIMULATOR, model: `simulated ${fleet.dialect}`, source: 'simulated' };
-      const mark = (name: string) =>
-        admin.publish(meshTopic(admin.site, name, 'meta'), JSON.stringify({ name, ...meta }), true);
-      await Promise.all(deviceIds(fleet).map(mark));
-    }
+    for (const fleet of fleets)
+      if (fleet.dialect !== 'lattice') await markSimulated(admin, deviceIds(fleet), fleet.dialect);
     return { ...scenario, fleets };
   }).catch((error: unknown) => {
     process.stderr.write(`The names were not compared with the site's devices: ${messageOf(error)}\n`);
     return scenario;
   });
+}
+
+export async function markSimulated(admin: AccountAdmin, names: string[], dialect: string): Promise<void> {
+  const meta = { manufacturer: SIMULATOR, model: `simulated ${dialect}`, source: 'simulated' };
+  const mark = (name: string) =>
+    admin.publish(meshTopic(admin.site, name, 'meta'), JSON.stringify({ name, ...meta }), true);
+  await Promise.all(names.map(mark));
 }
 
 export function printRemovalHint(data: string): void {

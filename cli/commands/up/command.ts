@@ -40,7 +40,7 @@ export function addUpCommand(program: Command, entry: string): void {
     .details(`
 --json prints one line with addresses and credentials when ready. Warnings go to standard error.
 
-The demo includes a simulated greenhouse and cold room, with eight days of generated history and the automation
+The demo includes a simulated farm with generated history, a board, two alert rules, electricity prices and the automation
 demo-cooling. They are created once, and only on a site without registered devices or rules. What you remove stays removed.
 
 --listen opens the brokers, console, store, time service and OTA downloads. Clients need a password, and

@@ -6,14 +6,13 @@ import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { automationRequestSchema } from '../../../core/protocol/automations.ts';
-import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
+import { meshTopic } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import {
   DEMO_DEVICES,
-  DEMO_PLUGS,
   type DemoDevice,
+  type DemoFarm,
   dialectOf,
-  type Greenhouse,
   historyLines,
   THERMOSTAT,
 } from '../../../device-sim/demo/index.ts';
@@ -21,17 +20,21 @@ import { AccountAdmin } from '../../clients/account-admin.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { devicesOf } from '../device/list.ts';
+import { markSimulated } from '../sim/site-devices.ts';
 import { StoreRemote } from '../store/remote.ts';
 
-const HISTORY_MS = 8 * 86_400_000;
 /** Empty files in the data folder. */
 const [IS_SET_UP, NEEDS_AUTOMATION] = ['demo-set-up', 'demo-needs-automation'];
 const retried = <T>(call: () => Promise<T>): Promise<T> => eventually(call, 60_000, 250);
 const NAMES = Object.keys(DEMO_DEVICES) as DemoDevice[];
-const COOLING = automationRequestSchema.omit({ replace: true }).parse({
+/** The devices of scenarios/demo.yaml that publish no `meta` of their own. */
+const THIRD_PARTY = { tasmota: ['tasmota-001', 'tasmota-002'], zigbee2mqtt: ['zigbee-001', 'zigbee-002'] };
+const settingsSchema = automationRequestSchema.omit({ replace: true, revision: true }).strip();
+const COOLING = settingsSchema.parse({
   name: 'demo-cooling',
+  label: 'Cooling (demo)',
   when: `temperature > ${THERMOSTAT.onAboveCel}`,
-  hysteresis: THERMOSTAT.hysteresisCel,
+  until: `temperature < ${THERMOSTAT.offBelowCel}`,
   devices: ['demo-cold'],
   switch: 'demo-cooler:relay',
 });
@@ -40,7 +43,11 @@ const COOLING = automationRequestSchema.omit({ replace: true }).parse({
  * Returns the demo devices to run, and brings `model` to their last values. They are created once, and only on a site that is not in
  * use yet. After that only those run that the site still has as simulated, so a removed device stays removed.
  */
-export function prepareDemo(data: string, model: Greenhouse, nowMs: number): Promise<DemoDevice[]> {
+export function prepareDemo(
+  data: string,
+  model: DemoFarm,
+  nowMs: number,
+): Promise<{ names: DemoDevice[]; isNew: boolean }> {
   return AccountAdmin.use(data, async (admin) => {
     const { endpoints, site } = admin;
     const rules = await retried(() =>
@@ -54,28 +61,25 @@ export function prepareDemo(data: string, model: Greenhouse, nowMs: number): Pro
       devices.some(({ account }) => account === 'registered') ||
       NAMES.some((name) => known(name)?.lastSeenMs !== undefined);
     if (isInUse || existsSync(join(data, IS_SET_UP))) {
-      for (const name of DEMO_PLUGS) {
-        const { relay, energy } = known(name)?.metrics ?? {};
-        if (typeof energy === 'number') model.plugs[name] = { isOn: Boolean(relay), energyKwh: energy };
-      }
-      const temperature = known('demo-cold')?.metrics['temperature'];
-      if (typeof temperature === 'number') model.coldCel = temperature;
-      return NAMES.filter((name) => known(name)?.simulated);
+      model.resume((name, metric) => known(name)?.metrics[metric]);
+      return { names: NAMES.filter((name) => known(name)?.simulated), isNew: false };
     }
-    for (const name of NAMES) {
-      const meta = { name, manufacturer: SIMULATOR, model: `simulated ${dialectOf(name)}`, source: 'simulated' };
-      await admin.publish(meshTopic(site, name, 'meta'), JSON.stringify(meta), true);
-    }
+    await Promise.all([
+      ...NAMES.map((name) => markSimulated(admin, [name], dialectOf(name))),
+      ...Object.entries(THIRD_PARTY).map(([dialect, names]) => markSimulated(admin, names, dialect)),
+    ]);
     // Retries, since a gateway labels only a device whose `meta` it has seen.
     for (const device of NAMES)
       await retried(() => callSite({ data }, DEVICES.label, { params: { site, device }, body: DEMO_DEVICES[device] }));
-    const lines = historyLines(site, model.history(nowMs - HISTORY_MS, nowMs));
+    const now = new Date(nowMs);
+    const lastMonthMs = new Date(now.getFullYear(), now.getMonth() - 1).getTime();
+    const lines = historyLines(site, model.history(lastMonthMs, nowMs));
     const { url, db } = endpoints.store;
     // An external database is the user's own, and gets no invented history.
     if (outputOf(endpoints.store).isEmbedded)
       await new StoreRemote(url, db, endpoints).write(lines, { db, precision: 'ms' });
     for (const name of [NEEDS_AUTOMATION, IS_SET_UP]) await writeFileAtomic(join(data, name), '');
-    return NAMES;
+    return { names: NAMES, isNew: true };
   });
 }
 
@@ -94,7 +98,7 @@ export async function addCooling(data: string): Promise<void> {
 export async function withdrawCooling(data: string, site: string): Promise<void> {
   const { automations } = await callSite({ data }, AUTOMATIONS.view);
   const found = automations.find(({ name, isPaused }) => name === COOLING.name && !isPaused);
-  const settings = automationRequestSchema.omit({ replace: true }).strip().safeParse(found).data;
+  const settings = settingsSchema.safeParse(found).data;
   if (JSON.stringify(settings) !== JSON.stringify(COOLING)) return;
   await writeFileAtomic(join(data, NEEDS_AUTOMATION), '');
   // An override would outlast the automation.

@@ -2,20 +2,26 @@ import type { MqttClient } from 'mqtt';
 import { messageOf } from '../../../core/errors/index.ts';
 import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
 import { delay, systemClock, waitAtMost } from '../../../core/time/index.ts';
-import { availabilityOf, DEMO_PLUGS, type DemoDevice, Greenhouse, messagesOf } from '../../../device-sim/demo/index.ts';
+import { availabilityOf, DEMO_PLUGS, type DemoDevice, DemoFarm, messagesOf } from '../../../device-sim/demo/index.ts';
 import { connectClient, connectionLost } from '../../clients/mqtt.ts';
+import { addExamples } from './demo-examples.ts';
 import { addCooling, prepareDemo, withdrawCooling } from './demo-site.ts';
 
 const INTERVAL_MS = 5_000;
 const STOP_TIMEOUT_MS = 2_000;
 
-/** Runs the demo's greenhouse and cold room against the mesh in `data`. A failure is a warning, and never stops the mesh. */
+/** Runs the demo's farm against the mesh in `data`. A failure is a warning, and never stops the mesh. */
 export function startDemo(data: string, site: string, onWarning: (text: string) => void): { stop(): Promise<void> } {
   const stopping = new AbortController();
   const { signal } = stopping;
+  const warn = (text: string) => (error: unknown) => {
+    if (!signal.aborted) onWarning(`${text}: ${messageOf(error)}`);
+  };
   const running = (async () => {
-    const model = new Greenhouse(-new Date().getTimezoneOffset() * 60_000);
-    const devices = new Set(await prepareDemo(data, model, systemClock.wallMs()));
+    const model = new DemoFarm(-new Date().getTimezoneOffset() * 60_000);
+    const { names, isNew } = await prepareDemo(data, model, systemClock.wallMs());
+    if (isNew) addExamples(data, signal).catch(warn("The demo's examples are incomplete"));
+    const devices = new Set(names);
     while (!signal.aborted && devices.size > 0) {
       // Reconnects after a broker restarts, with the operator's present password.
       const client = await connectClient({ data }).catch(() => undefined);
@@ -26,7 +32,7 @@ export function startDemo(data: string, site: string, onWarning: (text: string) 
       }
       await delay(systemClock, 1_000, signal);
     }
-  })().catch((error: unknown) => onWarning(`The demo's greenhouse did not start: ${messageOf(error)}`));
+  })().catch(warn("The demo's farm did not start"));
   return {
     stop() {
       stopping.abort();
@@ -38,7 +44,7 @@ export function startDemo(data: string, site: string, onWarning: (text: string) 
 interface Demo {
   data: string;
   site: string;
-  model: Greenhouse;
+  model: DemoFarm;
   devices: Set<DemoDevice>;
   signal: AbortSignal;
 }

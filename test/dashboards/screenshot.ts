@@ -1,0 +1,25 @@
+/* Retakes the README's picture from a new demo: node bin/run.js test/dashboards/screenshot.ts */
+import { join } from 'node:path';
+import { callGateways } from '../../core/gateway-client/index.ts';
+import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import { eventually } from '../support/eventually.ts';
+import { ROOT, TestMesh } from '../support/mesh.ts';
+import { launchBrowser } from './support/browser.ts';
+import { loginLinkOf } from './support/session.ts';
+
+await using cleanup = new AsyncDisposableStack();
+const mesh = cleanup.adopt(await TestMesh.prepare(), (started) => started.destroy());
+await mesh.up('--brokers', '1', '--gateways', '1');
+await eventually(
+  async () => {
+    const { automations } = await callGateways(mesh.endpoints, AUTOMATIONS.view);
+    if (automations[0]?.reported === undefined) throw new Error("The demo's farm is not running.");
+  },
+  120_000,
+  500,
+);
+const { context } = cleanup.adopt(await launchBrowser(), (browser) => browser.close());
+const page = await context.newPage();
+await page.goto(loginLinkOf(mesh));
+await page.locator('article', { hasText: 'Tomato bed' }).getByText('24 h').waitFor();
+await page.screenshot({ path: join(ROOT, 'dashboards/console/screenshot.png') });
