@@ -14,7 +14,8 @@ import type { Feature, Site } from '../wiring/index.ts';
 import { alerts } from './alerts.ts';
 import { notesOf } from './notes.ts';
 
-const RUNNING_MAX = 8;
+/** As for exports, each holds one page of readings. */
+const RUNNING_MAX = 32;
 const SECTIONS_MAX = 12;
 
 /** A device's record of one month. */
@@ -85,7 +86,7 @@ async function metricsOf(site: Site, source: Source, { device, metric, min, max,
   const isMeasured = (field: string): boolean =>
     !['state', 'diagnostic'].includes(roles[field] ?? '') && !counterOf({ describe }, device, field);
   const fields = numeric.filter((field) => (metric === undefined ? isMeasured(field) : field === metric)).sort();
-  const choice = `Choose one metric of ${device}: ${numeric.join(', ')}.`;
+  const choice = `Choose one metric of ${device} with --metric: ${numeric.join(', ')}.`;
   if (fields.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
   if (fields.length > 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
   const system = units ?? site.settings.current.units ?? 'metric';

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { eraseRequestSchema } from '../../../core/history/index.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
+import { REPORTS } from '../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
@@ -210,6 +211,10 @@ const CONSOLE: Api = {
     'GET /api/clock-offsets': {
       summary: "Each gateway's offset from mesh time over the last hour.",
       response: outline<ClockOffsets>({ atMs: 'number', gateways: 'array' }),
+    },
+    'GET /record': {
+      summary: "A device's monthly record as an HTML page, or with `download=1` as a file.",
+      query: REPORTS.get.query,
     },
     'GET /api/history': {
       summary:

@@ -109,10 +109,20 @@ export default (farm: Farm): void => {
       [{ month: '2199-01' }, 'has not begun'],
       [{ min: 9, max: 8 }, 'must be below'],
       [{ max: 'warm' }, 'must be a number'],
-      [{ device: 'gh-air', max: 8 }, 'A limit belongs to one metric'],
+      [{ device: 'gh-air', max: 8 }, 'with --metric: humidity, temperature'],
       [{ device: 'cold-rom' }, 'Did you mean cold-room'],
     ])('refuses %j', async (query, reason) => {
       await expect(farm.call(REPORTS.get, { query: { device, ...query } })).rejects.toThrow(reason);
+    });
+
+    it('covers a device that has only imported history', async () => {
+      await farm.write('old-logger', [[excursion.fromMs, { temperature: 9 }]]);
+      const { sections } = await farm.call(REPORTS.get, { query: { device: 'old-logger', max: 8 } });
+      await farm.call(EDITS.delete, { body: { device: ['old-logger'] } });
+      await expect
+        .poll(async () => JSON.stringify(await farm.call(EDITS.list)), POLL)
+        .not.toMatch(/"(running|waiting)"/);
+      expect(sections).toMatchObject([{ unit: '°C', limits: [{ count: 1 }], gaps: { length: 2 } }]);
     });
 
     it('is e-mailed, and shows a failure until then', async () => {

@@ -12,7 +12,7 @@ import { DeleteDataDialog } from '../explore/edit-history.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
 import { RangeBar } from '../explore/range-picker.tsx';
 import { firstRange, rangeParams, viewOf } from '../explore/view.ts';
-import { RecordButton } from './record.tsx';
+import { RecordButton } from '../records/record.tsx';
 import { unitOf } from './row-parts.tsx';
 
 const CHARTS_AT_FIRST = 8;

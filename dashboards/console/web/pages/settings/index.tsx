@@ -10,9 +10,9 @@ import { useIsOperator, useIsScoped } from '../../session.ts';
 import { Users } from '../account/users.tsx';
 import { Backups } from '../cluster/backups.tsx';
 import { eachGateway } from '../cluster/each-gateway.ts';
+import { ReportMails } from '../records/report-mails.tsx';
 import { SettingsForm } from './form.tsx';
 import { Prices } from './prices.tsx';
-import { ReportMails } from './report-mails.tsx';
 
 const REFRESH_MS = 15_000;
 const COLUMNS = [

@@ -13,7 +13,7 @@ import { FieldError, numberOf, optional } from '../../input.ts';
 import { nowMs } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
 import { display, unitIn, unitSystem } from '../../units.ts';
-import { ReportMails } from '../settings/report-mails.tsx';
+import { ReportMails } from './report-mails.tsx';
 
 const MONTHS = 60;
 const MODES = [
