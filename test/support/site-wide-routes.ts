@@ -22,6 +22,7 @@ export const SITE_WIDE = {
     'GET /v1/store/probes',
     'GET /automations',
     'GET /automations/history',
+    'GET /automations/switches',
     'GET /artifacts',
     'GET /artifacts/releases/:name/:version',
     'GET /artifacts/chunks/:chunk',

@@ -1,7 +1,7 @@
 export { CodeBlock, CopyButton } from './copy.tsx';
 export { Dialog, FormDialog } from './dialog.tsx';
 export { Field, Segmented, SelectField, TextField } from './field.tsx';
-export { Form } from './form.tsx';
+export { Form, FormContext } from './form.tsx';
 export { Icon } from './icon.tsx';
 export { Badge, Card, Empty, ErrorMessage, Facts, Loaded, Page, type Tone } from './layout.tsx';
 export { labelIn, MetricField, Picker, useDeviceRows } from './pickers.tsx';

@@ -1,6 +1,8 @@
+import { useContext } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { AutomationRequest } from '../../../../../core/protocol/automations.ts';
 import { gateway } from '../../api.ts';
+import { FormContext } from '../../components/index.ts';
 import { explain } from '../../errors.ts';
 import { duration, exactDuration } from '../../format.ts';
 import { useDebounced, useResource } from '../../hooks.ts';
@@ -9,10 +11,11 @@ const LISTED_MAX = 4;
 
 /** What a rule would have done. `body` is undefined while the form is incomplete. */
 export function LastDay({ body, timeZone }: { body: AutomationRequest | undefined; timeZone: string }) {
+  const { fields = [] } = useContext(FormContext);
   const key = body && JSON.stringify({ ...body, name: '', label: '' });
   const settled = useDebounced(key, 400) === key ? key : undefined;
   const { data, error } = useResource(settled, (signal) => gateway(AUTOMATIONS.preview, { body: body!, signal }));
-  if (error) return <p>No preview. {explain(error).text.split('\n')[0]}</p>;
+  if (error) return <p>No preview. {explain(error, [...fields]).text.split('\n')[0]}</p>;
   if (!data) return <p>{body ? 'Checking the last 24 hours…' : 'Complete the rule to see what it would have done.'}</p>;
   const { fromMs, toMs, runs, unknownMs } = data;
   const { format } = new Intl.DateTimeFormat('en-GB', { timeStyle: 'short', timeZone });
