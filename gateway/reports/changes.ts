@@ -75,7 +75,7 @@ function settingText(name: string, value: number | null | undefined, unit: Pick<
 }
 
 function deletionText({ details, atMs }: AuditEntry, subject: Subject): string | false {
-  const request = details as DeleteRequest & { range?: TimeRange };
+  const request = details as Partial<DeleteRequest> & { range?: TimeRange };
   const selects = (name: string, patterns = ['*']): boolean => patterns.some((each) => matchesPattern(each, name));
   if (!subject.namesAt(atMs).some((name) => selects(name, request.device))) return false;
   // An entry of 0.3.0 has only the times as they were typed.
