@@ -10,7 +10,15 @@ import {
   type Wording,
 } from '../../core/units/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import { type Input, own, parseCondition, readsField, metricLabel as storedLabel, unitOf } from './core/index.ts';
+import {
+  type Input,
+  own,
+  parseCondition,
+  readsField,
+  metricLabel as storedLabel,
+  type Threshold,
+  unitOf,
+} from './core/index.ts';
 import type { Directory } from './directory.ts';
 
 /*
@@ -43,30 +51,36 @@ export function plainWords(sent: AlertNotification, naming: Naming, units: UnitS
   // An acknowledgement's comment, and a label, are a user's text.
   if (sent.ack) return { text: summary, when };
   const head = label && summary.startsWith(label) ? label : '';
-  const inputs = inputsOf(sent.when);
+  const { inputs = [], checks } = thresholdOf(sent.when) ?? {};
   let text = summary.slice(head.length);
+  // The causes already name their limits.
+  if (sent.state === 'firing' && checks?.every(({ limit }) => limit !== undefined))
+    text = text.replace(` (${sent.when})`, '');
   for (const input of inputs) {
     for (const device of input.device ? [input.device] : devices)
       text = withValues(text, input, naming.entryOf(device), units);
   }
   const named = [...devices, ...inputs.map(({ device }) => device)];
   const ended =
-    when.split(' is ').length === 2 ? when.replace(' is ', ' is no longer ') : `no longer the case: ${when}`;
+    when.split(' is ').length === 2
+      ? when.replace(/ is (not )?/, (_, not) => (not ? ' is again ' : ' is no longer '))
+      : `no longer the case: ${when}`;
   text = text
     .replace(new RegExp(`(no longer )?${literal(sent.when)}`), (_, isOver) => (isOver ? ended : when))
+    .replace(`${when} held`, (held) => (when === sent.when ? held : when.replaceAll(' is ', ' was ')))
     .replace(/the battery is low \(Battery is ([\d.]+) %\)/, 'battery $1%')
     .replace(/(?<=no longer low) \(Battery\)/, '')
     .replace(DEVICE, (word) => (named.includes(word) ? deviceLabel(word, naming) : word));
   return { text: head + text, when };
 }
 
-function inputsOf(when: string): Input[] {
+function thresholdOf(when: string): Threshold | undefined {
   try {
     const condition = parseCondition(when);
-    return condition.kind === 'threshold' ? condition.inputs : [];
+    return condition.kind === 'threshold' ? condition : undefined;
   } catch {
     // A notice about the site has no rule's condition.
-    return [];
+    return undefined;
   }
 }
 

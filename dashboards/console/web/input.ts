@@ -50,7 +50,7 @@ export function optional<T>(parse: (field: string, text: string) => T, field: st
 
 /** A name for URLs, topics and the command line that is not `taken`: "Cold room" becomes `cold-room`. A valid name is kept. */
 export function nameFor(label: string, taken: readonly string[]): string {
-  if (/^[a-z\d][\w.-]{0,63}$/i.test(label)) return label;
+  if (/^[a-z\d][\w.-]{0,63}$/i.test(label) && !taken.includes(label)) return label;
   const words = label.normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase();
   const stem = words.match(/[a-z\d]+/g)?.join('-') ?? 'rule';
   let name = stem.slice(0, 56);

@@ -47,7 +47,9 @@ describe('an excursion within an outage', () => {
     expect(site.sent[0]?.summary).toBe(
       'freezer: temperature > -15 held during an outage, for 30 min, from 2023-11-14 23:23:41 to 2023-11-14 23:53:41. Temperature reached -3 °C.',
     );
-    expect(await site.service.history({ limit: 9 })).toHaveLength(1);
+    expect(await site.service.history({ limit: 9, units: 'us' })).toMatchObject([
+      { text: expect.stringMatching(/Temperature was above 5 °F during an outage.*reached 26.6 °F/) },
+    ]);
   });
 
   it('respects --for', async () => {

@@ -35,12 +35,26 @@ it.each<[string, Record<string, MetricValue>[], string[]]>([
       'no longer the case: Temperature is above 41 °F and Leak is wet',
     ],
   ],
-  ['mode != eco', [{ mode: '5 °C $&' }], ['Mode is 5 °C $&, not eco']],
+  ['mode != eco', [{ mode: '5 °C $&' }, { mode: 'eco' }], ['Mode is 5 °C $&, not eco', 'Mode is again eco']],
 ])('words %s for people, and not for programs', async (when, readings, expected) => {
   await site.add({ when, label: 'My rule' });
   for (const values of readings) await report(values);
   expect(await texts()).toEqual(expected.map((text) => `barn (5 °C): ${text}`));
   expect(JSON.stringify(site.sent)).not.toMatch(/°F|My rule/);
+});
+
+it.each([
+  ...['>= 10', '<= 10', '== 10', '!= 0'].map((test) => `temperature ${test}`),
+  'any temperature > 5 or any temperature < -5',
+  'not any temperature < 5',
+  'temperature - dew_point > 2',
+  'temperature > temperature@shed',
+])('leaves no °C in any text of %s', async (when) => {
+  await report({ temperature: 5 }, 'shed');
+  await site.add({ when, device: 'room' });
+  for (const temperature of [10, 0, 20]) await report({ temperature, dew_point: 1 }, 'room');
+  expect((await texts()).join()).toContain('is 50 °F');
+  expect((await texts()).join()).not.toContain('°C');
 });
 
 it("uses each device's own label and polarity", async () => {

@@ -12,6 +12,10 @@ export function useDeviceRows(id?: string): DeviceRow[] | undefined {
   return useApi<DeviceList>(`/api/devices${queryString({ sort: 'name', limit: 1_000, ids: id })}`, 10_000).data?.rows;
 }
 
+export function statesIn(row: DeviceRow | undefined, metric: string): string | undefined {
+  return row?.states && Object.hasOwn(row.states, metric) ? row.states[metric] : undefined;
+}
+
 export function labelIn(row: DeviceRow | undefined, metric: string): string {
   return row?.labels && Object.hasOwn(row.labels, metric) ? row.labels[metric]! : metricLabel(metric);
 }

@@ -72,9 +72,9 @@ export default (farm: Farm): void => {
       const webhook = await WebhookReceiver.start();
       onTestFinished(() => webhook.stop());
       await farm.call(SETTINGS.set, { body: { units: 'us' } });
-      onTestFinished(async () => void (await farm.call(SETTINGS.set, { body: { units: 'metric' } })));
+      onTestFinished(async () => void (await farm.call(SETTINGS.set, { body: { units: null } })));
       await expect
-        .poll(async () => JSON.stringify((await farm.api.send('GET', '/api/session')).body))
+        .poll(async () => JSON.stringify((await farm.api.send('GET', '/api/account/units')).body))
         .toContain('"us"');
       const page = await farm.open('/alerts');
       await page.getByRole('button', { name: 'New rule' }).click();
@@ -89,7 +89,9 @@ export default (farm: Farm): void => {
       await page.getByRole('button', { name: 'Create rule' }).click();
       removeLater('too-warm');
       await page.getByText('Any temperature is above 46.4 °F · ends when back by 1.8 °F').waitFor();
-      expect(await farm.call(ALERTS.rules)).toMatchObject([{ when: 'any temperature > 8', hysteresis: 1 }]);
+      expect(await farm.call(ALERTS.rules)).toContainEqual(
+        expect.objectContaining({ when: 'any temperature > 8', hysteresis: 1 }),
+      );
       await farm.report('cold-room', { temperature: 9.5 });
       await expect
         .poll(() => webhook.requests[0])

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
 import type { ListedUser } from '../../../../../core/operations/users.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
+import { useLocations } from '../../components/locations.tsx';
 import { FieldError } from '../../input.ts';
 import { Checklist } from '../alerts/pickers.tsx';
-import { useLocations } from '../devices/locations.tsx';
 
 const ROLES = [
   ['staff', 'Staff: view, switch and answer alerts'],

@@ -114,7 +114,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
           !isScoped && {
             label: 'Notifies',
             class: 'wide',
-            cell: (rule) => ['MQTT', ...audienceOf(rule, exactDuration)].join(', '),
+            cell: (rule) => audienceOf(rule, exactDuration).join(', ') || 'Nobody is notified, except over MQTT',
           },
           mayOperate && { label: 'Actions', class: 'row-actions', cell: actions },
         ]}

@@ -3,8 +3,8 @@ import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../.
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { labelIn } from '../../components/index.ts';
+import { statesIn } from '../../components/pickers.tsx';
 import { display, unitIn } from '../../units.ts';
-import { unitOf } from '../devices/row-parts.tsx';
 
 export function useRuleLabel(): (name: string) => string {
   const rules = useAlerts().data?.rules;
@@ -23,8 +23,8 @@ export function wordingOf(subject: string, rows: readonly DeviceRow[]): Wording 
   const having = rows.filter(({ values }) => Object.hasOwn(values, metric));
   const shared = (read: (row: DeviceRow) => string | undefined): string | undefined =>
     new Set(having.map(read)).size === 1 ? read(having[0]!) : undefined;
-  const word = (isOn: boolean) => shared((row) => stateWord(metric, isOn, unitOf(row.states, metric))) ?? String(isOn);
-  const isState = having.some((row) => typeof row.values[metric] === 'boolean' || unitOf(row.states, metric));
+  const word = (isOn: boolean) => shared((row) => stateWord(metric, isOn, statesIn(row, metric))) ?? String(isOn);
+  const isState = having.some((row) => typeof row.values[metric] === 'boolean' || statesIn(row, metric));
   return {
     label: shared((row) => labelIn(row, metric)) ?? metricLabel(metric),
     unit: display(

@@ -4,7 +4,7 @@ import { distinctLocations } from '../../../../../core/protocol/locations.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';
-import { LocationField } from './locations.tsx';
+import { LocationField } from '../../components/locations.tsx';
 
 interface Props {
   site: string;

@@ -4,13 +4,13 @@ import type { DeviceList, DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
 import { Bands, MetricChart, type SpikeDeletion, WithNotes } from '../../chart/index.ts';
 import { Card, Empty, ErrorMessage, Page } from '../../components/index.ts';
+import { statesIn } from '../../components/pickers.tsx';
 import { shown } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { unitIn } from '../../units.ts';
-import { unitOf } from '../devices/row-parts.tsx';
 import { DownloadCard } from './download.tsx';
 import { DeleteDataDialog } from './edit-history.tsx';
 import { DevicePicker, MetricPicker } from './pickers.tsx';
@@ -105,7 +105,7 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
               {...props}
               device={id}
               kind={kind}
-              states={unitOf(known.get(id)?.states, metric)}
+              states={statesIn(known.get(id), metric)}
               label={label}
             />
           ))

@@ -1,7 +1,7 @@
-import { DEVICES } from '../../../../../core/operations/devices.ts';
-import { distinctLocations, locationKey } from '../../../../../core/protocol/locations.ts';
-import { Segmented, TextField } from '../../components/index.ts';
-import { useGateway } from '../../hooks.ts';
+import { DEVICES } from '../../../../core/operations/devices.ts';
+import { distinctLocations, locationKey } from '../../../../core/protocol/locations.ts';
+import { useGateway } from '../hooks.ts';
+import { Segmented, TextField } from './field.tsx';
 
 const CHOICES_MAX = 12;
 
