@@ -38,7 +38,7 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
     if (rule) return forms.editOf(rule, forms.settingsOf(initial.form, initial.rows), settings);
     const taken = view.automations.map(({ name }) => name);
     const name = nameFor(settings.label ?? '', taken);
-    if (taken.includes(name)) throw new FieldError('Name', 'Another automation has this name.');
+    if (taken.includes(settings.label ?? '')) throw new FieldError('Name', 'Another automation has this name.');
     return { ...settings, name, requireSensors: true };
   };
   let draft: AutomationRequest | undefined;
