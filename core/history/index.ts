@@ -1,6 +1,6 @@
 export type { Summary } from './aggregate.ts';
 export { type ConsumptionQuery, consumptionOf, WINDOW } from './consumption/index.ts';
-export { type Price, type PriceKey, priceId, UNITS_OF, unitFactor, unitsFor } from './costs/index.ts';
+export { type Price, type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } from './costs/index.ts';
 export {
   ANY_EDIT,
   applyEdits,

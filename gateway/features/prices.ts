@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { type PriceKey, priceId, UNITS_OF, unitFactor, unitsFor } from '../../core/history/index.ts';
+import { type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } from '../../core/history/index.ts';
 import { PRICES } from '../../core/operations/prices.ts';
 import { deviceKey, metricOf } from '../../core/protocol/index.ts';
 import { actorOf, adminAccess, auditLogOf, factsOf, isStoredNumber, type Route, router } from '../api/index.ts';
@@ -39,15 +39,22 @@ function serve(route: Route, site: Site): void {
     const price = { ...body, per: body.per ?? (units[0] as string) };
     if (!units.some((unit) => unitFactor(unit, price.per)))
       throw new LatticeError('USAGE', `This price must be per ${units.join(' or ')}, not per ${price.per}.`);
-    const act = { act: PRICES.set.audit, details: { ...price, ...actorOf(request) } };
+    const act = {
+      act: PRICES.set.audit,
+      details: { for: priceId(price), price: priceText(price), ...actorOf(request) },
+    };
     return changePrices(optionsOf(site), act, (all) => [...all, price]);
   });
   route(PRICES.remove, ({ body }, request) =>
-    changePrices(optionsOf(site), { act: PRICES.remove.audit, details: { ...body, ...actorOf(request) } }, (all) => {
-      const left = all.filter((price) => priceId(price) !== priceId(body));
-      if (left.length < all.length) return left;
-      throw new LatticeError('USAGE', `There is no price for ${priceId(body)}.`);
-    }),
+    changePrices(
+      optionsOf(site),
+      { act: PRICES.remove.audit, details: { for: priceId(body), ...actorOf(request) } },
+      (all) => {
+        const left = all.filter((price) => priceId(price) !== priceId(body));
+        if (left.length < all.length) return left;
+        throw new LatticeError('USAGE', `There is no price for ${priceId(body)}.`);
+      },
+    ),
   );
 }
 
