@@ -22,4 +22,5 @@ const { context } = cleanup.adopt(await launchBrowser(), (browser) => browser.cl
 const page = await context.newPage();
 await page.goto(loginLinkOf(mesh));
 await page.locator('article', { hasText: 'Tomato bed' }).getByText('24 h').waitFor();
+await page.locator('article', { hasText: /Roof fan.*\d\s*kWh/s }).waitFor();
 await page.screenshot({ path: join(ROOT, 'dashboards/console/screenshot.png') });
