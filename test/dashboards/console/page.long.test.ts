@@ -56,6 +56,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const deliveries = { queued: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 };
     serve('GET /alerts', () => ({ rules: [], active: [], deliveries }));
     serve('GET /alerts/metric', () => ({ thresholds: [], firings: [] }));
+    serve('GET /notes', () => []);
     serve('GET /shards', () => ({ members: [], weights: {}, shards: [] }));
     serve('GET /dead-letters', () => ({ total: 0, letters: [] }));
     const nowMs = Date.now();
