@@ -1,8 +1,8 @@
 /** What an alert is about. A rule's alerts are keyed by `DEVICE`, `DEVICE/METRIC` or, if the metric is missing, `DEVICE?METRIC`. */
 export interface Subject {
   device: string;
-  metric?: string;
-  isMissing?: boolean;
+  metric?: string | undefined;
+  isMissing?: boolean | undefined;
 }
 
 export function keyOf({ device, metric, isMissing }: Subject): string {

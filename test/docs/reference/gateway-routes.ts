@@ -31,6 +31,7 @@ const device = outline<DeviceEntry>({
   address: 'string',
   units: 'object',
   labels: 'object',
+  states: 'object',
   roles: 'object',
   kinds: 'object',
   issues: 'array',
