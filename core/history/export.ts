@@ -146,7 +146,7 @@ function extraColumns(request: ExportRequest): string[] | undefined {
   const totals = limitsOf(request).flatMap(({ side }) => [`hours_${side}`, `degree_days_${side}`]);
   if (totals.length === 0 && !request.cost) return undefined;
   if (request.every === undefined) throw new LatticeError('USAGE', '--cost, --above and --below need --every.');
-  if (totals.length === 0) return ['cost', 'currency'];
+  if (totals.length === 0) return ['cost', 'currency', 'price'];
   if (request.metric?.length && !request.cost) return [...totals, 'hours_unknown'];
   throw new LatticeError('USAGE', '--above and --below need --metric, and cannot be combined with --cost.');
 }
@@ -236,7 +236,7 @@ const rounded = (amount: number, decimals = 8): number => Number(amount.toFixed(
 
 async function* meanRows({ source, nowMs }: ExportSite, series: Series, periods: Periods): AsyncGenerator<ExportRow> {
   const { device, metric, unit } = series;
-  const cost = series.cost ? [null, null] : [];
+  const cost = series.cost ? [null, null, null] : [];
   for await (const { fromMs, min, mean, max, count, coverage, notes } of exportMeans(source, series, periods, nowMs))
     yield [fromMs, device, metric, min, mean, max, count, null, unit, notes.join(' '), null, null, coverage, ...cost];
 }

@@ -4,7 +4,7 @@ import { utcOffsetMs } from '../../../core/protocol/payload/timestamps.ts';
 
 /** A row group is held in memory until it has this many rows, or characters of text. */
 const GROUP_MAX = { rows: 20_000, text: 4_000_000 };
-const STRINGS = new Set(['device', 'metric', 'unit', 'note', 'text', 'currency']);
+const STRINGS = new Set(['device', 'metric', 'unit', 'note', 'text', 'currency', 'price']);
 
 type Column = [element: SchemaElement, cellOf: (row: ExportRow) => unknown];
 

@@ -22,7 +22,7 @@ export function tableEncoder({ timeZone, everyMs = 0, extra = [] }: ExportStart)
   const end = (): string => (totals.length === 0 ? '' : line('Total', [...totals.map(number), ...money(costs)]));
   const hasCost = extra.includes('cost');
   const added = hasCost
-    ? ['COST']
+    ? ['COST', 'PRICE']
     : extra.map((name) => name.replace('hours_', 'h ').replace('degree_days_', '°days ').toUpperCase());
   const row = ([timeMs, device, metric, ...cells]: ExportRow): string => {
     const time = localTime(timeMs, timeZone).slice(0, timeLength);
@@ -46,7 +46,8 @@ export function tableEncoder({ timeZone, everyMs = 0, extra = [] }: ExportStart)
     if (isCounter) totals = amounts.map((amount, at) => amount + (totals[at] ?? 0));
     const covered = typeof coverage === 'number' ? `${Number((coverage * 100).toFixed(1))}%` : '';
     if (isCounter && hasCost) costs.push(more as Cost);
-    if (isCounter) return head + line(time, [...amounts.map(number), ...money(costs.slice(-1))], note);
+    const cost = hasCost ? [...money(costs.slice(-1)), String(more[2] ?? '')] : [];
+    if (isCounter) return head + line(time, [...amounts.map(number), ...cost], note);
     return (
       head + line(time, [...[min, mean, max, count].map(number), covered, ...(hasCost ? [] : more.map(number))], note)
     );

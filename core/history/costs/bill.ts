@@ -20,13 +20,14 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
     rates: price.rates.map(({ from, to, amount }) => ({ from: msOfDay(from), to: msOfDay(to), amount })),
   }));
   const currencies = new Set<string | undefined>();
+  const applied = new Set<string>();
   /** NaN once a share had no price. */
   let total = 0;
   let isEstimated = false;
 
   /** The price of one of the counter's units, and a time up to which it holds. */
   const rateAt = (timeMs: number) => {
-    const { amount, factor, currency, rates = [] } = tariffs.find(({ fromMs }) => fromMs <= timeMs) ?? {};
+    const { amount, factor, currency, quantity, rates = [] } = tariffs.find(({ fromMs }) => fromMs <= timeMs) ?? {};
     const offsetMs = utcOffsetMs(timeZone, timeMs);
     const midnightMs = bucketStart(timeMs + offsetMs, DAY_MS) - offsetMs;
     const clockMs = timeMs - midnightMs;
@@ -35,6 +36,7 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
     const isSteady = utcOffsetMs(timeZone, edgeMs) === offsetMs;
     return {
       currency,
+      quantity,
       rate: Number(rates.find((rate) => isDuring(clockMs, rate))?.amount ?? amount) * Number(factor),
       untilMs: isSteady ? edgeMs : Math.min(edgeMs, bucketStart(timeMs, QUARTER_MS) + QUARTER_MS),
     };
@@ -46,9 +48,10 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
     const toMs = Math.max(endMs, fromMs + 1);
     let firstRate: number | undefined;
     for (let atMs = fromMs; atMs < toMs && !Number.isNaN(total); ) {
-      const { rate, currency, untilMs } = rateAt(atMs);
+      const { rate, currency, quantity = 'own', untilMs } = rateAt(atMs);
       total += (rate * amount * (Math.min(untilMs, toMs) - atMs)) / (toMs - fromMs);
       currencies.add(currency);
+      applied.add(quantity);
       firstRate ??= rate;
       isEstimated ||= rate !== firstRate && amount !== 0 && toMs - fromMs > EXACT_MS_MAX;
       atMs = untilMs;
@@ -60,10 +63,12 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
     const [currency = null] = currencies;
     const isPriced = !Number.isNaN(total) && currencies.size === 1;
     // An amount in an earlier scale may be in another unit.
-    const cost: Cost = isPriced && amount !== null && !notes.has('old-scale') ? [total, currency] : [null, null];
+    const isKnown = isPriced && amount !== null && !notes.has('old-scale');
+    const cost: Cost = isKnown ? [total, currency, [...applied].join(' ')] : [null, null, null];
     if (!isPriced || isEstimated) notes.add(isPriced ? 'cost-estimated' : 'no-price');
     [total, isEstimated] = [0, false];
     currencies.clear();
+    applied.clear();
     return cost;
   };
   return { onShare, close };

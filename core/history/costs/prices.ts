@@ -44,13 +44,20 @@ export function unitFactor(unit: string, per: string): number {
 export const unitsFor = (unit: string): string[] =>
   Object.values(UNITS_OF).find(([per = '']) => unitFactor(unit, per)) ?? [unit || NO_UNIT];
 
-/** What a counter's unit and names suggest. Generated energy is not bought, and a volume may be of anything. */
+/** Energy under these names may be generated, or not be electricity. */
+const UNCLEAR_ENERGY =
+  /\b(?:gas|heat(?! pump)|thermal|pv|solar|inverter|yield|export(?:ed)?|return(?:ed)?|produc(?:ed|tion)|generat(?:ed|ion|or))\b/i;
+
+const wordsOf = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z]|meter)|\P{L}+/gu, ' ');
+
+/** What a counter's unit and names suggest; undefined if that is unclear. */
 function quantityOf(device: string, metric: string, unit: string): Quantity | undefined {
-  const names = `${device} ${metric}`.replace(/(?<=[a-z])(?=[A-Z])|_/g, ' ');
-  if (/\bgas/i.test(names)) return 'gas';
-  if (unitFactor(unit, 'L')) return /water|irrigat/i.test(names) ? 'water' : undefined;
-  const isGenerated = /export|return|yield|produc(?:ed|tion)|generat|solar|inverter|\bpv/i.test(names);
-  return unitFactor(unit, 'kWh') && !isGenerated ? 'electricity' : undefined;
+  const [names, gas] = [wordsOf(`${device} ${metric}`), /\bgas\b/i];
+  if (gas.test(wordsOf(metric))) return 'gas';
+  if (unitFactor(unit, 'kWh')) return UNCLEAR_ENERGY.test(names) ? undefined : 'electricity';
+  const isWater = /\b(?:water|irrigation)\b/i.test(names);
+  if (!unitFactor(unit, 'L') || isWater === gas.test(names)) return undefined;
+  return isWater ? 'water' : 'gas';
 }
 
 /** A counter's prices in order of precedence: its own before its quantity's, and the newest first. */
@@ -83,8 +90,8 @@ export function priceText({ amount, currency, per, rates }: Price): string {
   return `${amount} ${currency} per ${per}${others.join('')}`;
 }
 
-/** A cost and its currency; null if it is unknown. */
-export type Cost = [cost: number | null, currency: string | null];
+/** All are null if the cost is unknown. `price` names the applied prices: a quantity, `own`, or both. */
+export type Cost = [cost: number | null, currency: string | null, price: string | null];
 
 /** The sum for each currency, such as €12.30, or undefined if any cost is unknown. */
 export function costText(costs: readonly Cost[]): string | undefined {

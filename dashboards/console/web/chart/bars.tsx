@@ -71,6 +71,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
     async (signal) => costs && read({ every: '1mo', sinceMs: 1_000 }, signal),
   );
   const priced = costs?.filter(([cost]) => cost !== null) ?? [];
+  const applied = new Set(priced.flatMap(([, , price]) => String(price).split(' ')));
   const { show, symbol } = display(metric, unit).difference;
   const withSymbol = (amount: number | null): string =>
     amount === null ? 'unknown' : `${AMOUNT.format(show(amount))} ${symbol}`.trimEnd();
@@ -157,7 +158,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
           {costs && (
             <li>
               {month && <b>This month's cost: {costText(month.costs?.slice(-1) ?? []) ?? 'unknown'} · </b>}
-              all bars {costText(priced)}
+              all bars {costText(priced)} at the {[...applied].join(' and the ').replace('own', "meter's own")} price
               {priced.length < costs.length && `, except ${costs.length - priced.length} marked ?`}
               {bars[0]?.exported !== undefined && ' · export is not credited'}
             </li>

@@ -22,7 +22,7 @@ const STEADY = Array.from({ length: 49 }, (_, at): Reading => [START_MS + at * H
 async function billed(readings: Reading[], prices: Price[] | undefined, options: Options = {}) {
   const result = await consumption(readings, { ...options, prices, request: { cost: true, ...options.request } });
   const rows = result.events.flatMap((event) => (event.type === 'rows' ? event.rows : []));
-  return { ...result, rows, costs: rows.map((row) => row.at(-2)) };
+  return { ...result, rows, costs: rows.map((row) => row.at(-3)) };
 }
 
 it.each([
@@ -101,13 +101,21 @@ it("bills a net meter's import, and amounts at their timestamps", async () => {
 
 it('spreads a very long gap over the rates, as an estimate', async () => {
   const { rows } = await billed([STEADY[0]!, [START_MS + 200 * DAY_MS, 5_300]], [NIGHT]);
-  expect([rows[9]!.at(-2), rows[9]![9]]).toEqual([9.6, 'estimated cost-estimated']);
+  expect([rows[9]!.at(-3), rows[9]![9]]).toEqual([9.6, 'estimated cost-estimated']);
 });
 
 it.each([
   ['barn', 'energy', 'kWh', ['electricity']],
   ['barn', 'energy_export', 'kWh', []],
-  ['gas-meter', 'energy', 'kWh', ['gas']],
+  ['gasmeter', 'total', 'm³', ['gas']],
+  ['barn', 'gas_energy', 'kWh', ['gas']],
+  ['gas-boiler-plug', 'energy', 'kWh', []],
+  ['gas-boiler', 'water', 'L', []],
+  ['heat-meter', 'energy', 'kWh', []],
+  ['heat-pump', 'energy', 'kWh', ['electricity']],
+  ['gaststube-plug', 'energy', 'kWh', ['electricity']],
+  ['pvc-tunnel', 'energy', 'kWh', ['electricity']],
+  ['pv2', 'energy', 'kWh', []],
   ['barn', 'water_total', 'L', ['water']],
   ['water-pump', 'energy', 'Wh', ['electricity']],
   ['diesel', 'volume', 'L', []],
@@ -122,7 +130,9 @@ it('adds its columns last, and only when asked', async () => {
   const { events, rows } = await billed(STEADY, [{ ...BASE, from: '2026-03-03' }]);
   expect(await collect(readEvents(new Response(events.map(eventLine).join(''))))).toEqual(events);
   const [start, before] = [events[0], plain.events[0]] as [ExportStart, ExportStart];
-  expect(csvEncoder(start).head).toBe(csvEncoder(before).head.replace('\n', ',cost,currency\n'));
+  expect(csvEncoder(start).head).toBe(csvEncoder(before).head.replace('\n', ',cost,currency,price\n'));
   const table = tableEncoder(start);
-  expect(table.rows(rows) + table.end?.()).toMatch(/COST\n.* \? {2}no-price\n.* €12\.00\nTotal +48 +\?\n$/);
+  expect(table.rows(rows) + table.end?.()).toMatch(
+    /COST +PRICE\n.* \? +no-price\n.* €12\.00 +electricity\nTotal +48 +\?\n$/,
+  );
 });

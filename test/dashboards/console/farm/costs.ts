@@ -38,6 +38,7 @@ export default (farm: Farm): void => {
       const chart = await farm.open('/explore?device=meter&metric=energy&range=30d', { width });
       const days = 1 + (farm.calendar.todayMs - farm.calendar.thisMonthMs) / (24 * HOUR_MS);
       await chart.getByText(`This month's cost: €${3 * days}.00`).waitFor();
+      await chart.getByText(width > 800 ? "at the meter's own price" : 'at the electricity price').waitFor();
       if (width < 800) await farm.check(chart, 'cost');
       await page.getByRole('table', { name: 'Prices' }).getByRole('button', { name: 'Remove' }).click();
       await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();

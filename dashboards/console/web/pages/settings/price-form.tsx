@@ -27,8 +27,8 @@ interface Props {
 
 const HINTS = {
   water: 'For meters whose name has the word water or irrigation.',
-  gas: 'For meters whose name has the word gas.',
-  electricity: 'For all energy meters, except those named for gas, solar power or export.',
+  gas: 'For volume meters whose name has the word gas. Choose others from this list.',
+  electricity: 'For all energy meters, except those named for gas, heat, solar power or export.',
 };
 
 export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
