@@ -261,7 +261,8 @@ export function testNameChanges(mesh: () => TestMesh): void {
       // A closed pipe ends `shadow watch`.
       if (use.run.startsWith('shadow watch'))
         onTestFinished(() => void process.stdout.emit('error', new Error('EPIPE')));
-      const atOnce = use.run.includes('trace') ? TRACES_MAX : due.length;
+      const isLimited = /data\/import|polling\/preview/.test(use.run);
+      const atOnce = isLimited ? 1 : use.run.includes('trace') ? TRACES_MAX : due.length;
       while (due.length > 0) await Promise.all(due.splice(0, atOnce).map((start) => start()));
     });
 }

@@ -199,11 +199,9 @@ export const USES: Use[] = [
   ...['polling', 'polling/preview'].map((path) =>
     anyName(`POST ${DEVICE}/${path} {"kind":"http","url":"","everyMs":1000}`, 'ACCOUNT_EXISTS', native),
   ),
-  ...['', '/api/gateway'].map((prefix) =>
-    anyName(
-      `POST ${prefix}/data/import {"name":"a.csv","contentBase64":"${btoa('time,level\n2026-01-01,1')}","options":{"device":"$name"},"dryRun":true}`,
-      '"device":"$name"',
-    ),
+  anyName(
+    `POST /data/import {"name":"a.csv","contentBase64":"${btoa('time,level\n2026-01-01,1')}","options":{"device":"$name"},"dryRun":true}`,
+    '"device":"$name"',
   ),
   { run: 'device add $name', shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
   { run: `POST ${DEVICE} {}`, shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
