@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
@@ -17,7 +17,10 @@ const HISTORY = 2_000;
 let mesh: TestMesh;
 
 beforeAll(async () => {
-  mesh = await TestMesh.start('--stores', '3', '--brokers', '1', '--gateways', '1', '--devices', '10');
+  mesh = await TestMesh.prepare();
+  // Runs the fleet without the demo's farm, whose history would make the repair's size depend on the date.
+  writeFileSync(join(mesh.dataDir, 'demo-set-up'), '');
+  await mesh.up('--stores', '3', '--brokers', '1', '--gateways', '1', '--devices', '10');
 });
 afterAll(() => mesh?.destroy());
 
