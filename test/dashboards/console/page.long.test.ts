@@ -91,7 +91,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     browser = await launchBrowser();
     page = browser.context.pages()[0] ?? (await browser.context.newPage());
     page.on('console', (message) => {
-      if (message.type() === 'error') consoleErrors.push(message.text());
+      if (message.type() === 'error') consoleErrors.push(`${message.text()} ${message.location().url}`);
     });
     page.on('pageerror', (error) => consoleErrors.push(String(error)));
     page.on('request', (request) => requestedHosts.add(new URL(request.url()).host));
