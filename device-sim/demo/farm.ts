@@ -21,6 +21,8 @@ export class DemoFarm {
   #meterKwh = 8_640;
   /** How far the fan has cooled the greenhouse. */
   #ventedCel = 0;
+  /** Devices that the site lacks, as one of release 0.3.0 does. Such a plug switches itself, and such a door stays shut. */
+  #absent: DemoDevice[] = [];
   readonly #utcOffsetMs: number;
 
   constructor(utcOffsetMs: number) {
@@ -33,6 +35,8 @@ export class DemoFarm {
       const energyKwh = Number(last(name, 'energy') ?? this.plugs[name].energyKwh);
       this.plugs[name] = { isOn: Boolean(last(name, 'relay')), energyKwh };
     }
+    this.#absent = (['demo-fan', 'demo-pump'] as const).filter((name) => last(name, 'energy') === undefined);
+    if (last('demo-door', 'contact') === undefined) this.#absent.push('demo-door');
     this.#coldCel = Number(last('demo-cold', 'temperature') ?? this.#coldCel);
     this.#soilPercent = Number(last('demo-bed', 'soil_moisture') ?? this.#soilPercent);
     this.#meterKwh = Number(last('demo-meter', 'energy') ?? this.#meterKwh);
@@ -41,6 +45,7 @@ export class DemoFarm {
   /** Advances by `stepMs`, a few minutes at most, up to `tsMs`. */
   step(tsMs: number, stepMs: number): void {
     const hours = stepMs / HOUR_MS;
+    this.#switchPlugs(tsMs, this.#absent);
     const towardsCel = this.plugs['demo-cooler'].isOn ? -8 : this.#outsideCel(tsMs);
     this.#coldCel += (towardsCel - this.#coldCel) * hours * 0.25;
     if (this.#isDoorOpen(tsMs)) this.#coldCel += (18 - this.#coldCel) * hours * 0.7;
@@ -92,7 +97,7 @@ export class DemoFarm {
     for (let minutes = 15 * Math.ceil((toMs - fromMs) / MINUTE_MS / 15); minutes >= 0; minutes -= STEP_MINUTES) {
       const tsMs = toMs - minutes * MINUTE_MS;
       this.step(tsMs, STEP_MINUTES * MINUTE_MS);
-      this.#switchPlugs(tsMs);
+      this.#switchPlugs(tsMs, DEMO_PLUGS);
       const isRecent = minutes <= RECENT_MINUTES;
       const states = isRecent ? `${DEMO_PLUGS.map((name) => this.plugs[name].isOn)} ${this.#isDoorOpen(tsMs)}` : '';
       if (minutes % 15 !== 0 && states === before) continue;
@@ -105,17 +110,19 @@ export class DemoFarm {
   }
 
   /** Switches as an owner would. */
-  #switchPlugs(tsMs: number): void {
+  #switchPlugs(tsMs: number, names: readonly DemoDevice[]): void {
     const { 'demo-cooler': cooler, 'demo-lamp': lamp, 'demo-fan': fan, 'demo-pump': pump } = this.plugs;
     const hour = this.#hour(tsMs);
-    cooler.isOn = this.#coldCel > (cooler.isOn ? THERMOSTAT.offBelowCel : THERMOSTAT.onAboveCel);
-    lamp.isOn = Math.abs(hour - 19) < 2 + wave(tsMs - hour * HOUR_MS, 110);
-    fan.isOn = this.#airCel(tsMs) > (fan.isOn ? 26 : 30);
-    pump.isOn = hour >= 6 && hour < 6.5;
+    if (names.includes('demo-cooler'))
+      cooler.isOn = this.#coldCel > (cooler.isOn ? THERMOSTAT.offBelowCel : THERMOSTAT.onAboveCel);
+    if (names.includes('demo-lamp')) lamp.isOn = Math.abs(hour - 19) < 2 + wave(tsMs - hour * HOUR_MS, 110);
+    if (names.includes('demo-fan')) fan.isOn = this.#airCel(tsMs) > (fan.isOn ? 26 : 30);
+    if (names.includes('demo-pump')) pump.isOn = hour >= 6 && hour < 6.5;
   }
 
   /** The door opens for loading at 08:00 and 16:00, and is left open one afternoon in eight. */
   #isDoorOpen(tsMs: number): boolean {
+    if (this.#absent.includes('demo-door')) return false;
     const hours = (tsMs + this.#utcOffsetMs) / HOUR_MS;
     return (hours - 8) % 24 < 0.1 || (hours - 16) % 24 < 0.1 || (hours - 16) % (8 * 24) < 2;
   }

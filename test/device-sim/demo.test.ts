@@ -54,6 +54,18 @@ describe.each([Date.UTC(2026, 5, 14, 9, 30), Date.UTC(2027, 0, 1, 4, 11)])("the 
     expect(on!['demo-bed']['soil_moisture']).toBeGreaterThan(Number(off!['demo-bed']['soil_moisture']) + 2);
   });
 
+  it('keeps the bed moist and the cold room cold on a site of 0.3.0, which has no pump or door', () => {
+    const farm = new DemoFarm(0);
+    farm.resume(() => undefined);
+    const seen = Array.from({ length: 9 * 480 }, (_, step) => {
+      farm.step(nowMs + step * 180_000, 180_000);
+      const { 'demo-cold': cold, 'demo-bed': bed } = farm.read(nowMs + step * 180_000);
+      farm.plugs['demo-cooler'].isOn = Number(cold['temperature']) > 4;
+      return { coldCel: Number(cold['temperature']), soilPercent: Number(bed['soil_moisture']) };
+    });
+    expect(seen.find(({ coldCel, soilPercent }) => coldCel > 5 || soilPercent < 30)).toBeUndefined();
+  });
+
   it('writes only numbers, and no field that delivery accounting counts', () => {
     const lines = historyLines('home', history.slice(-1)).split('\n');
     expect(lines).toHaveLength(Object.keys(DEMO_DEVICES).length);

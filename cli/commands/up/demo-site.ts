@@ -38,6 +38,8 @@ const COOLING = settingsSchema.parse({
   devices: ['demo-cold'],
   switch: 'demo-cooler:relay',
 });
+/** As release 0.3.0 added it. */
+const OLD_COOLING = settingsSchema.parse({ ...COOLING, label: undefined, until: undefined, hysteresis: 2 });
 
 /**
  * Returns the demo devices to run, and brings `model` to their last values. They are created once, and only on a site that is not in
@@ -60,14 +62,17 @@ export function prepareDemo(
       rules[0].automations.length + rules[1].rules.length > 0 ||
       devices.some(({ account }) => account === 'registered') ||
       NAMES.some((name) => known(name)?.lastSeenMs !== undefined);
-    if (isInUse || existsSync(join(data, IS_SET_UP))) {
+    const isSetUp = existsSync(join(data, IS_SET_UP));
+    // A marked device can be removed in bulk, so one with an account or a maker of its own is never marked.
+    const isUnclaimed = (name: string): boolean =>
+      known(name) ? known(name)?.account !== 'registered' && !known(name)?.meta?.['manufacturer'] : !isSetUp;
+    for (const [dialect, names] of isSetUp || !isInUse ? Object.entries(THIRD_PARTY) : [])
+      await markSimulated(admin, names.filter(isUnclaimed), dialect);
+    if (isInUse || isSetUp) {
       model.resume((name, metric) => known(name)?.metrics[metric]);
       return { names: NAMES.filter((name) => known(name)?.simulated), isNew: false };
     }
-    await Promise.all([
-      ...NAMES.map((name) => markSimulated(admin, [name], dialectOf(name))),
-      ...Object.entries(THIRD_PARTY).map(([dialect, names]) => markSimulated(admin, names, dialect)),
-    ]);
+    await Promise.all(NAMES.map((name) => markSimulated(admin, [name], dialectOf(name))));
     // Retries, since a gateway labels only a device whose `meta` it has seen.
     for (const device of NAMES)
       await retried(() => callSite({ data }, DEVICES.label, { params: { site, device }, body: DEMO_DEVICES[device] }));
@@ -99,7 +104,7 @@ export async function withdrawCooling(data: string, site: string): Promise<void>
   const { automations } = await callSite({ data }, AUTOMATIONS.view);
   const found = automations.find(({ name, isPaused }) => name === COOLING.name && !isPaused);
   const settings = settingsSchema.safeParse(found).data;
-  if (JSON.stringify(settings) !== JSON.stringify(COOLING)) return;
+  if (![COOLING, OLD_COOLING].some((each) => JSON.stringify(each) === JSON.stringify(settings))) return;
   await writeFileAtomic(join(data, NEEDS_AUTOMATION), '');
   // An override would outlast the automation.
   if (found?.overrideUntilMs !== undefined)
