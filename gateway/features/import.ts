@@ -4,19 +4,19 @@ import { outputOf } from '../../core/store-client/index.ts';
 import { aborted } from '../../core/time/index.ts';
 import { fullEdits, recentEdits } from '../api/edits.ts';
 import { auditedRequest, router } from '../api/index.ts';
-import { parseEditLog } from '../imports/edited.ts';
-import { retentionNote, StoreRemote } from '../imports/store-remote.ts';
-import { importUpload, type Upload } from '../imports/upload.ts';
+import type { Upload } from '../imports/upload.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 
 const IMPORT_MS_MAX = 240_000;
 
-/** Files of history that an operator uploads, one at a time. */
+/** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
 export const dataImport: Feature = { name: 'import', start };
 
 function start({ config: { site, store }, admin, clock, cluster, decoding, devices, fleet }: Site): Running {
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
+    const { retentionNote, StoreRemote } = await import('../imports/store-remote.ts');
+    const { importUpload } = await import('../imports/upload.ts');
     const remote = new StoreRemote(store.url, store.database, store);
     const result = await importUpload(upload, (lines) => remote.write(lines, { db: store.database }), signal);
     try {
@@ -33,6 +33,7 @@ function start({ config: { site, store }, admin, clock, cluster, decoding, devic
         // As on the command line, a remote operator does not get the use of an external store's credentials.
         if (!outputOf(store).isEmbedded)
           throw new LatticeError('USAGE', 'This site has an external database. Import on the command line of a node.');
+        const { parseEditLog } = await import('../imports/edited.ts');
         if (running) throw new LatticeError('QUOTA_EXCEEDED', 'Another file is being read. Try again in a moment.');
         const log = parseEditLog(fullEdits(fleet.edits, devices.has));
         const known = { ...recentEdits(fleet.edits, fleet.names), site, log };

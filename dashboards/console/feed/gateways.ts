@@ -15,8 +15,7 @@ import {
   tryGateways,
   urlOf,
 } from '../../../core/gateway-client/index.ts';
-import { IMPORT } from '../../../core/operations/adding.ts';
-import { EXPORT } from '../../../core/operations/export.ts';
+import { OPERATIONS } from '../../../core/operations/index.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
 /** Longer than a method call and its audit entry may take. */
@@ -78,6 +77,7 @@ export class GatewayClient {
 
   #sendTo(http: string, { user, method, url, body, signal }: UserRequest): Promise<Response> {
     const { keys, password } = this.#options;
+    const op = OPERATIONS.find(({ name }) => name === `${method} ${url.split('?')[0]}`);
     return gatewayRequest(new URL(http).origin + url, {
       account: { username: 'console', password },
       method,
@@ -87,7 +87,7 @@ export class GatewayClient {
       },
       body: body?.length ? Buffer.from(body) : undefined,
       redirect: 'error',
-      timeoutMs: [EXPORT.readings, IMPORT.file].find(({ path }) => path === url)?.timeoutMs ?? REQUEST_TIMEOUT_MS,
+      timeoutMs: Math.max(op?.timeoutMs ?? 0, REQUEST_TIMEOUT_MS),
       signal,
     });
   }

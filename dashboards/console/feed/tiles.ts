@@ -5,7 +5,7 @@ import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
-import { orderMetrics, trendMetricOf } from '../model/metric-order.ts';
+import { mainCountersOf, trendMetricOf } from '../model/metric-order.ts';
 import type { DeviceDay, TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
 import type { SettingsFeed } from './settings.ts';
@@ -64,9 +64,7 @@ export class Tiles {
   /** One export serves all tiles. Each takes only the counters of its row, which has no hidden metric. */
   async #addAmounts(tiles: TileData[], { fromMs, toMs }: TimeRange): Promise<void> {
     const wanted = tiles.flatMap((tile) =>
-      orderMetrics(tile.row).flatMap(({ metric, kind, group }) =>
-        kind === 'counter' && group === 'main' ? { tile, device: tile.row.id, metric } : [],
-      ),
+      mainCountersOf(tile.row).map((metric) => ({ tile, device: tile.row.id, metric })),
     );
     if (wanted.length === 0) return;
     const [device, metric] = [wanted.map((each) => each.device), wanted.map((each) => each.metric)];

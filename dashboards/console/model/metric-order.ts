@@ -80,6 +80,10 @@ export function trendMetricOf(row: Metrics): OrderedMetric | undefined {
   return main.find(({ kind }) => kind === 'gauge') ?? main.find(({ kind }) => kind === 'counter');
 }
 
+export function mainCountersOf(row: Metrics): string[] {
+  return orderMetrics(row).flatMap(({ metric, kind, group }) => (kind === 'counter' && group === 'main' ? metric : []));
+}
+
 /** A metric's name in snake case, without its channel number. */
 export function nameWords(metric: string): string {
   return metric

@@ -52,6 +52,8 @@ export default (farm: Farm): void => {
       onTestFinished(() => server.stop());
       const page = await open('Modbus', 360);
       await field(page, 'Name').fill('Cold room');
+      await field(page, 'Address').fill('tcp://127.0.0.1');
+      await field(page, 'Unit ID').waitFor({ state: 'detached' });
       await field(page, 'Address').fill(`127.0.0.1:${server.port}`);
       expect(await errorAt(page, 'Name')).toContain('There is a device');
       await field(page, 'Name').fill('Bench probe');

@@ -11,13 +11,15 @@ import { linesOf, nameFor, PreviewForm } from './preview-form.tsx';
 import { Values } from './row-parts.tsx';
 
 const LINKS = { tcp: 'Network (Modbus TCP)', 'rtu+tcp': 'Serial server (RTU over TCP)', rtu: 'Serial port (RS-485)' };
+const WHOLE_URL = /^\s*[\w+-]+:\/\//;
+const PARITIES = Object.entries({ none: 'None', even: 'Even', odd: 'Odd' });
 const MODELS = Object.entries(SHIPPED_MAPS).map(([name, { description }]) => [name, description] as const);
 const MAP = 'registers:\n  - { name: temperature, input: 0, type: int16, scale: 0.1 }';
 const MODBUS = { link: 'tcp', unit: '1', baud: '9600', parity: 'none', model: 'sdm120', map: MAP };
 const EMPTY = { ...MODBUS, name: '', url: '', headers: '', everyMs: '10 seconds', node: '' };
 
 function urlOf({ url, link, unit, baud, parity }: typeof EMPTY, isHttp: boolean): string {
-  if (/^\s*[\w+-]+:\/\//.test(url)) return url.trim();
+  if (WHOLE_URL.test(url)) return url.trim();
   if (isHttp) return `http://${url.trim()}`;
   return `${link}://${url.trim()}?unit=${unit.trim()}${link === 'rtu' ? `&baud=${baud.trim()}&parity=${parity}` : ''}`;
 }
@@ -25,7 +27,9 @@ function urlOf({ url, link, unit, baud, parity }: typeof EMPTY, isHttp: boolean)
 export function AddPolled({ site, kind }: { site: string; kind: 'modbus' | 'http' }) {
   const [form, setForm] = useState(EMPTY);
   const nodes = useOverview()?.gateways.map(({ id }) => [id, id] as const) ?? [];
-  const [isHttp, isSerial] = [kind === 'http', form.link === 'rtu'];
+  // A whole URL has its own unit and line settings, so their fields would have no effect.
+  const hasParts = kind === 'modbus' && !WHOLE_URL.test(form.url);
+  const [isHttp, isSerial] = [kind === 'http', hasParts && form.link === 'rtu'];
   const set = (name: string) => (value: string) => setForm((old) => ({ ...old, [name]: value }));
   const text = (name: keyof typeof form) => ({ name, value: form[name], onInput: set(name) });
   const choice = (name: keyof typeof form) => ({ name, value: form[name], onChange: set(name) });
@@ -50,11 +54,11 @@ export function AddPolled({ site, kind }: { site: string; kind: 'modbus' | 'http
   return (
     <PreviewForm input={form} preview={preview} save={save} saveLabel="Add device">
       <TextField label="Name" required maxLength={64} {...text('name')} />
-      {!isHttp && <SelectField label="Connection" options={Object.entries(LINKS)} {...choice('link')} />}
+      {hasParts && <SelectField label="Connection" options={Object.entries(LINKS)} {...choice('link')} />}
       <TextField label="Address" required hint={`Such as ${isSerial ? '/dev/ttyUSB0' : example}.`} {...text('url')} />
       {isSerial && <TextField label="Baud rate" {...text('baud')} />}
-      {isSerial && <TextField label="Parity" hint="None, even or odd." {...text('parity')} />}
-      {!isHttp && <TextField label="Unit ID" hint="Its number on the bus, usually 1." {...text('unit')} />}
+      {isSerial && <SelectField label="Parity" options={PARITIES} {...choice('parity')} />}
+      {hasParts && <TextField label="Unit ID" hint="Its number on the bus, usually 1." {...text('unit')} />}
       {!isHttp && <SelectField label="Model" options={[...MODELS, ['', 'Another model']]} {...choice('model')} />}
       {form.model === '' && (
         <TextField label="Register map" rows={6} hint="One line for each value." {...text('map')} />

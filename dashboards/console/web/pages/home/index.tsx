@@ -1,6 +1,7 @@
 import { ChevronDown, ChevronRight } from 'lucide';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { locationKey } from '../../../../../core/protocol/locations.ts';
+import { mainCountersOf } from '../../../model/metric-order.ts';
 import type { DeviceRow, TileData } from '../../../model/types.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
 import { api, queryString } from '../../api.ts';
@@ -35,7 +36,8 @@ export function HomePage() {
   const { matched, isLoading, ...page } = useDevices({ query, offset, tests, sort: 'location', limit: PAGE_TILES });
   const rows = page.rows.filter(({ isHub }) => !isHub);
   // Two requests, since consumption takes longer on a large site.
-  const [days, amounts] = [useFigures(rows, false), useFigures(rows, true)];
+  const meters = rows.filter((row) => mainCountersOf(row).length > 0);
+  const [days, amounts] = [useFigures(rows, false), useFigures(meters, true)];
   const [grid, width] = useWidth();
   const columns = Math.max(2, Math.floor(width / TILE_WIDTH_MIN));
   const isKnown = !isLoading && Boolean(overview?.listeningTo);
