@@ -1,6 +1,7 @@
 import type { Automation } from './automations.ts';
 
 const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 };
+const READING = /([\w.:-]+)@([\w.-]*\w)(?: is (true|false|-?(?:0|[1-9]\d*)(?:\.\d+)?)(?=[,)]|$))?/g;
 
 /** Formats a duration in the syntax of `--for`. */
 export function span(ms: number): string {
@@ -31,4 +32,33 @@ export function triggerText(automation: Automation): string {
 /** What a switch that is on does if Lattice fails. Undefined for an automation without one. */
 export function protectionText({ switch: target, deviceTimerMs }: Automation): string | undefined {
   return target && (deviceTimerMs === undefined ? 'no timer' : `off after ${span(deviceTimerMs)}`);
+}
+
+/** The labels of a device and of one of its metrics, and a value's text; undefined for an unknown device. */
+type Lookup = (
+  device: string,
+  metric: string,
+) => { name: string; label: string; text?(value: number | boolean): string } | undefined;
+
+export const outputText = (name: string, label: string): string =>
+  /^(Relay|State|)$/.test(label) ? name : `${name} (${label})`;
+
+/** A reason, problem or warning for people: with labels, and with buttons instead of commands. */
+export function plainReason(text: string, lookup: Lookup): string {
+  return text
+    .replace(/^the condition (?:holds|does not hold) \((.+)\)$/, '$1')
+    .replace('the condition holds', 'the readings call for it')
+    .replace('the condition does not hold', 'not needed now')
+    .replace('the condition is pending', 'waiting for its delay')
+    .replace(/run `lattice automation resume [^`]+`/g, 'press Resume on the Automations page')
+    .replace('Add it again with --replace', 'Edit and save it')
+    .replace(/([\w.-]+):([\w.:-]*\w)/g, (all, device, output) => {
+      const found = lookup(device, output);
+      return found ? outputText(found.name, found.label) : all;
+    })
+    .replace(READING, (all, metric, device, value) => {
+      const found = lookup(device, metric);
+      const shown = value ? ` is ${found?.text?.(JSON.parse(value)) ?? value}` : '';
+      return found ? `${found.label} at ${found.name}${shown}` : all;
+    });
 }

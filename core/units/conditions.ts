@@ -1,4 +1,4 @@
-import type { DisplayUnit } from './display.ts';
+import type { DisplayUnit, UnitSystem } from './display.ts';
 
 /* A rule's condition as a sentence, for the page and for notifications. */
 
@@ -44,3 +44,7 @@ export function conditionText(when: string, wordingOf: (subject: string) => Word
   });
   return parts.includes(undefined) ? undefined : parts.join('');
 }
+
+/** A formula's limits are not converted, which a reader of US units must know. */
+export const asWritten = (when: string, units: UnitSystem): string =>
+  units === 'us' && /[<>].*\d[^%]*$/.test(when) ? `${when}, in metric units` : when;

@@ -1,7 +1,9 @@
 import { oneLine } from '../../core/command/output.ts';
+import { plainReason } from '../../core/protocol/automation-text.ts';
 import { type AlertNotification, metricLabel, stateWord } from '../../core/protocol/index.ts';
 import {
   amountIn,
+  asWritten,
   conditionText,
   displayUnit,
   markedUnit,
@@ -39,7 +41,7 @@ export function deviceLabel(device: string, { labelOf, entryOf }: Naming): strin
 
 /** The summary and the condition with labels, state words and the reader's units. */
 export function plainWords(sent: AlertNotification, naming: Naming, units: UnitSystem): { text: string; when: string } {
-  const { devices, label, summary } = sent;
+  const { devices, label, location, summary } = sent;
   const when =
     conditionText(sent.when, (subject) => {
       const [metric, entries] = [subject.replace(/^any /, ''), devices.map((device) => naming.entryOf(device))];
@@ -47,12 +49,20 @@ export function plainWords(sent: AlertNotification, naming: Naming, units: UnitS
         metric === subject ? entries.map((entry) => wordingOf(metric, entry, units)) : [];
       const isShared = others.every((other) => JSON.stringify(other) === JSON.stringify(first));
       return isShared ? first : wordingOf(metric, undefined, units);
-    }) ?? sent.when;
+    }) ?? asWritten(sent.when, units);
   // An acknowledgement's comment, and a label, are a user's text.
   if (sent.ack) return { text: summary, when };
+  if (sent.when === 'automation fault') {
+    const text = plainReason(summary, (device, metric) => {
+      const entry = naming.entryOf(device);
+      return entry && { name: deviceLabel(device, naming), label: wordingOf(metric, entry, units).label };
+    });
+    return { text, when };
+  }
   const head = label && summary.startsWith(label) ? label : '';
   const { inputs = [], checks } = thresholdOf(sent.when) ?? {};
   let text = summary.slice(head.length);
+  if (location && `${head} `.includes(`${location} `)) text = text.replace(` (${location})`, '');
   // The causes already name their limits.
   if (sent.state === 'firing' && checks?.every(({ limit }) => limit !== undefined))
     text = text.replace(` (${sent.when})`, '');
@@ -67,7 +77,7 @@ export function plainWords(sent: AlertNotification, naming: Naming, units: UnitS
       : `no longer the case: ${when}`;
   text = text
     .replace(new RegExp(`(no longer )?${literal(sent.when)}`), (_, isOver) => (isOver ? ended : when))
-    .replace(`${when} held`, (held) => (when === sent.when ? held : when.replaceAll(' is ', ' was ')))
+    .replace(`${when} held`, (held) => (when.startsWith(sent.when) ? held : when.replaceAll(' is ', ' was ')))
     .replace(/the battery is low \(Battery is ([\d.]+) %\)/, 'battery $1%')
     .replace(/(?<=no longer low) \(Battery\)/, '')
     .replace(DEVICE, (word) => (named.includes(word) ? deviceLabel(word, naming) : word));

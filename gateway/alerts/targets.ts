@@ -38,7 +38,7 @@ export class Targets {
 
   /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
   async send(target: Target, { notification: queued, sequence }: Event, signal: AbortSignal): Promise<boolean> {
-    const { mirror, keys, publish, publicUrl, directory, units, timeZone } = this.#options;
+    const { mirror, keys, publish, publicUrl } = this.#options;
     const [rule, base] = [mirror.rules.get(queued.rule), publicUrl()];
     // A notice about the whole site only borrows a rule's destinations.
     const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
@@ -70,18 +70,21 @@ export class Targets {
     if (isContact && owner === undefined) throw new DeliveryError('the contact does not exist', true);
     const destination = owner && decryptDestinations(owner.secret, keys)[isContact ? 0 : indexOf(target)];
     if (destination === undefined) return false;
-    const words = {
-      ...plainWords(queued, directory, units?.() ?? 'metric'),
-      rule: rule?.label ?? queued.rule,
-      device: deviceLabel(queued.device, directory),
-      since: new Date(queued.sinceMs).toLocaleString('en-GB', {
-        dateStyle: 'medium',
-        timeStyle: 'long',
-        timeZone: timeZone(),
-      }),
-    };
-    await sendTo(destination, { ...notification, words }, signal);
+    await sendTo(destination, { ...notification, ...this.#worded(queued, rule?.label) }, signal);
     return true;
+  }
+
+  #worded(sent: AlertNotification, rule = sent.rule) {
+    const { directory, units, timeZone } = this.#options;
+    try {
+      const format = { dateStyle: 'medium', timeStyle: 'long', timeZone: timeZone() } as const;
+      const since = new Date(sent.sinceMs).toLocaleString('en-GB', format);
+      const device = deviceLabel(sent.device, directory);
+      return { words: { ...plainWords(sent, directory, units?.() ?? 'metric'), rule, device, since } };
+    } catch {
+      // Wording must never keep an alert quiet, as with a time zone that this node does not know.
+      return undefined;
+    }
   }
 
   labelOf(target: Target, rule: string): string {

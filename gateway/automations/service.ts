@@ -23,7 +23,7 @@ import { type ReplayOptions, replay } from './replay.ts';
 import type { RuleBook } from './rule-book.ts';
 import { outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
-import { problemOf, ruleView, switchView } from './views.ts';
+import { problemOf, revisionOf, ruleView, switchView } from './views.ts';
 
 const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
 /** How long a request waits for its effect. */
@@ -155,7 +155,7 @@ export class AutomationService {
       (rules) => {
         const others = rules.filter((each) => each.name !== rule.name);
         const old = rules.find((each) => each.name === rule.name);
-        if (request.revision !== undefined && request.revision !== old?.id)
+        if (request.revision !== undefined && request.revision !== (old && revisionOf(old)))
           refuse('This automation was changed meanwhile. Open it again to see the change.');
         const conflict =
           old && !request.replace && request.revision === undefined

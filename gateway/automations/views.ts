@@ -49,11 +49,14 @@ export function switchView(engine: Engine, target: Target): SwitchView {
   return { ...stateView(engine, key, target), switch: switchName(target), automation, automationLabel };
 }
 
+/** A device's rename keeps the id, but an edit that began before it would restore the old name. */
+export const revisionOf = ({ id, formerNames = [] }: Rule): string => `${id}.${formerNames.length}`;
+
 export function ruleView(engine: Engine, rule: Rule, warnings: string[]): Automation {
   const { id, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
   return {
     ...settings,
-    revision: id,
+    revision: revisionOf(rule),
     switch: target && switchName(target),
     onEnter: onEnter.map(actionText),
     onLeave: onLeave.map(actionText),

@@ -11,6 +11,7 @@ import { startLive, stopLive, useIsDisconnected, useOverview } from './live.ts';
 import { AccountPage } from './pages/account/index.tsx';
 import { AlertsPage } from './pages/alerts/index.tsx';
 import { AutomationsPage } from './pages/automations/index.tsx';
+import { ProblemText } from './pages/automations/words.ts';
 import { BoardsPage } from './pages/boards/index.tsx';
 import { SystemPage } from './pages/cluster/index.tsx';
 import { DevicesPage } from './pages/devices/index.tsx';
@@ -117,7 +118,7 @@ function MeshState() {
     <p class="state" id="state" data-tone={tone} role="status" title={words.join('\n')}>
       <span class="dot" aria-hidden="true" />
       <a class="words" href={useIsScoped() ? '/' : OVERVIEW_URL}>
-        {words[0]}
+        <ProblemText text={words[0] ?? ''} />
       </a>
       {words.length > 1 && <span class="others"> +{words.length - 1} more</span>}
     </p>

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { alertRuleChangeSchema } from '../../../core/protocol/alert-rules.ts';
-import type { MetricValue } from '../../../core/protocol/index.ts';
+import type { AlertNotification, MetricValue } from '../../../core/protocol/index.ts';
+import { plainWords } from '../../../gateway/alerts/plain-words.ts';
 import { Site } from './site.ts';
 
 let site: Site;
@@ -82,4 +83,22 @@ it('warns about a state word in a condition', async () => {
   expect((await site.add({ when: 'contact == open' })).warnings).toEqual([
     'contact is true or false, and never equals open.',
   ]);
+});
+
+it('omits a location that the label already has', async () => {
+  await site.label('gh2_door', { label: 'Greenhouse 2 door', location: 'Greenhouse 2' });
+  await site.add({ when: 'battery low' });
+  await report({ battery: 12 }, 'gh2_door');
+  expect(await texts()).toEqual(['Greenhouse 2 door: battery 12%']);
+});
+
+it("words an automation's fault without names or commands", async () => {
+  await site.label('p1', { label: 'Fan 1' });
+  await site.add({ when: 'automation fault' });
+  await report({ relay: true }, 'p1');
+  const summary = 'p1:relay does not obey; no fresh reading of power@p1, then run `lattice automation resume a`.';
+  const sent = { when: 'automation fault', devices: ['a'], summary } as AlertNotification;
+  expect(plainWords(sent, site.service.engine.directory, 'us').text).toBe(
+    'Fan 1 does not obey; no fresh reading of Power at Fan 1, then press Resume on the Automations page.',
+  );
 });

@@ -21,6 +21,12 @@ describe('an edit', () => {
     await expect(site.add({ revision: replaced.revision })).rejects.toThrow('no automation');
   });
 
+  test("is refused after its sensor's rename", async () => {
+    const { revision } = await site.add({});
+    await site.settle(site.service.moveDevice('greenhouse', 'tunnel'));
+    await expect(site.add({ revision })).rejects.toThrow('changed meanwhile');
+  });
+
   test.each([
     [{ durationMs: 1_000 }, false],
     [{ cron: '0 0 29 2 *' }, false],

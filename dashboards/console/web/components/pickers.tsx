@@ -1,15 +1,14 @@
 import { metricLabel } from '../../../../core/protocol/words.ts';
 import { orderMetrics } from '../../model/metric-order.ts';
 import type { DeviceList, DeviceRow } from '../../model/types.ts';
-import { queryString } from '../api.ts';
 import { useApi } from '../hooks.ts';
 import { type FieldProps, SelectField } from './field.tsx';
 
 type PickerProps = FieldProps & { value: string; onChange: (value: string) => void };
 
-/** The first 1,000 devices by label, or the one with `id`; undefined until they have loaded. */
-export function useDeviceRows(id?: string): DeviceRow[] | undefined {
-  return useApi<DeviceList>(`/api/devices${queryString({ sort: 'name', limit: 1_000, ids: id })}`, 10_000).data?.rows;
+/** The first 1,000 devices by label; undefined until they have loaded. */
+export function useDeviceRows(): DeviceRow[] | undefined {
+  return useApi<DeviceList>('/api/devices?sort=name&limit=1000', 10_000).data?.rows;
 }
 
 export function statesIn(row: DeviceRow | undefined, metric: string): string | undefined {

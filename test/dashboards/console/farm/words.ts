@@ -49,10 +49,7 @@ export default (farm: Farm): void => {
       removeLater('tur-left-open');
       await page.getByRole('row', { name: /Tür left <open>.*Contact is open.*Greenhouse door/ }).waitFor();
       await farm.report('door', { contact: false });
-      await page
-        .getByRole('table', { name: 'Active alerts' })
-        .getByText('Greenhouse door (Greenhouse): Contact is open')
-        .waitFor();
+      await page.getByRole('table', { name: 'Active alerts' }).getByText('Greenhouse door: Contact is open').waitFor();
       await farm.check(page, 'alerts');
     });
 
@@ -82,6 +79,15 @@ export default (farm: Farm): void => {
       await page.getByLabel('Add a device').selectOption('cold-room');
       await page.getByLabel('Operator').selectOption('>');
       await page.getByLabel('Value', exact).pressSequentially('46,4');
+      const condition = page.getByLabel('Condition', exact);
+      expect(await condition.inputValue()).toBe('any temperature > 46.4 °F');
+      const until = page.getByLabel('Until', exact);
+      await until.fill('any temperature < 40');
+      await page.getByText('Write the limit with its unit, as in 40 °F.').waitFor();
+      await until.press('Enter');
+      await until.fill('');
+      await condition.fill('');
+      await condition.pressSequentially('any temperature > 46,4 f');
       await page.getByLabel('Ends when back by').fill('1,8');
       await page.getByLabel('Webhook URL').fill(webhook.url);
       await page.getByLabel('Format').selectOption('ntfy');

@@ -1,9 +1,12 @@
 import { useMemo, useState } from 'preact/hooks';
 import { COMPARISON, RELATIONS, stateIndex, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
+import { Field, type FieldProps } from '../../components/field.tsx';
 import { Picker, SelectField, TextField } from '../../components/index.ts';
 import { numberOf } from '../../input.ts';
-import { wordingOf } from './wording.ts';
+import { unitSystem } from '../../units.ts';
+import { shownLimits, storedLimits } from './limits.ts';
+import { rowsFor, wordingOf } from './wording.ts';
 
 const QUANTITIES = ['temperature', 'humidity', 'co2', 'moisture', 'pressure', 'illuminance', 'power', 'battery'];
 const OPERATORS = Object.entries(RELATIONS).map(([sign, words]) => [sign, `is ${words}`] as const);
@@ -61,7 +64,7 @@ export function ComparisonPicker(props: {
       ) : (
         <TextField
           label="Value"
-          hint={unit.symbol || 'As stored'}
+          hint={unit.symbol || (unitSystem() === 'us' && 'In the stored unit, not converted')}
           error={own?.error}
           value={own?.text ?? String(shown ?? value)}
           onInput={type}
@@ -78,6 +81,52 @@ function limitOf(text: string, operator: string, unit: Wording['unit']): { store
     if (/[<>]/.test(operator) || unit.symbol) return { stored: '', error: (error as Error).message };
     return { stored: /^\w+$/.test(text) ? text : `"${unquoted(text)}"` };
   }
+}
+
+interface ConditionProps extends FieldProps {
+  /** In the stored units. */
+  value: string;
+  onInput: (value: string) => void;
+  placeholder: string;
+  required?: boolean;
+  rows: readonly DeviceRow[];
+  devices: readonly string[] | undefined;
+}
+
+/** A written condition in the viewer's units. Its form cannot be submitted while a limit is ambiguous. */
+export function ConditionField({ value, onInput, placeholder, required, rows, devices, ...field }: ConditionProps) {
+  const unitOf = (metric: string, device?: string) =>
+    wordingOf(metric, rowsFor(device ? [device] : devices, rows)).unit;
+  const read = (text: string): { stored: string; error?: string } => {
+    try {
+      return { stored: storedLimits(text, unitOf) };
+    } catch (error) {
+      return { stored: '', error: (error as Error).message };
+    }
+  };
+  const [typed, setTyped] = useState('');
+  const text = read(typed).stored === value ? typed : shownLimits(value, unitOf);
+  const { error } = read(text);
+  const hint =
+    unitSystem() === 'us' && /^$|[<>]/.test(text)
+      ? 'Write 40 °F or 40 F. Numbers in arithmetic are metric.'
+      : field.hint;
+  return (
+    <Field {...field} hint={hint} error={error}>
+      {(control) => (
+        <input
+          {...{ ...control, required, value: text, placeholder: shownLimits(placeholder, unitOf) }}
+          autocapitalize="none"
+          spellcheck={false}
+          ref={(input) => input?.setCustomValidity(error ?? '')}
+          onInput={({ currentTarget }) => {
+            setTyped(currentTarget.value);
+            onInput(read(currentTarget.value).stored);
+          }}
+        />
+      )}
+    </Field>
+  );
 }
 
 /** A menu whose choice is added to a list. */

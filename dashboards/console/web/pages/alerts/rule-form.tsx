@@ -9,11 +9,10 @@ import { FormDialog, SelectField, TextField, useDeviceRows } from '../../compone
 import { useLocations } from '../../components/locations.tsx';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, nameFor, numberOf, optional } from '../../input.ts';
-import { unitSystem } from '../../units.ts';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
-import { AddPicker, Checklist, ComparisonPicker } from './pickers.tsx';
+import { AddPicker, Checklist, ComparisonPicker, ConditionField } from './pickers.tsx';
 import { usePolicy } from './policy.tsx';
-import { marginUnitOf, rowsFor, sentenceOf } from './wording.ts';
+import { marginUnitOf, rowsFor } from './wording.ts';
 
 export type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
@@ -55,8 +54,6 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const [margin, setMargin] = useState<string>();
   const ownMargin = rule && !rule.hasDefaultHysteresis && /[<>]|^disk/.test(rule.when) ? rule.hysteresis : undefined;
   const readMargin = (field: string, text: string) => marginUnit.store(numberOf(field, text, marginUnit.symbol));
-  const hintOf = (text: string, hint: string): string =>
-    unitSystem() === 'us' && kind === THRESHOLD ? `In metric units. ${sentenceOf(text, covered) ?? hint}` : hint;
   const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
   const bind = (key: keyof Form) => ({
     value: form[key],
@@ -120,19 +117,21 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
         />
       </div>
       {kind === THRESHOLD && <ComparisonPicker when={form.when} rows={covered} onChange={bind('when').onInput} />}
-      <TextField
+      <ConditionField
         label="Condition"
+        {...{ rows, devices: chosen }}
         placeholder={kind}
         name="when ALERT_RULE_INVALID"
-        hint={hintOf(form.when, KINDS[kind][1])}
+        hint={KINDS[kind][1]}
         required
         {...bind('when')}
       />
       {(kind === THRESHOLD || rule?.until) && (
-        <TextField
+        <ConditionField
           label="Until"
+          {...{ rows, devices: chosen }}
           placeholder="it is back to normal"
-          hint={hintOf(form.until, 'When the alert ends, such as any temperature > 4.')}
+          hint="When the alert ends, such as any temperature > 4."
           {...bind('until')}
         />
       )}

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/protocol/alert-rules.ts';
 import { audienceOf, recurrenceText, selectionText } from '../../../../../core/protocol/alert-selection.ts';
-import { amountIn } from '../../../../../core/units/conditions.ts';
+import { amountIn, asWritten } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { toneOf } from '../../alert-tone.ts';
 import { gateway } from '../../api.ts';
@@ -22,6 +22,7 @@ import { plainText } from '../../errors.ts';
 import { count, exactDuration } from '../../format.ts';
 import { useAction, useResource } from '../../hooks.ts';
 import { useIsOperator, useIsScoped, useMayOperate } from '../../session.ts';
+import { unitSystem } from '../../units.ts';
 import { type Example, KINDS, RuleDialog } from './rule-form.tsx';
 import { SilenceDialog } from './silence.tsx';
 import { marginUnitOf, rowsFor, sentenceOf, useRuleLabel } from './wording.ts';
@@ -140,7 +141,8 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
 function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf: (device: string) => string }) {
   const { rule, rows, nameOf } = props;
   const { when, until, forMs, hysteresis, warnings, silences } = rule;
-  const worded = (text: string) => sentenceOf(text, rows) ?? KINDS[text as Example]?.[0] ?? <code>{text}</code>;
+  const worded = (text: string) =>
+    sentenceOf(text, rows) ?? KINDS[text as Example]?.[0] ?? asWritten(text, unitSystem());
   return (
     <>
       {worded(when)}

@@ -1,5 +1,6 @@
 import { metricLabel, stateWord } from '../../../../../core/protocol/words.ts';
 import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
+import { CELSIUS } from '../../../../../core/units/display.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { labelIn } from '../../components/index.ts';
@@ -25,12 +26,11 @@ export function wordingOf(subject: string, rows: readonly DeviceRow[]): Wording 
     new Set(having.map(read)).size === 1 ? read(having[0]!) : undefined;
   const word = (isOn: boolean) => shared((row) => stateWord(metric, isOn, statesIn(row, metric))) ?? String(isOn);
   const isState = having.some((row) => typeof row.values[metric] === 'boolean' || statesIn(row, metric));
+  const unit = shared((row) => unitIn(row, metric)?.replace(CELSIUS, '°C'));
+  const isSubtraction = having.length === 0 && metric.includes('-');
   return {
     label: shared((row) => labelIn(row, metric)) ?? metricLabel(metric),
-    unit: display(
-      metric,
-      shared((row) => unitIn(row, metric)),
-    ),
+    unit: isSubtraction ? display('') : display(metric, unit),
     words: isState ? [false, true].map(word) : undefined,
   };
 }

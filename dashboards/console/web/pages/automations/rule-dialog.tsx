@@ -7,8 +7,8 @@ import { FormDialog, MetricField, Picker, Segmented, TextField } from '../../com
 import { withUnit } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { FieldError, nameFor } from '../../input.ts';
-import { unitIn } from '../../units.ts';
-import { Checklist } from '../alerts/pickers.tsx';
+import { unitIn, unitSystem } from '../../units.ts';
+import { Checklist, ConditionField } from '../alerts/pickers.tsx';
 import type { Form, Key, Rows } from './form.ts';
 import * as forms from './form.ts';
 import { LastDay } from './last-day.tsx';
@@ -35,11 +35,11 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   const defaultLabel = switchText(form.switch ?? '', rows);
   const request = (): AutomationRequest => {
     const settings = forms.settingsOf({ ...form, label: form.label?.trim() || defaultLabel }, rows);
+    if (form.label !== initial.form.label && view.automations.some(({ name, label = name }) => label === form.label))
+      throw new FieldError('Name', 'Another automation has this name.');
     if (rule) return forms.editOf(rule, forms.settingsOf(initial.form, initial.rows), settings);
     const taken = view.automations.map(({ name }) => name);
-    const name = nameFor(settings.label ?? '', taken);
-    if (taken.includes(settings.label ?? '')) throw new FieldError('Name', 'Another automation has this name.');
-    return { ...settings, name, requireSensors: true };
+    return { ...settings, name: nameFor(settings.label ?? '', taken), requireSensors: true };
   };
   let draft: AutomationRequest | undefined;
   try {
@@ -58,9 +58,12 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   const pick = (key: Exclude<keyof Form, 'days'>) => ({ name: key, value: form[key] ?? '', onChange: set(key) });
   const text = (key: Key, label: string = forms.FIELDS[key][0]) => {
     const [, placeholder, aliases = ''] = forms.FIELDS[key];
-    const unit = kind !== 'custom' && /limit|hysteresis/i.test(key) && sensor.unit.symbol;
-    const props = { name: `${key} ${aliases}`, placeholder, value: form[key] ?? '' };
-    return <TextField key={key} label={unit ? `${label} (${unit})` : label} {...props} onInput={set(key)} />;
+    const symbol = kind === 'custom' ? unitSystem() === 'us' && 'metric' : sensor.unit.symbol;
+    const unit = /limit|hysteresis/i.test(key) && symbol;
+    const props = { name: `${key} ${aliases}`, placeholder, value: form[key] ?? '', onInput: set(key) };
+    if (key === 'when' || key === 'until')
+      return <ConditionField key={key} label={label} rows={rows} devices={form.devices?.split(/[\s,]+/)} {...props} />;
+    return <TextField key={key} label={unit ? `${label} (${unit})` : label} {...props} />;
   };
   const sensors = rows
     .filter(({ values }) => Object.keys(values).length > 0)
@@ -106,7 +109,7 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
         </div>
       )}
       <div class="rule-summary">
-        <b>{kind === 'custom' ? 'A custom condition is in metric units, such as °C' : sentenceOf(form, rows)}.</b>
+        {kind !== 'custom' && <b>{sentenceOf(form, rows)}.</b>}
         <div role="status">
           <LastDay body={draft} timeZone={view.timeZone} />
         </div>

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Badge, Card, FormDialog, Table, TextField, Time, useDeviceRows } from '../../components/index.ts';
+import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { durationMsOf, optional } from '../../input.ts';
 import { useIsScoped, useMayOperate } from '../../session.ts';
@@ -11,6 +11,7 @@ import { reworded, switchText } from './words.ts';
 
 const LABELS = { on: 'Turn on', off: 'Turn off', auto: 'End override' } as const;
 
+type Target = { row: SwitchView; params: DeviceParams; rows: Rows; onDone: () => void };
 type Asked = { row: SwitchView; state: SwitchRequest['state'] };
 
 export function SwitchState(props: Omit<SwitchView, 'switch'> & { rows: Rows; warnings?: string[] }) {
@@ -78,7 +79,15 @@ export function SwitchCard({ params, rows }: { params: DeviceParams; rows: Rows 
           },
         ]}
       />
-      {asked && <SwitchDialog {...asked} params={params} onDone={outputs.reload} onClose={() => setAsked(undefined)} />}
+      {asked && (
+        <SwitchDialog
+          {...asked}
+          params={params}
+          rows={rows}
+          onDone={outputs.reload}
+          onClose={() => setAsked(undefined)}
+        />
+      )}
     </Card>
   );
 }
@@ -89,7 +98,7 @@ export function outputOf(row: SwitchView): string {
 }
 
 /** Shows the reported state, and asks before it switches, since a slip of the finger could turn off a freezer. */
-export function SwitchToggle(props: { row: SwitchView; params: DeviceParams; isOn: boolean; onDone: () => void }) {
+export function SwitchToggle(props: Target & { isOn: boolean }) {
   const { isOn } = props;
   const [state, setState] = useState<Asked['state']>();
   return (
@@ -99,7 +108,7 @@ export function SwitchToggle(props: { row: SwitchView; params: DeviceParams; isO
         role="switch"
         class="toggle"
         aria-checked={isOn}
-        aria-label={props.row.switch}
+        aria-label={switchText(props.row.switch, props.rows)}
         onClick={() => setState(isOn ? 'off' : 'on')}
       />
       {state && <SwitchDialog {...props} state={state} onClose={() => setState(undefined)} />}
@@ -107,9 +116,8 @@ export function SwitchToggle(props: { row: SwitchView; params: DeviceParams; isO
   );
 }
 
-function SwitchDialog(props: Asked & { params: DeviceParams; onDone: () => void; onClose: () => void }) {
-  const { row, state, params, onDone, onClose } = props;
-  const rows = useDeviceRows(params.device) ?? [];
+function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
+  const { row, state, params, rows, onDone, onClose } = props;
   const [duration, setDuration] = useState(row.automation && state !== 'auto' ? '1h' : '');
   const submit = async (): Promise<void> => {
     const forMs = optional(durationMsOf, 'Duration', duration);

@@ -1,11 +1,13 @@
-import { triggerText } from '../../../../../core/protocol/automation-text.ts';
+import { outputText, plainReason, triggerText } from '../../../../../core/protocol/automation-text.ts';
 import type { Automation } from '../../../../../core/protocol/automations.ts';
 import { stateWord } from '../../../../../core/protocol/words.ts';
-import { RELATIONS } from '../../../../../core/units/conditions.ts';
+import { amountIn, asWritten, RELATIONS } from '../../../../../core/units/conditions.ts';
+import type { DeviceList } from '../../../model/types.ts';
 import { labelIn } from '../../components/index.ts';
 import { plainText } from '../../errors.ts';
 import { withUnit } from '../../format.ts';
-import { unitIn } from '../../units.ts';
+import { useApi } from '../../hooks.ts';
+import { unitIn, unitSystem } from '../../units.ts';
 import * as alerts from '../alerts/wording.ts';
 import { DAYS, type Form, formOf, isStateTest, offTest, type Rows, sensorOf } from './form.ts';
 
@@ -17,27 +19,26 @@ export function testText(test: string, { metric, states }: ReturnType<typeof sen
 
 /** The label of DEVICE:OUTPUT. */
 export function switchText(name: string, rows: Rows): string {
-  const [sensor, output = ''] = name.split(/:(.*)/);
+  const [sensor = '', output = ''] = name.split(/:(.*)/);
   const { row } = sensorOf({ sensor }, rows);
-  const isMain = /^(relay|state|)$/.test(output) && !row?.labels?.[output];
-  return `${row?.name ?? sensor}${isMain ? '' : ` (${labelIn(row, output)})`}`;
+  return outputText(row?.name ?? sensor, labelIn(row, output));
 }
 
 /** Puts labels and the viewer's units into a reason or a warning of the gateway. */
-export function reworded(text: string, rows: Rows): string {
-  const reading = (all: string, metric: string, sensor: string, value?: string): string => {
+export const reworded = (text: string, rows: Rows): string => plainText(labelled(text, rows));
+
+/** One of the site's problems. It loads only the devices that the text names. */
+export function ProblemText({ text }: { text: string }) {
+  const ids = text.match(/(?<=@)[\w.-]*\w|[\w.-]+(?=:[a-z])/gi)?.join();
+  return labelled(text, useApi<DeviceList>(ids && `/api/devices?ids=${ids}`).data?.rows ?? []);
+}
+
+function labelled(text: string, rows: Rows): string {
+  return plainReason(text, (sensor, metric) => {
     const { row, states } = sensorOf({ sensor, metric }, rows);
-    const shown = value ? ` is ${withUnit(metric, JSON.parse(value), unitIn(row, metric), states)}` : '';
-    return row ? `${labelIn(row, metric)} at ${row.name}${shown}` : all;
-  };
-  const advice = text
-    .replace(/run `lattice automation resume [^`]+`/g, 'press Resume on the Automations page')
-    .replace('Add it again with --replace', 'Edit and save it');
-  return plainText(advice)
-    .replace(/([\w.-]+):[\w.:-]*\w/g, (all, device) =>
-      rows.some(({ id }) => id === device) ? switchText(all, rows) : all,
-    )
-    .replace(/([\w.:-]+)@([\w.-]*\w)(?: is (true|false|-?(?:0|[1-9]\d*)(?:\.\d+)?)(?=[,)]))?/g, reading);
+    const text = (value: number | boolean) => withUnit(metric, value, unitIn(row, metric), states);
+    return row && { name: row.name, label: labelIn(row, metric), text };
+  });
 }
 
 /** Such as "Turn Fan 1 on when Temperature at Greenhouse is above 30 °C and off below 27 °C". Not for a custom form. */
@@ -61,11 +62,13 @@ export function ruleText(rule: Automation, rows: Rows): string {
   const form = formOf(rule, rows);
   if (form.kind === 'custom') {
     const sensors = alerts.rowsFor(rule.devices, rows);
-    const [when, until] = [rule.when, rule.until].map((text) => text && (alerts.sentenceOf(text, sensors) ?? text));
+    const [when, until] = [rule.when, rule.until].map(
+      (text) => text && (alerts.sentenceOf(text, sensors) ?? asWritten(text, unitSystem())),
+    );
     const devices = rule.devices.map((sensor) => sensorOf({ sensor }, rows).row?.name ?? sensor);
-    const hysteresis = rule.hysteresis && alerts.marginUnitOf(rule.when ?? '', sensors).field(rule.hysteresis);
+    const margin = rule.hysteresis && amountIn(alerts.marginUnitOf(rule.when ?? '', sensors), rule.hysteresis);
     const start = rule.switch ? `Turn ${switchText(rule.switch, rows)} on` : 'Active';
-    return `${start} ${triggerText({ ...rule, when, until, devices, hysteresis })}`;
+    return `${start} ${triggerText({ ...rule, when, until, devices, hysteresis: 0 })}${margin ? `, with a margin of ${margin}` : ''}`;
   }
   const limits = triggerText({ ...rule, when: '', until: '', cron: '', hysteresis: 0 });
   return `${sentenceOf(form, rows)}${limits && ` (${limits})`}`;

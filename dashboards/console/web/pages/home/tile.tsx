@@ -71,6 +71,7 @@ export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isRe
               {params && output && (
                 <SwitchToggle
                   row={output}
+                  rows={[row]}
                   params={params}
                   isOn={values[each.metric] === true}
                   onDone={outputs.reload}

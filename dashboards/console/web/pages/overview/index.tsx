@@ -5,6 +5,7 @@ import { alertText, firingOf, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
+import { ProblemText } from '../automations/words.ts';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
 import { MeshMap } from './map.tsx';
@@ -75,7 +76,13 @@ export function Attention({ overview }: { overview: Overview }) {
         {problems.map(({ tone, text, subject }) => (
           <li key={text}>
             <Badge tone={tone}>{tone === 'bad' ? 'Critical' : 'Warning'}</Badge>
-            {isScoped && subject === 'cluster' ? text : <a href={LINKS[subject]}>{text}</a>}
+            {isScoped && subject === 'cluster' ? (
+              text
+            ) : (
+              <a href={LINKS[subject]}>
+                <ProblemText text={text} />
+              </a>
+            )}
           </li>
         ))}
         {alerts.error && (

@@ -1,0 +1,34 @@
+import { amountIn, unquoted } from '../../../../../core/units/conditions.ts';
+import type { DisplayUnit } from '../../../../../core/units/display.ts';
+import { numberOf } from '../../input.ts';
+
+/* Converts the limits in a written condition. A comparison with arithmetic stays in the stored units. */
+
+type UnitOf = (metric: string, device?: string) => DisplayUnit;
+
+const SUBJECT = /(?<=(?:^|[(&|]|\b(?:and|or|not) )\s*)((any \w+|"[^"]*"|[\w.-]+)(?:@([\w.-]+))?\s*(?:[<>]=?|[=!]=)\s*)/;
+const AMOUNT = /([-−]?\d*[.,]?\d+)(?: *([°%a-z][°a-z³/]*))??(?=\s*(?:$|[)&|])|\s+(?:and|or)\b)/;
+const LIMIT = new RegExp(SUBJECT.source + AMOUNT.source, 'gi');
+
+function withLimits(when: string, unitOf: UnitOf, to: (unit: DisplayUnit, number: string, symbol?: string) => unknown) {
+  return when.replace(LIMIT, (_, start, metric, device, number, symbol) => {
+    return start + to(unitOf(unquoted(metric), device), number, symbol);
+  });
+}
+
+/** `temperature > 30` becomes `temperature > 86 °F`. */
+export const shownLimits = (when: string, unitOf: UnitOf): string =>
+  withLimits(when, unitOf, (unit, number, symbol = '') =>
+    unit.show(1) === 1 || symbol ? number + symbol : amountIn(unit, +number),
+  );
+
+/** The inverse. Throws if a converted limit lacks its unit, since the manual's examples are metric. */
+export const storedLimits = (text: string, unitOf: UnitOf): string =>
+  withLimits(text, unitOf, (unit, number, symbol = '') => {
+    const [typed, isConverted] = [numberOf('A limit', number), unit.show(1) !== 1];
+    const bare = (each: string): string => each.replace('°', '').toLowerCase();
+    if (bare(symbol) === bare(unit.symbol) && isConverted) return unit.store(typed);
+    if (isConverted) throw new Error(`Write the limit with its unit, as in ${number} ${unit.symbol}.`);
+    // The gateway judges any other suffix, such as that of `disk > 80%`.
+    return number.replace(',', '.').replace('−', '-') + (symbol === unit.symbol ? '' : symbol);
+  });
