@@ -31,7 +31,7 @@ export {
 export { type ExportEvent, type ExportRow, type ExportStart, eventLine, readEvents } from './events.ts';
 export { counterOf, type ExportRequest, type ExportSite, exportEvents, widened } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
-export { chartMeans, exportMeans, holdsOf, timelineOf } from './means/index.ts';
+export { chartMeans, exportMeans, stretchesOf } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { nearNames } from './near-names.ts';
 export { periodsOf } from './periods.ts';

@@ -10,8 +10,8 @@ const HOUR_MS = 3_600_000;
 const SIDES: Record<string, string> = { '>': 'Above', '>=': 'At or above', '<': 'Below', '<=': 'At or below' };
 const METHOD =
   'Means are weighted by time; ≈ marks an estimate. An excursion lasts from the first reading beyond a limit to the first one ' +
-  'within it, or to a gap, and is cut at the ends of the month. A gap is a pause of over 5 minutes and 3.5 times the usual one, or ' +
-  'any of over 2 hours; it starts when the next reading was due. Lattice made this record from stored readings. It is not a certificate.';
+  'within it, and is cut at the ends of the month; next to a gap, its true length is unknown. A gap is a pause of over 5 minutes and 3.5 times the usual one, or ' +
+  'an unusual one of over 2 hours; it starts when the next reading was due. Lattice made this record from stored readings. It is not a certificate.';
 
 export const REPORT_STYLE = `
 @page { margin: 14mm; @bottom-right { content: "Page " counter(page) " of " counter(pages); font: 8pt sans-serif } }
@@ -35,8 +35,10 @@ export const reportFileName = ({ device, month }: Report): string => `${device.r
 const tag = (name: string, text: string, attributes = ''): string =>
   `<${name}${attributes}>${escapeHtml(text)}</${name}>`;
 const caveat = (text: string): string => tag('p', text, ' class="caveat"');
-const counted = (count: number, noun: string, totalMs: number): string =>
-  count === 0 ? `no ${noun}s found` : `${count} ${noun}${count === 1 ? '' : 's'}, ${durationText(totalMs)} in all`;
+const counted = (count: number, noun: string, totalMs: number, isEstimated = false): string =>
+  count === 0
+    ? `no ${noun}s found`
+    : `${count} ${noun}${count === 1 ? '' : 's'}, ${isEstimated ? 'up to ' : ''}${durationText(totalMs)} in all`;
 const limitText = ({ operator, value }: CheckedLimit, unit: string): string =>
   `${SIDES[operator]} ${value} ${unit}`.trim();
 
@@ -66,9 +68,10 @@ export function reportSummary(report: Report): string[] {
 function findingsOf({ limits, gaps, unit, bands }: Section): string {
   if (bands.length === 0) return 'There are no readings, so excursions are unknown.';
   const gapMs = gaps.reduce((sum, gap) => sum + gap.toMs - gap.fromMs, 0);
-  const beyond = limits.map(
-    (limit) => `${limitText(limit, unit)}: ${counted(limit.count, 'excursion', limit.totalMs)}.`,
-  );
+  const beyond = limits.map((limit) => {
+    const isEstimated = limit.excursions.some((each) => each.isEstimated);
+    return `${limitText(limit, unit)}: ${counted(limit.count, 'excursion', limit.totalMs, isEstimated)}.`;
+  });
   return `${beyond.join(' ') || 'No limits were checked.'} Readings: ${counted(gaps.length, 'gap', gapMs)}.`;
 }
 
@@ -80,11 +83,14 @@ function sectionHtml(section: Section, report: Report): string {
     limits.some((limit) => limit.value !== value && limit.value.toFixed(digits) === value.toFixed(digits))
       ? String(Number(value.toPrecision(7)))
       : value.toFixed(digits);
-  const span = ({ fromMs, toMs, isEstimated }: TimeRange & { isEstimated?: boolean }): string[] => [
+  const span = ({ fromMs, toMs }: TimeRange, before = '', after = ''): string[] => [
     timeText(fromMs, timeZone),
     timeText(toMs, timeZone),
-    (isEstimated ? 'up to ' : '') + durationText(toMs - fromMs),
+    before + durationText(toMs - fromMs) + after,
   ];
+  const gapNote = ({ fromMs, toMs }: TimeRange): string =>
+    section.gaps.some((gap) => gap.fromMs <= toMs && gap.toMs >= fromMs) ? ', next to a gap' : '';
+  const gaps = section.gaps.map((gap) => span(gap));
   const days = section.days.map(({ fromMs, toMs, figures: day, gapMs }) => [
     minuteAt(fromMs, timeZone).slice(0, 10) +
       (toMs - fromMs === 24 * HOUR_MS ? '' : ` (${durationText(toMs - fromMs)})`),
@@ -97,7 +103,10 @@ function sectionHtml(section: Section, report: Report): string {
   const excursions = limits.map((limit) => {
     const origin =
       limit.rule === undefined ? 'was given for this record' : `is the present one of the alert rule “${limit.rule}”`;
-    const rows = limit.excursions.map((each) => [...span(each), `${number(each.peak)} ${unit}`]);
+    const rows = limit.excursions.map((each) => [
+      ...span(each, each.isEstimated ? 'up to ' : '', gapNote(each)),
+      `${number(each.peak)} ${unit}`,
+    ]);
     return `${tag('h3', limitText(limit, unit))}${tag('p', `This limit ${origin}.`, ' class="small"')}
 ${table(['From', 'Until', 'Duration', 'Peak'], rows) || tag('p', section.bands.length > 0 ? 'No stored reading is beyond it.' : 'Unknown.')}
 ${rows.length < limit.count ? caveat(`Only the first ${rows.length} of ${limit.count} are listed.`) : ''}`;
@@ -105,7 +114,7 @@ ${rows.length < limit.count ? caveat(`Only the first ${rows.length} of ${limit.c
   return `<section>${tag('h2', unit ? `${label} (${unit})` : label)}<p>${tag('b', findingsOf(section))}</p>
 ${section.caveats.map(caveat).join('')}${chartOf(section, report)}
 ${table(['Day', 'Min', 'Mean', 'Max', 'Readings', 'Gaps'], days)}${excursions.join('')}
-<h3>Gaps</h3>${table(['From', 'Until', 'Duration'], section.gaps.map(span)) || section.caveats.map(caveat).join('') || '<p>None.</p>'}</section>`;
+<h3>Gaps</h3>${table(['From', 'Until', 'Duration'], gaps) || section.caveats.map(caveat).join('') || '<p>None.</p>'}</section>`;
 }
 
 function logHtml(title: string, log: Log, timeZone: string): string {

@@ -5,12 +5,12 @@ import {
   hasExpired,
   periodsOf,
   type Source,
+  stretchesOf,
   summariesOf,
   type TimeRange,
 } from '../history/index.ts';
 import type { Conversion } from '../units/index.ts';
 import { minuteAt } from './calendar.ts';
-import { stretchesOf } from './stretches.ts';
 import type { Band, CheckedLimit, Day, Excursion, Limit, Section } from './types.ts';
 
 const MINUTE_MS = 60_000;
@@ -18,6 +18,8 @@ const HOUR_MS = 3_600_000;
 /** A month of readings every 10 s. More are checked by the minute. */
 const EXACT_READINGS_MAX = 270_000;
 const EXCURSIONS_MAX = 2_000;
+/** A longer pause is a gap even among others like it, unless the sensor is that slow on its best day too. */
+const PAUSE_MS_MAX = 2 * HOUR_MS;
 
 /** The limits are in the stored unit. */
 type Series = FieldRange & { label: string; limits: Limit[]; unit: Conversion };
@@ -27,27 +29,36 @@ type History = { source: Source; timeZone: string; nowMs: number };
 export async function sectionOf(series: Series, history: History): Promise<Section> {
   const { field: metric, label, unit } = series;
   const days = await daysOf(series, history);
-  const isDense = days.reduce((sum, { figures }) => sum + (figures?.count ?? 0), 0) > EXACT_READINGS_MAX;
+  const counts = days.map(({ figures }) => figures?.count ?? 0);
+  const stepMs = counts.reduce((sum, count) => sum + count) > EXACT_READINGS_MAX ? MINUTE_MS : undefined;
+  const pauseMsMax = Math.max(PAUSE_MS_MAX, (1.5 * 24 * HOUR_MS) / Math.max(1, ...counts));
   const checks = series.limits.map((limit) => limitCheck(limit, unit));
   const [gaps, bands] = [[] as TimeRange[], [] as Band[]];
   const summarizedUntilMs = new Map<number, number>();
-  let knownMs = series.fromMs;
-  for await (const stretch of stretchesOf(history.source, series, isDense ? MINUTE_MS : undefined, history.nowMs)) {
-    const { fromMs, toMs, min, max, widthMs } = stretch;
-    if (fromMs > knownMs) gaps.push({ fromMs: knownMs, toMs: fromMs });
-    const band = bands.at(-1);
-    if (band === undefined || fromMs > knownMs || fromMs >= band.fromMs + HOUR_MS)
-      bands.push({ fromMs, toMs, min, max });
-    else Object.assign(band, { toMs, min: Math.min(band.min, min), max: Math.max(band.max, max) });
-    if (widthMs > 0) summarizedUntilMs.set(widthMs, toMs);
-    for (const check of checks) check.add(stretch);
-    knownMs = Math.max(knownMs, toMs);
+  let [knownMs, pauseMs] = [series.fromMs, 5 * MINUTE_MS];
+  for await (const stretches of stretchesOf(history.source, series, history.nowMs, stepMs)) {
+    for (const { min, max, widthMs, ...span } of stretches) {
+      if (span.toMs - span.fromMs <= pauseMsMax) pauseMs = span.toMs - span.fromMs;
+      const [fromMs, heldUntilMs] = [Math.max(span.fromMs, series.fromMs), Math.min(span.toMs, series.toMs)];
+      const toMs = Math.min(heldUntilMs, span.fromMs + pauseMs);
+      if (fromMs < heldUntilMs) for (const check of checks) check.add({ fromMs, toMs: heldUntilMs, min, max });
+      if (fromMs >= toMs) continue;
+      if (fromMs > knownMs) gaps.push({ fromMs: knownMs, toMs: fromMs });
+      const band = bands.at(-1);
+      if (band === undefined || fromMs > knownMs || fromMs >= band.fromMs + HOUR_MS)
+        bands.push({ fromMs, toMs, min, max });
+      else Object.assign(band, { toMs, min: Math.min(band.min, min), max: Math.max(band.max, max) });
+      if (widthMs > 0) summarizedUntilMs.set(widthMs, toMs);
+      knownMs = Math.max(knownMs, toMs);
+    }
   }
   if (knownMs < series.toMs) gaps.push({ fromMs: knownMs, toMs: series.toMs });
   for (const day of days)
     for (const gap of gaps) day.gapMs += Math.max(0, Math.min(gap.toMs, day.toMs) - Math.max(gap.fromMs, day.fromMs));
   for (const band of bands) [band.min, band.max] = [unit.show(band.min), unit.show(band.max)];
   const caveats = await caveatsOf(series, history, summarizedUntilMs);
+  if (pauseMsMax > PAUSE_MS_MAX && bands.length > 0)
+    caveats.push(`Readings are rare, at most ${Math.max(...counts)} a day. The values between them are unknown.`);
   return { metric, label, unit: unit.symbol, days, limits: checks.map(({ result }) => result), gaps, bands, caveats };
 }
 
@@ -69,7 +80,7 @@ async function daysOf(series: Series, { source, timeZone, nowMs }: History): Pro
   return days;
 }
 
-/** Collects the excursions beyond one limit. A gap ends an excursion, since the value in it is unknown. */
+/** Collects the excursions beyond one limit. From raw readings, their time is that of `data export --above`. */
 function limitCheck(limit: Limit, unit: Conversion): { result: CheckedLimit; add(stretch: Band): void } {
   const result: CheckedLimit = { ...limit, value: unit.field(limit.value), excursions: [], count: 0, totalMs: 0 };
   const isUpper = limit.operator.startsWith('>');

@@ -1,5 +1,4 @@
 export { chartMeans } from './chart.ts';
 export { exportMeans } from './export.ts';
-export { holdsOf } from './holds.ts';
 export { limitTotals } from './limits.ts';
-export { timelineOf } from './timeline.ts';
+export { stretchesOf } from './stretches.ts';

@@ -2,9 +2,8 @@ import { LatticeError } from '../../errors/index.ts';
 import type { Periods } from '../periods.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
 import type { Source } from '../source.ts';
-import { type FieldRange, summariesOf } from '../summaries.ts';
-import { holdsOf } from './holds.ts';
-import { type ReadSummaries, timelineOf } from './timeline.ts';
+import type { FieldRange } from '../summaries.ts';
+import { type Stretch, stretchesOf } from './stretches.ts';
 
 const HOUR_MS = 3_600_000;
 /** Limits the periods of a gap, which cost work without any data. */
@@ -25,11 +24,6 @@ interface LimitTotals extends TimeRange {
   isEstimated: boolean;
 }
 
-/** Values that are spread evenly from `low` to `high`, for `weight` of the time. */
-type Spread = [low: number, high: number, weight: number];
-/** A gap has no values. */
-type Stretch = TimeRange & { values: Spread[]; isAssumed?: boolean };
-
 /** The totals of every period up to now, also of those without readings. An open range starts and ends with the readings. */
 export async function* limitTotals(
   source: Source,
@@ -39,7 +33,7 @@ export async function* limitTotals(
 ): AsyncGenerator<LimitTotals> {
   let open: LimitTotals | undefined;
   let atMs = series.fromMs;
-  for await (const stretches of stretchesOf(source, series, nowMs)) {
+  for await (const stretches of stretchesUntilNow(source, series, nowMs)) {
     for (const stretch of stretches) {
       if (atMs === ALL_TIME.fromMs) atMs = stretch.fromMs;
       const endMs = Math.min(stretch.toMs, series.toMs);
@@ -54,18 +48,21 @@ export async function* limitTotals(
           open = { fromMs, toMs, beyond, knownHours: 0, gapHours, isEstimated: false };
         }
         const hours = (Math.min(endMs, open.toMs) - Math.max(atMs, stretch.fromMs)) / HOUR_MS;
-        if (hours > 0 && stretch.values.length > 0) add(open, stretch, hours);
+        if (hours > 0 && 'mean' in stretch) add(open, stretch, hours);
       }
     }
   }
   if (open !== undefined) yield open;
 }
 
-function add(totals: LimitTotals, { values, isAssumed }: Stretch, hours: number): void {
+function add(totals: LimitTotals, { min, mean, max, isAssumed }: Stretch, hours: number): void {
+  // A rollup's values are taken as spread evenly on each side of its mean, with weights that keep the mean.
+  const lower = { low: min, high: mean, weight: (max - mean) / (max - min) || 0 };
+  const spreads = [lower, { low: mean, high: max, weight: 1 - lower.weight }];
   totals.knownHours += hours;
   totals.gapHours = Math.max(0, totals.gapHours - hours);
   for (const limit of totals.beyond) {
-    for (const [low, high, weight] of values) {
+    for (const { low, high, weight } of spreads) {
       const far = limit.sign > 0 ? high - limit.value : limit.value - low;
       if (far <= 0) continue;
       const share = Math.min(1, far / (high - low));
@@ -76,25 +73,12 @@ function add(totals: LimitTotals, { values, isAssumed }: Stretch, hours: number)
   }
 }
 
-/** Reads every value, since a summary hides when a limit was crossed. A rollup becomes two spreads that keep its mean. */
-async function* stretchesOf(source: Source, series: FieldRange, nowMs: number): AsyncGenerator<Stretch[]> {
-  const read: ReadSummaries = (range, stepMs) => summariesOf(source, { ...series, ...range }, stepMs);
-  for await (const holds of holdsOf(timelineOf(read, series, { stepMs: undefined, minutesMax: 0 }), nowMs)) {
-    yield holds.flatMap(
-      ({ summary: { timeMs, widthMs, min, max, sum, count, last }, untilMs, isAssumed }): Stretch[] => {
-        const endMs = Math.min(timeMs + widthMs, untilMs);
-        const held: Stretch = {
-          fromMs: endMs,
-          toMs: Math.max(untilMs, timeMs + 1),
-          values: [[last, last, 1]],
-          isAssumed,
-        };
-        if (widthMs === 0) return [held];
-        const mean = Math.max(min, Math.min(max, sum / count));
-        const lower: Spread = [min, mean, (max - mean) / (max - min) || 0];
-        return [{ fromMs: timeMs, toMs: endMs, values: [lower, [mean, max, 1 - lower[2]]] }, held];
-      },
-    );
-  }
-  if (series.fromMs > ALL_TIME.fromMs) yield [{ fromMs: nowMs, toMs: nowMs, values: [] }];
+/** Reads every value, since a summary hides when a limit was crossed. */
+async function* stretchesUntilNow(
+  source: Source,
+  series: FieldRange,
+  nowMs: number,
+): AsyncGenerator<(Stretch | TimeRange)[]> {
+  yield* stretchesOf(source, series, nowMs);
+  if (series.fromMs > ALL_TIME.fromMs) yield [{ fromMs: nowMs, toMs: nowMs }];
 }

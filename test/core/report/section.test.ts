@@ -119,6 +119,36 @@ test('a sensor that wakes only every seven hours for a while has a gap each time
   expect(gaps.map(({ fromMs, toMs }) => toMs - fromMs)).toEqual(Array(5).fill(7 * HOUR_MS - STEP_MS));
 });
 
+test('a sensor that always reports every four hours has excursions of hours, and a gap only where it missed one', async () => {
+  const readings = steady(OCTOBER.fromMs - DAY_MS, 34 * DAY_MS, 4 * HOUR_MS, 4).toSpliced(60, 1);
+  for (const reading of readings.slice(20, 23)) reading[1] = 9;
+  const { gaps, limits, caveats } = await section(readings);
+  expect(limits[0]).toMatchObject({ count: 1, totalMs: 12 * HOUR_MS });
+  expect(gaps).toEqual([{ fromMs: readings[59]![0] + 4 * HOUR_MS, toMs: readings[60]![0] }]);
+  expect(caveats).toEqual([expect.stringContaining('Readings are rare')]);
+});
+
+test.each([1, 2, 3])(
+  'a sensor that reports on change is beyond a limit for as long as in the export, seed %i',
+  async (seed) => {
+    const [random, readings] = [seededRandom(seed), [] as Reading[]];
+    for (let atMs = OCTOBER.fromMs - DAY_MS; atMs < OCTOBER.toMs + DAY_MS; atMs += 1_000 * 2 ** random.below(16))
+      readings.push([atMs, random.below(12)]);
+    const site = { ...OCTOBER, source: memorySeries(readings), nowMs: NOW_MS, describe: () => ({}) };
+    const events = await collect(
+      exportEvents({ every: '1mo', from: '2026-10', to: '2026-11', metric: ['*'], above: 8 }, site),
+    );
+    const hours = events.flatMap((event) => (event.type === 'rows' ? event.rows.map((row) => row.at(-3)) : []));
+    expect(hours).toEqual([expect.closeTo((await section(readings)).limits[0]!.totalMs / HOUR_MS, 4)]);
+  },
+);
+
+test('marks an excursion that a gap cuts short', async () => {
+  const readings = calm().toSpliced(100, 42);
+  readings[99]![1] = 9;
+  expect(await page(readings)).toContain('<td>10 min, next to a gap</td>');
+});
+
 test('finds a single warm reading among very many, to the minute', async () => {
   const readings = steady(OCTOBER.fromMs, 4 * DAY_MS, 1_000, 4);
   readings[90]![1] = 9;
@@ -137,6 +167,7 @@ test('says where only rollups are left', async () => {
   );
   expect(html).toContain('no longer kept. Until 2026-10-02 00:00, times are known only to the hour');
   expect(html).toContain('<td>up to 1 h</td><td>9.0 °C</td>');
+  expect(html).toContain('1 excursion, up to 1 h in all');
   expect(html).not.toContain('<p>None.');
 });
 
