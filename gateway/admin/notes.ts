@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { covers, isWholeReading, type PointEdit } from '../../core/history/index.ts';
 import { NOTES, type Note, noteSchema } from '../../core/operations/notes.ts';
 import { type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
@@ -56,17 +55,14 @@ export class Notes {
     return change?.removed?.[0] as Note;
   }
 
-  /** Moves notes with their readings, and deletes them with whole readings, but not with a metric or a spike. Idempotent. */
-  async follow(edit: PointEdit): Promise<void> {
-    if (edit.kind === 'delete' ? !isWholeReading(edit) : edit.from === edit.to) return;
-    const isEdited = ({ device, atMs, createdAtMs }: Note): boolean =>
-      edit.kind === 'delete' ? createdAtMs <= edit.atMs && covers(edit, device, atMs) : device === edit.from;
+  /** Idempotent. */
+  async moveDevice(from: string, to: string): Promise<void> {
     const batchOf = (all: Note[]): Change | undefined => {
-      const removed = all.filter(isEdited).slice(0, BATCH_MAX);
-      const added = edit.kind === 'delete' ? [] : removed.map((note) => ({ ...note, device: edit.to }));
+      const removed = all.filter(({ device }) => device === from).slice(0, BATCH_MAX);
+      const added = removed.map((note) => ({ ...note, device: to }));
       return removed[0] && { removed, added, details: { ids: removed.map(({ id }) => id).join() } };
     };
-    while (await this.#change(edit.kind === 'delete' ? NOTES.remove.audit : 'note.move', batchOf));
+    while (from !== to && (await this.#change('note.move', batchOf)));
   }
 
   async #change(act: string, plan: (all: Note[]) => Change | undefined): Promise<Change | undefined> {

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import type { Edit, EditLog } from './log.ts';
+import type { Edit, EditLog, Move } from './log.ts';
 import { type EditedStore, limitOf } from './stores.ts';
 
 /** How long a connected gateway may take to report, before the edit starts without it. A 0.2.0 gateway never reports. */
@@ -16,8 +16,8 @@ export interface EditRunnerOptions {
   log: EditLog;
   stores: readonly (Pick<EditedStore, 'config' | 'probe' | 'apply'> & { client: { name: string } })[];
   gateways: () => { name: string; isUp: boolean }[];
-  /** Makes the label, settings, rules and notes follow an edit. Idempotent. */
-  follow: (edit: Edit) => Promise<void>;
+  /** Makes the label, settings and rules follow a move. Idempotent. */
+  follow: (move: Move) => Promise<void>;
   clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -56,7 +56,7 @@ export class EditRunner {
     const { id } = edit;
     const attempts = getOrCreate(this.#attempts, id, () => ({ firstMs: clock.monotonicMs(), stores: new Map() }));
     const waitingFor: string[] = [];
-    if (!log.statusOf(id).isFollowed) {
+    if (edit.kind !== 'delete' && !log.statusOf(id).isFollowed) {
       await follow(edit).then(
         () => log.setStatus(id, { isFollowed: true }),
         (error) => waitingFor.push(`settings and rules: ${messageOf(error)}`),

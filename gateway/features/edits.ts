@@ -119,7 +119,7 @@ class Edits implements Running {
           name,
           isUp: name === config.id || cluster.agreement?.transport.isUp(name) === true,
         })),
-      follow: (edit) => features.followEdit(edit),
+      follow: (move) => features.onDevice(move),
       clock: deps.clock,
     });
     this.#leading = { runner, ended: new AbortController(), dueMs: 0 };

@@ -9,10 +9,13 @@ import type { Feature, Site } from '../wiring/index.ts';
 /** Allows for a browser's clock that is ahead. */
 const AHEAD_MS_MAX = 300_000;
 
-/** The notes on charts and in reports. */
+/** The notes on charts and in reports. They outlast deleted readings, since they explain the gap. */
 export const notes: Feature = {
   name: 'notes',
-  start: (site) => ({ routes: (app) => serve(router(app), site), followEdit: (edit) => notesOf(site)?.follow(edit) }),
+  start: (site) => ({
+    routes: (app) => serve(router(app), site),
+    onDevice: (change) => (change.kind === 'remove' ? undefined : notesOf(site)?.moveDevice(change.from, change.to)),
+  }),
 };
 
 /** Undefined on a gateway without consensus. */

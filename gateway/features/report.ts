@@ -43,6 +43,7 @@ export async function reportOf(site: Site, request: ReportRequest, sees?: Sees):
   const range = { device, fromMs: whole.fromMs, toMs: Math.min(whole.toMs, nowMs) };
   await devices.labels.load();
   const { label = device, location } = devices.labels.labelOf(device) ?? {};
+  const isMoving = site.fleet.edits.unfinished.some((edit) => edit.kind !== 'delete' && edit.to === device);
   const { source, readers } = openSource({ ...config, clock });
   try {
     const metrics = await metricsOf(site, source, request, sees);
@@ -54,6 +55,7 @@ export async function reportOf(site: Site, request: ReportRequest, sees?: Sees):
     }
     const logs = await logsOf(site, { ...range, timeZone, metrics }, sees);
     const warnings = readers.flatMap(({ warnings = [] }) => [...warnings]);
+    if (isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
     if (nowMs < whole.toMs) warnings.push('The month is not over yet.');
     return {
       site: config.site,

@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import type { Edit, IsDeleted, Move } from '../edits/index.ts';
+import type { IsDeleted, Move } from '../edits/index.ts';
 import type { Job } from '../jobs/scheduler/index.ts';
 import type { ReadingBatch, Stage } from '../series/index.ts';
 import type { Site } from './site.ts';
@@ -39,8 +39,6 @@ export interface Running {
    * reported on the gateway that ingests the device.
    */
   onDevice?(change: DeviceChange): Promise<unknown> | undefined;
-  /** Called on the leader for each rename, merge and deletion of readings, until it has succeeded. Must be idempotent. */
-  followEdit?(edit: Edit): Promise<unknown> | undefined;
   /** Called on every gateway when it learns of a rename or merge, for state in its memory. */
   onMoved?(move: Move): void;
   /** Called on every gateway, at least once, for each device that a deletion selects. `entry` has the values that are left. */

@@ -1,5 +1,4 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Edit } from '../edits/index.ts';
 import type { ReadingBatch, Stage } from '../series/index.ts';
 import type { DeviceChange, Feature, Running } from './feature.ts';
 import type { Site } from './site.ts';
@@ -53,11 +52,6 @@ export class Features {
     // A removal is not retried, so one feature's failure must not keep it from the others.
     if (change.kind === 'remove') await Promise.all(all.map(async (running) => running.onDevice(change)));
     else for (const running of all) await running.onDevice(change);
-  }
-
-  async followEdit(edit: Edit): Promise<void> {
-    if (edit.kind !== 'delete') await this.onDevice(edit);
-    for (const running of this.with('followEdit')) await running.followEdit(edit);
   }
 
   /** The steps of one phase of a shutdown, in reverse order of the start. */

@@ -13,8 +13,7 @@ async function open() {
   const log = { group, clock, author: { name: 'gateway', key: createSigningKey() } };
   await beginAuditLog(log);
   const notes = new Notes(log);
-  const add = (device: string, atMs: number, createdAtMs = 0) =>
-    notes.add({ device, atMs, text: 'x', createdAtMs }, ADA);
+  const add = (device: string, atMs: number) => notes.add({ device, atMs, text: 'x', createdAtMs: 0 }, ADA);
   const times = async (device: string, range = {}) => (await notes.list({ device, ...range })).map(({ atMs }) => atMs);
   const fill = async (device: string, count: number) => {
     for (let atMs = 0; atMs < count; atMs++) {
@@ -36,21 +35,9 @@ it("lists one device's notes in order, skipping a damaged one", async () => {
 it('moves all notes in a merge, without reviving one that is removed meanwhile', async () => {
   const { notes, add, times, fill } = await open();
   await Promise.all([fill('a', 100), add('b', 100)]);
-  const merge = { kind: 'merge', from: 'a', to: 'b', atMs: 0 } as const;
-  await Promise.all([notes.remove('0', () => true, ADA), notes.follow(merge), notes.follow(merge)]);
+  await Promise.all([notes.remove('0', () => true, ADA), notes.moveDevice('a', 'b'), notes.moveDevice('a', 'b')]);
   expect(await times('a')).toEqual([]);
   expect(await times('b')).toEqual(Array.from({ length: 100 }, (_, at) => at + 1));
-});
-
-it('deletes earlier notes with the whole readings of their time only', async () => {
-  const { notes, add, times } = await open();
-  await Promise.all([add('a', 1), add('a', 2), add('a', 3, 99), add('a', 4), add('b', 2)]);
-  const deletion = { kind: 'delete' as const, devices: ['a*'], fromMs: 2, toMs: 4, atMs: 50 };
-  await notes.follow({ ...deletion, metrics: ['temperature'] });
-  await notes.follow({ ...deletion, value: -127 });
-  expect(await times('a')).toEqual([1, 2, 3, 4]);
-  await notes.follow(deletion);
-  expect([await times('a'), await times('b')]).toEqual([[1, 3, 4], [2]]);
 });
 
 it('keeps to the limit when two people write at once', async () => {

@@ -132,17 +132,21 @@ export default (farm: Farm): void => {
       expect((await staff.send('DELETE', `/api/gateway/notes/${other.id}`)).body.message).toContain('not yours');
     });
 
-    it('follows the rename and the deletion of imported history', async () => {
+    it('follows the rename of imported history, and outlasts its deletion', async () => {
       const listed = (device: string) => expect.poll(() => farm.call(NOTES.list, { query: { device } }), POLL);
       await farm.write('logger', [[farm.calendar.lastMonthMs, { depth: 1 }]]);
-      await farm.call(NOTES.add, { body: { device: 'logger', text: 'Moved' } });
+      const { id } = await farm.call(NOTES.add, { body: { device: 'logger', text: 'Moved' } });
+      undo(() => farm.call(NOTES.remove, { params: { id } }));
       await farm.call(EDITS.rename, { params: { ...params, device: 'logger' }, body: { to: 'well' } });
       await listed('well').toMatchObject([{ text: 'Moved' }]);
-      await expect
-        .poll(async () => (await farm.call(EDITS.list)).edits.every(({ state }) => state === 'done'), POLL)
-        .toBe(true);
+      const finished = () =>
+        expect
+          .poll(async () => (await farm.call(EDITS.list)).edits.every(({ state }) => state === 'done'), POLL)
+          .toBe(true);
+      await finished();
       await farm.call(EDITS.delete, { body: { device: ['well'] } });
-      await listed('well').toEqual([]);
+      await finished();
+      await listed('well').toMatchObject([{ text: 'Moved' }]);
     });
   });
 };
