@@ -53,7 +53,9 @@ export async function reportOf(site: Site, request: ReportRequest, sees?: Sees):
       const limits = limitsOf(request, metric.unit.store, ofRules);
       sections.push(await sectionOf({ ...metric, ...range, limits }, { source, timeZone, nowMs }));
     }
-    const logs = await logsOf(site, { ...range, timeZone, metrics }, sees);
+    // A deletion may also have named a hidden device's metric.
+    const otherMetric = request.metric ? undefined : (name: string) => `readings of ${sees ? 'another metric' : name}`;
+    const logs = await logsOf(site, { ...range, timeZone, metrics, otherMetric }, sees);
     const warnings = readers.flatMap(({ warnings = [] }) => [...warnings]);
     if (isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
     if (nowMs < whole.toMs) warnings.push('The month is not over yet.');

@@ -10,6 +10,8 @@ export interface Subject extends TimeRange {
   site: string;
   timeZone: string;
   metrics: { field: string; label: string; unit: DisplayUnit }[];
+  /** For a record of the whole device: describes a deleted metric that has no section, since none of it may be left. */
+  otherMetric?: ((pattern: string) => string) | undefined;
   /** The names under which the device's history was stored at that time. */
   namesAt(atMs: number): string[];
   /** The name in the device's topics. */
@@ -87,6 +89,8 @@ function deletionText({ details, atMs }: AuditEntry, subject: Subject): string |
       const only = (['value', 'above', 'below'] as const).flatMap((key) => settingText(key, request[key], unit));
       return `${label} ${only.join(' or ')}`.trim();
     });
+  const others = request.metric?.filter((pattern) => !subject.metrics.some(({ field }) => selects(field, [pattern])));
+  if (subject.otherMetric) what.push(...new Set(others?.map(subject.otherMetric)));
   if (what.length === 0 || toMs <= subject.fromMs || fromMs >= subject.toMs) return false;
   const from = fromMs === ALL_TIME.fromMs ? 'the beginning' : minuteAt(fromMs, subject.timeZone);
   return `Deleted: ${what.join(', ')}, from ${from} until ${minuteAt(toMs, subject.timeZone)}`;

@@ -46,3 +46,8 @@ it('lists what changed the readings of a month, across a rename', async () => {
 it('is complete only after a damaged entry', async () => {
   expect((await changesOf(LINES.with(2, '{'), SUBJECT)).sinceMs).toBe(at('11-12'));
 });
+
+it('lists the deletion of a metric of which nothing is left', async () => {
+  const { entries } = await changesOf(LINES, { ...SUBJECT, otherMetric: String });
+  expect(entries.slice(4)).toMatchObject([{ text: 'Deleted: humidity, from the beginning until 2026-12-04 00:00' }]);
+});
