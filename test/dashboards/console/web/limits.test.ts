@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { displayUnit } from '../../../../core/units/index.ts';
-import { shownLimits, storedLimits } from '../../../../dashboards/console/web/pages/alerts/limits.ts';
+import { shownLimits, storedLimits, storedStates } from '../../../../dashboards/console/web/pages/alerts/limits.ts';
 
 const us = (name: string) => displayUnit('us', name.replace('any ', ''));
 const metric = (name: string) => displayUnit('metric', name);
@@ -21,4 +21,12 @@ it('refuses a limit that could be in either system', () => {
   for (const text of ['temperature < 40', 'co2 > 1 and temperature < 40 °C'])
     expect(() => storedLimits(text, us)).toThrow('as in 40 °F');
   expect(storedLimits('temperature < -0,7 °C', metric)).toBe('temperature < -0.7');
+});
+
+it.each([
+  ['contact == open', 'contact == false'],
+  ['(contact@door != "Closed") and mode == open', '(contact@door != true) and mode == open'],
+  ['contact == true or contact == opened', 'contact == true or contact == opened'],
+])('stores %s as %s', (typed, stored) => {
+  expect(storedStates(typed, (name) => (name === 'contact' ? ['open', 'closed'] : []))).toBe(stored);
 });

@@ -9,6 +9,7 @@ type UnitOf = (metric: string, device?: string) => DisplayUnit;
 const SUBJECT = /(?<=(?:^|[(&|]|\b(?:and|or|not) )\s*)((any \w+|"[^"]*"|[\w.-]+)(?:@([\w.-]+))?\s*(?:[<>]=?|[=!]=)\s*)/;
 const AMOUNT = /([-−]?\d*[.,]?\d+)(?: *([°%a-z][°a-z³/]*))??(?=\s*(?:$|[)&|])|\s+(?:and|or)\b)/;
 const LIMIT = new RegExp(SUBJECT.source + AMOUNT.source, 'gi');
+const STATE = new RegExp(SUBJECT.source + /("[^"]*"|\p{L}+)(?=$|[\s)&|])/u.source, 'giu');
 
 function withLimits(when: string, unitOf: UnitOf, to: (unit: DisplayUnit, number: string, symbol?: string) => unknown) {
   return when.replace(LIMIT, (_, start, metric, device, number, symbol) => {
@@ -31,4 +32,13 @@ export const storedLimits = (text: string, unitOf: UnitOf): string =>
     if (isConverted) throw new Error(`Write the limit with its unit, as in ${number} ${unit.symbol}.`);
     // The gateway judges any other suffix, such as that of `disk > 80%`.
     return number.replace(',', '.').replace('−', '-') + (symbol === unit.symbol ? '' : symbol);
+  });
+
+/** `contact == open` becomes `contact == false`, since a state never equals its word. `wordsOf` lists false first. */
+export const storedStates = (text: string, wordsOf: (metric: string, device?: string) => readonly string[]): string =>
+  text.replace(STATE, (all, start, metric, device, word) => {
+    const at = wordsOf(unquoted(metric), device).findIndex(
+      (each) => each.toLowerCase() === unquoted(word).toLowerCase(),
+    );
+    return at < 0 ? all : `${start}${at === 1}`;
   });

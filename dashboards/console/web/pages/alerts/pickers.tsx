@@ -5,7 +5,7 @@ import { Field, type FieldProps } from '../../components/field.tsx';
 import { Picker, SelectField, TextField } from '../../components/index.ts';
 import { numberOf } from '../../input.ts';
 import { unitSystem } from '../../units.ts';
-import { shownLimits, storedLimits } from './limits.ts';
+import { shownLimits, storedLimits, storedStates } from './limits.ts';
 import { rowsFor, wordingOf } from './wording.ts';
 
 const QUANTITIES = ['temperature', 'humidity', 'co2', 'moisture', 'pressure', 'illuminance', 'power', 'battery'];
@@ -97,9 +97,14 @@ interface ConditionProps extends FieldProps {
 export function ConditionField({ value, onInput, placeholder, required, rows, devices, ...field }: ConditionProps) {
   const unitOf = (metric: string, device?: string) =>
     wordingOf(metric, rowsFor(device ? [device] : devices, rows)).unit;
+  const wordsOf = (metric: string, device?: string) => {
+    const covered = rowsFor(device ? [device] : devices, rows);
+    const isText = covered.some(({ values }) => typeof values[metric] === 'string');
+    return (!isText && wordingOf(metric, covered).words) || [];
+  };
   const read = (text: string): { stored: string; error?: string } => {
     try {
-      return { stored: storedLimits(text, unitOf) };
+      return { stored: storedStates(storedLimits(text, unitOf), wordsOf) };
     } catch (error) {
       return { stored: '', error: (error as Error).message };
     }
