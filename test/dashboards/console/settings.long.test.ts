@@ -49,7 +49,7 @@ describeWithPeers("a site's settings", ['chromium'], () => {
     await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
     await page.getByLabel('Retention').fill('6 months');
     await click('Save');
-    await expect.poll(text, POLL).toContain('Retention: must be from 1 to 36500 days');
+    await expect.poll(text, POLL).toContain('Retention must be from 1 to 36500 days');
     await page.getByLabel('Retention').fill('30');
     await page.getByLabel('Public URL').fill('https://Farm.example/lattice/');
     await click('Save');
