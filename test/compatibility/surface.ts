@@ -29,7 +29,7 @@ type JsonSchema = z.core.JSONSchema.JSONSchema;
 
 const PROBE = `--import=${new URL('probe.ts', import.meta.url)}`;
 /** Routes left out of the public surface: the console's scripts, styles and page URLs are internal to its web page. */
-const CONSOLE_ASSET = /^console GET (.*\.\w+|\/(?!api\/|health$|login$|login\/|invite$).+)$/;
+const CONSOLE_ASSET = /^console GET (.*\.\w+|\/(?!api\/|health$|login$|login\/|invite$|record$).+)$/;
 
 export async function surfaceOf(entry: string, modules: Modules): Promise<Surface> {
   const { parts, storeConfigSchema, errors, sensorMetrics } = modules;
