@@ -90,7 +90,7 @@ export default (farm: Farm): void => {
       expect(await card(page, 'Preview')).toMatch(/1,?500/);
       await addAndRemove(page, 'roof-inverter', `http://${address}?…`, async () => {
         key = 'changed';
-        await page.getByText('The server answered 401').waitFor();
+        await page.getByRole('main').getByText('The server answered 401').waitFor();
         await farm.check(page, 'adding-failed');
       });
     });
