@@ -51,7 +51,6 @@ export function App() {
   useLayoutEffect(() => {
     startRouter((path) => pageOf(path) !== undefined);
     loadSession();
-    startLive();
   }, []);
   // After navigation, scrolls to the top and focuses the heading, as a document load would for keyboards and screen readers.
   useLayoutEffect(() => {
@@ -61,6 +60,8 @@ export function App() {
     (main.current?.querySelector('h1') ?? main.current)?.focus({ preventScroll: true });
   }, [pathname]);
   const session = useSession();
+  // Waits for the page, which chooses the stream's devices, so that it is opened only once.
+  useLayoutEffect(() => session && startLive(), [session]);
   const isShown = ({ path }: { path: string }) => !SITE_PAGES.includes(path) || (session && !session.scope);
   const View = page && isShown(page) ? page.View : NotFound;
   return (

@@ -90,6 +90,8 @@ export function withUnit(metric: string, value: Reading, unit?: string, states?:
   return `${text} ${symbol}`.trimEnd();
 }
 
+const DATE_AND_TIME = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
+
 export function dateAndTime(wallMs: number): string {
-  return new Date(wallMs).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
+  return Number.isNaN(new Date(wallMs).getTime()) ? 'Invalid date' : DATE_AND_TIME.format(wallMs);
 }

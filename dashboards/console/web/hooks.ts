@@ -19,7 +19,8 @@ export function useResource<Data>(
   const [reloads, setReloads] = useState(0);
   const latest = useRef(load);
   latest.current = load;
-  useEffect(() => {
+  // Before the paint, so that the server works while the browser lays out the page.
+  useLayoutEffect(() => {
     if (key === undefined) return;
     const aborter = new AbortController();
     const { signal } = aborter;
