@@ -346,21 +346,27 @@ describeWithPeers('third-party clients', ['mosquitto_pub', 'mosquitto_sub', 'cur
   });
 
   it('announces every device to Home Assistant', async () => {
-    const { stdout } = await run('mosquitto_sub', [
+    const devices = await callGateways(mesh.endpoints, DEVICES.list);
+    const names = devices.map(({ device }) => device).filter((name) => /^(sim-|mote-|this-machine$)/.test(name));
+    expect(names.length).toBe(25);
+    const topicOf = (name: string) => `homeassistant/device/lattice_home_${name}/config`;
+    const subscriber = spawn('mosquitto_sub', [
       ...mesh.mosquittoArgs(1),
       '-t',
       'homeassistant/device/+/config',
       '-v',
-      '-C',
-      '25',
       '-W',
       '60',
     ]);
-    const announced = stdout.trim().split('\n');
-    expect(announced.length).toBe(25);
-    const [topic, ...rest] = (announced.find((line) => line.includes('mote-1')) ?? '').split(' ');
-    expect(topic).toBe('homeassistant/device/lattice_home_mote-1/config');
-    const config = JSON.parse(rest.join(' '));
+    const announced = new Map<string, string>();
+    for await (const line of createInterface(subscriber.stdout)) {
+      const [topic = '', ...rest] = line.split(' ');
+      announced.set(topic, rest.join(' '));
+      if (names.every((name) => announced.has(topicOf(name)))) break;
+    }
+    subscriber.kill();
+    expect(names.filter((name) => !announced.has(topicOf(name)))).toEqual([]);
+    const config = JSON.parse(announced.get(topicOf('mote-1')) ?? '');
     expect(config.o.name).toBe('lattice');
     expect(config.stat_t).toBe('mesh/v1/home/mote-1/state');
     expect(config.cmps.temperature).toMatchObject({ p: 'sensor', dev_cla: 'temperature', unit_of_meas: '°C' });
