@@ -158,7 +158,9 @@ describe('ack: replicated', () => {
     for (const client of clients) await client.next('closed');
     expect(await mqtt5.next('disconnect')).toMatchObject({ reasonCode: 0x9c });
     expect(await upload).toMatch(/^HTTP\/1.1 503.*BROKER_CUT_OFF/s);
-    expect(b1.broker.unavailableReason()).toMatch(/cannot make a second copy: b2 is unreachable, b3 is unreachable/);
+    expect(b1.broker.unavailableReason()).toMatch(/cannot make a second copy/);
+    // A peer's last heartbeat can be later than its last acknowledgement.
+    await eventually(() => expect(b1.broker.unavailableReason()).toMatch(/b2 is unreachable, b3 is unreachable/));
     await expect(connect(b1.port, credentials('device', 'd1'))).rejects.toThrow('Server unavailable');
     expect(await replicationOf(b1)).toMatchObject({ state: 'stopped', canAcknowledge: false, holders: [] });
     const operator = await PacketClient.open(b1.port, { protocolVersion: 4 });
