@@ -55,7 +55,9 @@ test('ships the data files and licenses, and neither tests nor TypeScript source
     exclude: ['node_modules', 'test', 'dist', 'scripts'],
   });
   expect(data).toContain('dashboards/grafana/generated/lattice-fleet.json');
-  expect(data.filter((file) => !existsSync(join(installed, file)))).toEqual([]);
+  const assets = JSON.parse(readFileSync(join(installed, 'dist/console-assets.json'), 'utf8'));
+  const bundled = assets.map(([path]: [string]) => `dashboards/console/web${path}`);
+  expect(data.filter((file) => !existsSync(join(installed, file)) && !bundled.includes(file))).toEqual([]);
   expect(readFileSync(join(installed, 'dist/THIRD-PARTY-LICENSES'), 'utf8')).toMatch(/^aedes \S+ \(MIT\)/m);
 });
 
