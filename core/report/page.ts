@@ -22,6 +22,7 @@ p { margin: 0.3em 0 }
 table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nums }
 th, td { text-align: left; vertical-align: top; padding: 1px 6px 1px 0; border-bottom: 1px solid #ccc }
 td:first-child, td:last-child { min-width: 6.5em }
+h3 + .small { break-after: avoid }
 tr, svg { break-inside: avoid }
 nav > * { font: inherit; display: inline-block; padding: 10px }
 .small { font-size: 0.85em; color: #444 }
