@@ -46,9 +46,13 @@ const SMALL_MALLOC = {
   MALLOC_TRIM_THRESHOLD_: String(4 * 1024 ** 2),
 };
 
-/** Options that limit memory use. By default V8 lets a 40 MB heap grow severalfold before collecting. */
+/**
+ * Options that limit memory use, unless NODE_OPTIONS sizes the heap. By default V8 lets a 40 MB heap grow severalfold before
+ * collecting.
+ */
 export function smallProcess(semiSpaceMib = SEMI_SPACE_MIB): { execArgv: string[]; env: Record<string, string> } {
-  const execArgv = [`--max-semi-space-size=${semiSpaceMib}`, '--heap-growing-percent=40'];
+  const isSized = process.env['NODE_OPTIONS']?.includes('semi-space');
+  const execArgv = isSized ? [] : [`--max-semi-space-size=${semiSpaceMib}`, '--heap-growing-percent=40'];
   return { execArgv: [...execArgv, '--disable-warning=ExperimentalWarning'], env: SMALL_MALLOC };
 }
 

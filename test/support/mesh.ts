@@ -29,7 +29,8 @@ export async function run(
   input?: string | Uint8Array,
   options: Pick<SpawnOptions, 'cwd' | 'env'> = {},
 ): Promise<{ code: number | null; stdout: string; stderr: string }> {
-  const env = program === process.execPath && args[0] === ENTRY ? withSnapshot(options.env) : options.env;
+  const isLattice = program === process.execPath && /lattice\.[jt]s$/.test(args[0] ?? '');
+  const env = isLattice ? withSnapshot(options.env) : options.env;
   const child = spawn(program, args, { ...options, env, stdio: ['pipe', 'pipe', 'pipe'] });
   child.stdin?.end(input);
   return collect(child);

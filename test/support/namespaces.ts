@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { eventually } from './eventually.ts';
 import { PEER_PATH } from './peers.ts';
+import { withSnapshot } from './startup-snapshot.ts';
 
 const env = { ...process.env, PATH: PEER_PATH };
 const uniqueName = (): string => `lattice-${randomBytes(4).toString('hex')}`;
@@ -23,7 +24,8 @@ export class NamespaceProcess {
   readonly #child: ChildProcessWithoutNullStreams;
 
   constructor(namespace: string, command: readonly string[]) {
-    this.#child = spawn('ip', ['netns', 'exec', namespace, ...command], { env });
+    const runsNode = command.some((word) => word.includes(process.execPath));
+    this.#child = spawn('ip', ['netns', 'exec', namespace, ...command], { env: runsNode ? withSnapshot(env) : env });
     for (const stream of ['stdout', 'stderr'] as const) {
       this.#child[stream].setEncoding('utf8').on('data', (text) => {
         this[stream] += text;

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Supervised } from '../../../core/process/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { isRunning } from '../../support/mesh.ts';
@@ -14,6 +14,7 @@ beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'lattice-supervised-'));
 });
 afterEach(async () => {
+  vi.unstubAllEnvs();
   await supervised.stop(1_000);
   rmSync(directory, { recursive: true, force: true });
 });
@@ -37,6 +38,15 @@ describe('Supervised', () => {
     supervised = child(WELL);
     expect(await supervised.start()).toEqual({ answer: 42 });
     await eventually(() => expect(readFileSync(join(directory, 'it.log'), 'utf8')).toContain('hello'));
+  });
+
+  it.each([
+    ['', true],
+    ['--max-semi-space-size=8', false],
+  ])('with NODE_OPTIONS "%s", limits the heap: %s', async (options, isLimited) => {
+    vi.stubEnv('NODE_OPTIONS', options);
+    supervised = child(WELL.replace('42', '/semi-space/.test(process.execArgv)'));
+    expect(await supervised.start()).toEqual({ answer: isLimited });
   });
 
   it('restarts a process that was killed', async () => {
