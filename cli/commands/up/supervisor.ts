@@ -59,7 +59,10 @@ export class Supervisor {
       ...(kind === 'broker' ? { semiSpaceMib: BROKER_SEMI_SPACE_MIB } : {}),
       ...(kind === 'gateway' ? { semiSpaceMib: GATEWAY_SEMI_SPACE_MIB } : {}),
       // The processes compile the same modules; caching them halves the startup time.
-      env: { ...this.#options.env, NODE_COMPILE_CACHE: join(this.#options.dataDir, 'cache') },
+      env: {
+        ...this.#options.env,
+        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(this.#options.dataDir, 'cache'),
+      },
     });
     supervised.on('restarting', (reason) => this.#options.onRestarting(name, reason));
     supervised.on('fatal', (error) => this.#options.onFatal?.(error));
