@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { describe } from 'vitest';
 
 export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
+/** The headless shell has Chromium's engine without the browser's own UI, and needs half the CPU time. */
+export const CHROMIUM = '/usr/bin/chromium-headless-shell';
 
 /** The real programs that tests use, and their Debian packages. */
 const PEERS = {
@@ -26,7 +28,7 @@ const PEERS = {
   tcpdump: 'tcpdump',
   keepalived: 'keepalived',
   nginx: 'nginx',
-  chromium: 'chromium',
+  chromium: 'chromium-headless-shell',
   '/usr/lib/libreoffice/program/libsclo.so': 'libreoffice-calc-nogui',
   chronyd: 'chrony',
   ntpdig: 'ntpsec-ntpdig',
@@ -76,6 +78,7 @@ export function findDuckDb(): string | undefined {
 }
 
 export function isInstalled(peer: Peer | (string & {})): boolean {
+  if (peer === 'chromium') return existsSync(CHROMIUM);
   if (peer.startsWith('/')) return existsSync(peer);
   return spawnSync('sh', ['-c', `command -v ${peer}`], { env: { ...process.env, PATH: PEER_PATH } }).status === 0;
 }

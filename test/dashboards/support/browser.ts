@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type BrowserContext, chromium } from 'playwright-core';
+import { CHROMIUM } from '../../support/peers.ts';
 
 export interface Browser {
   context: BrowserContext;
@@ -14,14 +15,14 @@ export async function launchBrowser(
 ): Promise<Browser> {
   const dir = mkdtempSync(join(tmpdir(), 'lattice-chromium-'));
   const context = await chromium.launchPersistentContext(dir, {
-    executablePath: '/usr/bin/chromium',
+    executablePath: CHROMIUM,
     ...options,
     headless: true,
     viewport: { width: 1280, height: 800 },
     args: [
       '--no-sandbox',
-      '--headless=new',
       '--disable-gpu',
+'--disable-software-rasterizer',
       '--disable-quic',
       '--no-first-run',
       '--disable-background-networking',

@@ -73,7 +73,7 @@ export class Farm {
   /** Audits the page at both widths. With LATTICE_SCREENSHOTS=1, it saves both views in .artifacts/. */
   async check(page: Page, name: string): Promise<void> {
     const size = page.viewportSize()!;
-    await auditPage(page, name, process.env['LATTICE_SCREENSHOTS'] ? 'page' : 'none');
+    await auditPage(page, name, 'page');
     await page.setViewportSize(size);
   }
 

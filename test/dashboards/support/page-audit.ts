@@ -1,16 +1,32 @@
-import axe from 'axe-core';
+import { readFileSync } from 'node:fs';
+import type axe from 'axe-core';
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
 
 export const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
+const AXE = readFileSync(new URL(import.meta.resolve('axe-core/axe.min.js')), 'utf8');
 
-/** Audits the page for accessibility and overflow, in dark mode at phone width and in light mode at desktop width. */
+type LoadedAxe = typeof axe & { _audit: { rules: axe.Rule[] } };
+
+/** Runs in the page. A rule's impact is that of all its violations, so the lesser rules need not run. */
+async function seriousViolations(): Promise<string[]> {
+  const loaded = Reflect.get(window, 'axe') as LoadedAxe;
+  const lesser = loaded._audit.rules.filter(({ impact }) => impact === 'minor' || impact === 'moderate');
+  const rules = Object.fromEntries(lesser.map(({ id }) => [id, { enabled: false }]));
+  const { violations } = await loaded.run({ rules, resultTypes: ['violations'], selectors: false });
+  return violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`);
+}
+
+/**
+ * Audits the page for accessibility and overflow, in dark mode at phone width and in light mode at desktop width. With
+ * LATTICE_SCREENSHOTS=1, it saves both views in .artifacts/.
+ */
 export async function auditPage(
   page: Page,
   name: string,
-  screenshot: 'window' | 'page' | 'none' = 'window',
+  screenshot: 'window' | 'page' = 'window',
 ): Promise<void> {
-  await page.evaluate(axe.source);
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(AXE);
   for (const [colorScheme, width] of [
     ['dark', 360],
     ['light', 1280],
@@ -22,15 +38,8 @@ export async function auditPage(
         [...document.querySelectorAll('html, dialog')].map((box) => box.scrollWidth - box.clientWidth).filter(Boolean),
       );
     await expect.poll(overflow, { message: `${name} overflows at ${width} px` }).toEqual([]);
-    const { violations } = await page.evaluate<axe.AxeResults>("axe.run({ resultTypes: ['violations'] })");
-    const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
-    expect
-      .soft(
-        serious.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
-        `${name}, ${colorScheme}`,
-      )
-      .toEqual([]);
-    if (screenshot === 'none') continue;
+    expect.soft(await page.evaluate(seriousViolations), `${name}, ${colorScheme}`).toEqual([]);
+    if (!process.env['LATTICE_SCREENSHOTS']) continue;
     await page.screenshot({
       fullPage: screenshot === 'page',
       path: `${ARTIFACTS}console-${name.split('?')[0]!.replace(/\W+/g, '-')}-${colorScheme}.png`,
