@@ -11,6 +11,7 @@ import { eventually } from '../../support/eventually.ts';
 import { run, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { press, tabTo } from '../support/keyboard.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
 
@@ -34,18 +35,6 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     page.getByRole(role, { name, exact: true });
   const publish = async (message: string, args = login) => (await run('mosquitto_pub', [...args, '-m', message])).code;
   const audit = (name: string): Promise<void> => auditPage(page, name);
-
-  async function tabTo(target: Locator): Promise<void> {
-    for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses++) {
-      expect(presses, `Tab does not reach ${target}`).toBeLessThan(80);
-      await page.keyboard.press('Tab');
-    }
-  }
-
-  async function press(target: Locator): Promise<void> {
-    await tabTo(target);
-    await page.keyboard.press('Enter');
-  }
 
   async function type(label: string, text: string): Promise<void> {
     await tabTo(named('textbox', label));

@@ -12,6 +12,7 @@ import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { hasFocus, press, tabTo } from '../support/keyboard.ts';
 import { auditPage } from '../support/page-audit.ts';
 
 const EXPLORE = '/explore?device=freezer&metric=temperature&range=15m';
@@ -49,21 +50,6 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
   const publish = (device: string, kind: TopicKind, payload: string) =>
     client.publishAsync(meshTopic(mesh.endpoints.site, device, kind), payload, { qos: 1 });
-  const hasFocus = (target: Locator): Promise<boolean> =>
-    target.evaluate((element) => element === document.activeElement);
-
-  async function tabTo(target: Locator): Promise<void> {
-    await target.waitFor();
-    for (let presses = 0; !(await hasFocus(target)); presses++) {
-      expect(presses, `Tab does not reach ${target}`).toBeLessThan(80);
-      await page.keyboard.press('Tab');
-    }
-  }
-
-  async function press(target: Locator): Promise<void> {
-    await tabTo(target);
-    await page.keyboard.press('Enter');
-  }
 
   async function type(label: string, text: string): Promise<void> {
     await tabTo(page.getByRole('textbox', { name: label, exact: true }));
@@ -117,7 +103,9 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
       const link = page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name });
       await press(link);
       await expect.poll(() => page.title()).toBe(`${name} · home · Lattice`);
-      expect(await hasFocus(page.getByRole('heading', { level: 1, name }))).toBe(true);
+      const heading = page.getByRole('heading', { level: 1, name });
+      await heading.waitFor();
+      expect(await hasFocus(heading)).toBe(true);
       expect(await link.getAttribute('aria-current')).toBe('page');
     }
     await page.goBack();

@@ -22,7 +22,7 @@ export async function launchBrowser(
     args: [
       '--no-sandbox',
       '--disable-gpu',
-'--disable-software-rasterizer',
+      '--disable-software-rasterizer',
       '--disable-quic',
       '--no-first-run',
       '--disable-background-networking',

@@ -21,11 +21,7 @@ async function seriousViolations(): Promise<string[]> {
  * Audits the page for accessibility and overflow, in dark mode at phone width and in light mode at desktop width. With
  * LATTICE_SCREENSHOTS=1, it saves both views in .artifacts/.
  */
-export async function auditPage(
-  page: Page,
-  name: string,
-  screenshot: 'window' | 'page' = 'window',
-): Promise<void> {
+export async function auditPage(page: Page, name: string, screenshot: 'window' | 'page' = 'window'): Promise<void> {
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(AXE);
   for (const [colorScheme, width] of [
     ['dark', 360],
