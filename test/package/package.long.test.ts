@@ -26,6 +26,7 @@ const project = join(folder, 'a project');
 const installed = join(project, 'node_modules/lattice-mesh');
 let tarball: string;
 let lattice: string;
+let sourceHash: string | undefined;
 
 const output = async (program: string, ...args: string[]): Promise<string> =>
   (await runAsUser(project, program, ...args)).stdout;
@@ -45,7 +46,8 @@ async function expectWorking(executable: string): Promise<void> {
   const sim = ['sim', 'device-sim/scenarios/demo.yaml', '--dry-run', '--readings', '50', '--hash'];
   const hash = await output(executable, ...sim);
   expect(hash).toMatch(/[0-9a-f]{64}/);
-  expect(hash).toBe(await output(process.execPath, join(ROOT, 'lattice.ts'), ...sim));
+  sourceHash ??= await output(process.execPath, join(ROOT, 'lattice.ts'), ...sim);
+  expect(hash).toBe(sourceHash);
 }
 
 test('ships the data files and licenses, and neither tests nor TypeScript source', () => {
@@ -161,9 +163,21 @@ test('runs from a global install', async () => {
   await expectWorking(await installLattice(join(folder, 'global'), { spec: tarball, global: true }));
 });
 
+/** Removes the tests and their largest tools, which are most of what npm would install before it builds a git URL. */
+function removeTests(checkout: string): void {
+  rmSync(join(checkout, 'test'), { recursive: true });
+  const file = join(checkout, 'package.json');
+  const manifest = JSON.parse(readFileSync(file, 'utf8'));
+  const tools = ['@biomejs/biome', 'axe-core', 'fast-check', 'playwright-core', 'typescript', 'vitest'];
+  const peers = ['@automerge/automerge', '@grafana/data', 'loro-crdt', 'oidc-provider', 'yjs'];
+  for (const name of [...tools, ...peers]) delete manifest.devDependencies[name];
+  writeFileSync(file, JSON.stringify(manifest));
+}
+
 test('runs from a git URL', async () => {
   const repository = join(folder, 'repository');
   await copyCheckout(repository);
+  removeTests(repository);
   const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
   for (const command of ['init -q', 'add -A', 'commit -qm test'])
     await runAsUser(repository, 'git', ...git, ...command.split(' '));
