@@ -138,20 +138,6 @@ describeWithPeers('retention under lattice serve', ['faketime'], () => {
     ]);
   });
 
-  it('is unhealthy while a job keeps failing', async () => {
-    await write([`reading,device=odd,site=home level_sum="text" ${END_MS - HOUR_MS}`], '1m');
-    await write([`reading,device=odd,site=home level=1 ${END_MS - HOUR_MS}`]);
-    for (const _ of [1, 2, 3]) expect(await runJob('rollups')).toMatchObject({ outcome: 'failed' });
-    const named = expect.stringMatching(/The job rollups has failed \d+ times in a row: .*field type conflict/);
-    for (const command of ['status', 'doctor']) {
-      expect(await lattice(command, '--data', node.dataDir)).toMatchObject({ code: 1, stdout: named });
-    }
-    expect((await send(`${node.endpoints.gateways[0]!.http}/health`)).status).toBe(200);
-    await change(`DROP SERIES FROM reading WHERE device = 'odd'`);
-    expect(await runJob('rollups')).toMatchObject({ outcome: 'succeeded' });
-    expect(await lattice('status', '--data', node.dataDir)).toMatchObject({ code: 0 });
-  });
-
   it('deletes nothing after a boot a year ahead', async () => {
     const recent = `SELECT count(temperature) FROM reading WHERE time > ${END_MS - 89 * DAY_MS}ms`;
     const before = await number(recent);
@@ -170,6 +156,31 @@ describeWithPeers('retention under lattice serve', ['faketime'], () => {
     await restart({});
     await runJob('rollups');
     expect(await duration()).toBe('0s');
+  });
+});
+
+// It has its own node, since DROP SERIES and `doctor` would each go through the imported year again.
+describe('a node with little history', () => {
+  beforeAll(async () => {
+    node = await prepareNode();
+    await restart({ retention: { readingsDays: 90 } });
+    await write([`reading,device=cellar,site=home temperature=4 ${END_MS - HOUR_MS}`]);
+    await runJob('rollups');
+  });
+  afterAll(() => node.destroy());
+
+  it('is unhealthy while a job keeps failing', async () => {
+    await write([`reading,device=odd,site=home level_sum="text" ${END_MS - HOUR_MS}`], '1m');
+    await write([`reading,device=odd,site=home level=1 ${END_MS - HOUR_MS}`]);
+    for (const _ of [1, 2, 3]) expect(await runJob('rollups')).toMatchObject({ outcome: 'failed' });
+    const named = expect.stringMatching(/The job rollups has failed \d+ times in a row: .*field type conflict/);
+    for (const command of ['status', 'doctor']) {
+      expect(await lattice(command, '--data', node.dataDir)).toMatchObject({ code: 1, stdout: named });
+    }
+    expect((await send(`${node.endpoints.gateways[0]!.http}/health`)).status).toBe(200);
+    await change(`DROP SERIES FROM reading WHERE device = 'odd'`);
+    expect(await runJob('rollups')).toMatchObject({ outcome: 'succeeded' });
+    expect(await lattice('status', '--data', node.dataDir)).toMatchObject({ code: 0 });
   });
 });
 
