@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Registry } from 'prom-client';
 import type { z } from 'zod';
+import { entryOf } from '../../bin/launcher/entry.js';
 import type * as errors from '../../core/errors/index.ts';
 import type { METRICS } from '../../core/protocol/metrics.ts';
 import type { fillMetrics } from '../../device-sim/summary/metrics.ts';
@@ -37,7 +38,7 @@ export async function surfaceOf(entry: string, modules: Modules): Promise<Surfac
     .flatMap((part) => Object.entries(part))
     .filter(([name]) => name.endsWith('Schema')) as [string, z.ZodType][];
   const env = { ...process.env, LATTICE_PROBE_COMMANDS: '1' };
-  const { routes, metrics } = await httpSurfaceOf(entry);
+  const { routes, metrics } = await httpSurfaceOf(entryOf(dirname(entry)));
   const repairs = new Registry();
   modules.fillRepairMetrics(repairs, []);
   const surface: Surface = {

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { httpSurfaceOf } from '../compatibility/surface.ts';
-import { SOURCE_ENTRY } from '../support/mesh.ts';
+import { ENTRY } from '../support/mesh.ts';
 import { cliPage, errorsPage } from './reference/cli.ts';
 import { configurationPage } from './reference/configuration.ts';
 import { httpPage, openApiFiles } from './reference/http-api.ts';
@@ -15,7 +15,7 @@ const { check } = new Command('npm run docs --')
   .parse()
   .opts();
 
-const served = await httpSurfaceOf(SOURCE_ENTRY);
+const served = await httpSurfaceOf(ENTRY);
 const files = {
   'configuration.md': configurationPage(),
   'cli.md': cliPage(),

@@ -25,13 +25,13 @@ import { verifyCard } from '../../../firmware-shim/flash/card.ts';
 import { candidatesFor, type FlashOptions, flash, reprovision } from '../../../firmware-shim/flash/flash.ts';
 import { checkDigest, openImage } from '../../../firmware-shim/flash/image.ts';
 import { sha256 } from '../../../firmware-shim/flash/plan/plan.ts';
+import { ENTRY } from '../../support/mesh.ts';
 import { describeWithPeers, PEER_PATH } from '../../support/peers.ts';
 import { PlainBroker } from '../../support/plain-broker.ts';
 import { BOOT_FILES, BOOT_OFFSET, checkFat, fatFile, fatFiles, makePiImage } from './pi-image.ts';
 
 /** A system file that flashing must leave unchanged. */
 const KERNEL = 'a kernel '.repeat(1_000);
-const LATTICE = new URL('../../../lattice.ts', import.meta.url).pathname;
 const PASSPHRASE = 'correct horse';
 const env = { ...process.env, PATH: PEER_PATH };
 let folder: string;
@@ -108,7 +108,7 @@ describeWithPeers('a card', ['mcopy', 'fsck.fat', 'sfdisk', 'xz'], () => {
 
   it('passes fsck and mtools, keeps its secrets, and fails verification when a bit flips', async () => {
     const many = ['--count', '2', '--labels', at('labels.html')];
-    const args = [LATTICE, 'flash', image, at('card.img'), ...settings, ...many, '--json'];
+    const args = [ENTRY, 'flash', image, at('card.img'), ...settings, ...many, '--json'];
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
     expect({ status, stderr }).toMatchObject({ status: 0 });
     const card = at('card-1.img');
@@ -169,7 +169,7 @@ if mkdir ${at('once')} 2>/dev/null; then exec /usr/bin/xz "$@"; fi
 exec sleep 60
 `;
     writeFileSync(join(at('bin'), 'xz'), script, { mode: 0o755 });
-    const child = spawn(process.execPath, [LATTICE, 'flash', `${image}.xz`, at('cut.img'), ...settings], {
+    const child = spawn(process.execPath, [ENTRY, 'flash', `${image}.xz`, at('cut.img'), ...settings], {
       env: { ...env, PATH: `${at('bin')}${delimiter}${PEER_PATH}` },
       stdio: ['ignore', 'ignore', 'pipe'],
       // A separate process group, so that its xz is killed too.
