@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../support/clock-checks.ts';
-import { eventually } from '../support/eventually.ts';
 import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../support/fake-clock.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { storedPoints, TimedDevices } from '../support/timed-devices.ts';
 
@@ -37,7 +37,7 @@ function correction(wrongMs: number): void {
       first ??= node;
       await node.up(...(count === 0 ? [] : ['--join', await token()]));
     }
-    await eventually(async () => expect((await fullStatus(first.dataDir)).gateways).toHaveLength(3), 120_000, 500);
+    await patiently(async () => expect((await fullStatus(first.dataDir)).gateways).toHaveLength(3), 120_000, 500);
   }, SLOW.timeout);
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.destroy()));
@@ -49,7 +49,7 @@ function correction(wrongMs: number): void {
   /** Waits until a new reading through each broker is stored at about the true time plus `offsetMs`. */
   async function storedAt(offsetMs: number): Promise<void> {
     const firstId = devices.count;
-    await eventually(
+    await patiently(
       async () => {
         const points = (await storedPoints(first)).filter(
           ({ id, atMs }) => id >= firstId && Math.abs(atMs - offsetMs - Date.now()) < HOUR_MS,
@@ -87,8 +87,8 @@ function correction(wrongMs: number): void {
       expect(delivery).toMatchObject({ counts: { stored: devices.count, rejected: 0, dropped: 0 }, gaps: [] });
       expect({ closed, storePoints }).toEqual({ closed: true, storePoints: devices.count });
     };
-    await eventually(inEveryStore, 120_000, 500);
-    await eventually(() => command('jobs', 'run', 'repair'), 60_000, 500);
-    await eventually(inEveryStore, 60_000, 500);
+    await patiently(inEveryStore, 120_000, 500);
+    await patiently(() => command('jobs', 'run', 'repair'), 60_000, 500);
+    await patiently(inEveryStore, 60_000, 500);
   });
 }

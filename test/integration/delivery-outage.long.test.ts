@@ -1,14 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { fullStatus } from '../../cli/commands/status/status.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
-import { kill, statusOf, whileDown } from '../support/mesh-faults.ts';
+import { kill, whileDown } from '../support/mesh-faults.ts';
 import { processOf } from '../support/process-of.ts';
 import { ExpectedCounts, expectStoredOnce, settled } from './delivery.ts';
 
 const OUTAGE_S = 60;
+const IN_TURN = { concurrent: false };
 
-describe(`plain readings while the only gateway is down for ${OUTAGE_S} s`, () => {
+// The file's last test runs during this outage, on a mesh of its own.
+describe.concurrent(`plain readings while the only gateway is down for ${OUTAGE_S} s`, () => {
   let mesh: TestMesh;
   let steady: CountingDevices;
   let qos0: CountingDevices;
@@ -32,20 +35,22 @@ describe(`plain readings while the only gateway is down for ${OUTAGE_S} s`, () =
 
   afterAll(() => mesh?.destroy());
 
-  it('keep their publication times', () => expectStoredOnce(steady));
+  it('keep their publication times', IN_TURN, () => expectStoredOnce(steady));
 
-  it('are stored at QoS 0 too', () => expectStoredOnce(qos0));
+  it('are stored at QoS 0 too', IN_TURN, () => expectStoredOnce(qos0));
 
-  it('are all stored when there are 130,000', () => expectStoredOnce(flood));
+  it('are all stored when there are 130,000', IN_TURN, () => expectStoredOnce(flood));
 
-  it('are counted by status', async () => {
+  it('are counted by status', IN_TURN, async () => {
     const expected = new ExpectedCounts();
     expected.add({ stored: 60 + 1_020 + 130_000 });
     expect((await expected.expectStatus(mesh)).delivery).toMatchObject({ unknown: false, gaps: [] });
   });
 });
 
-it("counts the readings dropped at the journal's limit, and fails until the gap is acknowledged", async () => {
+it.concurrent("counts the readings dropped at the journal's limit, and fails until the gap is acknowledged", async ({
+  onTestFinished,
+}) => {
   const mesh = await TestMesh.prepare();
   onTestFinished(() => mesh.destroy());
   mesh.configure({ broker: { journal: { bytesMax: 1024 ** 2, segmentBytes: 64 * 1024 } } });
@@ -58,7 +63,7 @@ it("counts the readings dropped at the journal's limit, and fails until the gap 
     while (devices.sent.length < 60_000) await devices.publish(1_000);
   });
   await settled(async () =>
-    expect((await statusOf(mesh)).delivery?.counts).toMatchObject({ received: 60_000, queued: 0 }),
+    expect((await fullStatus(mesh.dataDir)).delivery?.counts).toMatchObject({ received: 60_000, queued: 0 }),
   );
   const { stored, missing } = await devices.compare();
   const expected = new ExpectedCounts();

@@ -5,12 +5,16 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { queryStore } from '../../cli/clients/store-query.ts';
+import { meshStatus } from '../../cli/commands/status/status.ts';
 import type { ReadingAccount } from '../../core/protocol/index.ts';
+import { systemClock } from '../../core/time/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeze } from '../support/freeze.ts';
-import { ENTRY, isRunning, lattice, TestMesh } from '../support/mesh.ts';
+import { ENTRY, isRunning, lattice, type TestMesh } from '../support/mesh.ts';
 import { assertShardsBalanced } from '../support/mesh-faults.ts';
+import { patiently } from '../support/patiently.ts';
 import { processOf } from '../support/process-of.ts';
+import { prepareWithoutFarm } from './without-farm.ts';
 
 /*
  * Kills every process once while readings flow. The store must then hold exactly the readings acknowledged to the test's fleet.
@@ -24,7 +28,8 @@ const TENTH_TWICE = { kind: 'duplicate', everyS: 9, durationS: 1 };
 let mesh: TestMesh;
 
 beforeAll(async () => {
-  mesh = await TestMesh.start('--devices', '5');
+  mesh = await prepareWithoutFarm();
+  await mesh.up('--devices', '5');
 });
 
 afterAll(() => mesh?.destroy());
@@ -42,10 +47,10 @@ describe('SIGKILL while readings flow', () => {
     async (name) => {
       const pid = await pidOf(name);
       process.kill(pid, 'SIGKILL');
-      await eventually(async () => expect([0, pid]).not.toContain(await pidOf(name)));
+      await patiently(async () => expect([0, pid]).not.toContain(await pidOf(name)));
       // Wait for recovery, since two gateways down at once would lose the quorum.
-      await eventually(() => assertShardsBalanced(mesh));
-      await flows(await eventually(countOf));
+      await patiently(() => assertShardsBalanced(mesh));
+      await flows(await patiently(countOf));
     },
   );
 
@@ -53,8 +58,8 @@ describe('SIGKILL while readings flow', () => {
     const { sent, acknowledged, dropped } = await fleet.end();
     expect(dropped).toBe(0);
     expect(acknowledged).toBe(sent);
-    await eventually(async () => expect(await countOf()).toBe(sent));
-    await eventually(async () => {
+    await patiently(async () => expect(await countOf()).toBe(sent));
+    await patiently(async () => {
       const { account } = await status();
       expect(account).toMatchObject({ missing: 0, lost: 0, rejected: 0, dropped: 0 });
       expect(account.sent).toBe(account.stored + account.buffered);
@@ -68,14 +73,20 @@ describe('a store outage', () => {
     const storePid = (await pidOf('store')) || pid;
     await freeze(storePid);
     try {
-      await eventually(async () => expect((await status()).account.buffered).toBeGreaterThan(50));
-      const { code, stdout } = await lattice('doctor', '--json', '--timeout-s', '2', '--data', mesh.dataDir);
+      await patiently(async () =>
+        expect((await meshStatus(mesh.endpoints, systemClock)).account.buffered).toBeGreaterThan(50),
+      );
+      // Run both commands at once, since each waits for its queries to time out.
+      const [{ code, stdout }] = await Promise.all([
+        lattice('doctor', '--json', '--timeout-s', '2', '--data', mesh.dataDir),
+        patiently(async () => expect((await status()).account.buffered).toBeGreaterThan(50)),
+      ]);
       expect(JSON.parse(stdout).paths.map(({ hop }: { hop: string }) => hop)).toEqual(Array(6).fill('store'));
       expect(code).toBe(1);
     } finally {
       process.kill(storePid, 'SIGCONT');
     }
-    await eventually(async () => {
+    await patiently(async () => {
       const { account } = await status();
       expect(account.missing).toBe(0);
       expect(account.buffered).toBeLessThan(50);
@@ -86,7 +97,7 @@ describe('a store outage', () => {
 describe('the doctor', () => {
   it('names the hop of a gateway that hangs', async () => {
     // A gateway may still be backing off after the store's outage, which would fail its own path too.
-    await eventually(async () => {
+    await patiently(async () => {
       const { stdout } = await lattice('doctor', '--json', '--data', mesh.dataDir);
       expect(JSON.parse(stdout).paths).toMatchObject(Array(6).fill({ ok: true }));
     });
@@ -119,7 +130,7 @@ describe('Ctrl-C', () => {
     expect(mesh.endpoints.password).toBe(password);
     expect((await status()).storeCount).toBeGreaterThanOrEqual(before.storeCount);
     // Retry, because the accounting lacks a shard while it moves back to the gateway that hung.
-    await eventually(async () => expect((await status()).account.stored).toBeGreaterThanOrEqual(before.account.stored));
+    await patiently(async () => expect((await status()).account.stored).toBeGreaterThanOrEqual(before.account.stored));
   });
 
   it('is not needed when the parent is killed: no child outlives it', async () => {
@@ -163,7 +174,7 @@ function startFleet(): Fleet {
 
 /** Resolves once another second's worth of readings beyond `stored` is stored. */
 async function flows(stored: number): Promise<void> {
-  await eventually(async () => expect(await countOf()).toBeGreaterThan(stored + READINGS_PER_S));
+  await patiently(async () => expect(await countOf()).toBeGreaterThan(stored + READINGS_PER_S));
 }
 
 /** Number of the fleet's readings in the store. */

@@ -13,6 +13,7 @@ import { CountingDevices } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';
 import { Laptop } from '../support/laptop.ts';
 import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 
 type Account = { username: string; password: string };
 
@@ -100,7 +101,7 @@ describe('key rotation under `up`', () => {
     expect(rotation).toMatchObject({ pending: [], previous: [{ isInGrace: true }] });
     expect(await connack(mesh, accounts['plain']!)).toBe(0);
     await shim('offline');
-    await eventually(async () => {
+    await patiently(async () => {
       const { moved, devices } = await json(mesh, 'key status');
       expect(moved).toEqual(['offline', 'online']);
       expect(devices).toContainEqual({ device: 'plain', state: 'old' });
@@ -162,7 +163,7 @@ it('rotates a `serve` site from a login context: an offline node catches up, and
   const rotation = await underLoad(online as TestMesh, 'serve', () => laptop.json('key rotate --grace 0'));
   expect(rotation).toMatchObject({ pending: ['node-3'], previous: [{ isInGrace: false }] });
   await offline.up();
-  await eventually(async () => expect(await laptop.json('key status')).toMatchObject({ pending: [] }), 60_000);
+  await patiently(async () => expect(await laptop.json('key status')).toMatchObject({ pending: [] }), 60_000);
   // The stolen node may start before it learns of its removal, so accept either outcome and wait for it to exit.
   await stolen.up().catch(() => {});
   await eventually(() => expect(isRunning(stolen.pid)).toBe(false), 60_000);

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect } from 'vitest';
 import { loadEndpoints } from '../../core/local-mesh/index.ts';
-import { eventually } from '../support/eventually.ts';
 import { ENTRY } from '../support/mesh.ts';
 import { canCreateNamespaces, Namespace, type NamespaceProcess } from '../support/namespaces.ts';
+import { patiently } from '../support/patiently.ts';
 import { describeWithPeers, type Peer } from '../support/peers.ts';
 
 /** The server's addresses on the devices' network. */
@@ -18,7 +18,7 @@ export function describeOnLan(name: string, body: () => void, peers: readonly Pe
 }
 
 /** Retries `check` until it passes. Polls slowly, because each attempt starts a program. */
-export const soon = <T>(check: () => Promise<T>): Promise<T> => eventually(check, 180_000, 1_000);
+export const soon = <T>(check: () => Promise<T>): Promise<T> => patiently(check, 180_000, 1_000);
 
 /** A server and a device on one network, each in its own namespace. */
 export class Lan {

@@ -1,9 +1,10 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ENTRY } from '../support/mesh.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
 
-const ENTRY = join(import.meta.dirname, '../../bin/lattice.js');
+const LAUNCHER = join(import.meta.dirname, '../../bin/lattice.js');
 
 /** A machine on a switch, with its own home directory. Commands run there, with the default data folder and ports. */
 export class Machine {
@@ -36,7 +37,7 @@ export class Machine {
   /** Starts or restarts its node; resolves with the banner. */
   async serve(...args: string[]): Promise<string> {
     await this.node?.stop();
-    this.node = this.namespace.start(...this.#env(), process.execPath, ENTRY, 'serve', ...args);
+    this.node = this.namespace.start(...this.#env(), process.execPath, LAUNCHER, 'serve', ...args);
     await this.node.printed('Ctrl-C');
     return this.node.stdout;
   }

@@ -1,16 +1,17 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets, readSettings } from '../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../core/operations/desired-state.ts';
 import { BOOT_FILES, fatFile, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { Laptop } from '../support/laptop.ts';
+import { patiently } from '../support/patiently.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { REMOTE_COMMANDS } from '../support/remote-commands.ts';
 
-const WAIT = { timeout: 120_000, interval: 500 };
+const WAIT_MS = 120_000;
 const PUMP = 'pump-001';
 const FILES = {
   passwd: `legacy:$6$${'A'.repeat(16)}$${'A'.repeat(86)}==\n`,
@@ -55,12 +56,12 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
     kitchen = await laptop.json('device add kitchen');
     await laptop.output(publish('kitchen', kitchen.password));
     for (const node of ['two', 'three']) await serve(`${node} --join ${(await laptop.json('token create')).token}`);
-    await vi.waitFor(async () => {
+    await patiently(async () => {
       expect((await laptop.output('node list')).match(/online +(voter|leader) +complete/g)).toHaveLength(3);
       await laptop.output('status');
-    }, WAIT);
+    }, WAIT_MS);
     await first.kill();
-    await vi.waitFor(() => laptop.output('kv put ready yes'), WAIT);
+    await patiently(() => laptop.output('kv put ready yes'), WAIT_MS);
   }, 360_000);
   afterAll(() => Promise.all([hosts.destroy(), laptop.destroy()]));
 
@@ -76,7 +77,7 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
       if (line.startsWith('rollout resume'))
         await expect.poll(async () => (await laptop.run('rollout status')).stdout).toContain('HALTED');
       // Wait for the remaining nodes, which restart their components after `node remove`.
-      if (line.startsWith('audit revoke')) await vi.waitFor(() => laptop.output('store check'), WAIT);
+      if (line.startsWith('audit revoke')) await patiently(() => laptop.output('store check'), WAIT_MS);
       if (exit === 'stream') {
         let tick = 0;
         const change = () =>

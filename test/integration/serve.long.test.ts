@@ -11,9 +11,9 @@ import { meshDelivery } from '../../core/protocol/index.ts';
 import { askNodes, nodeRequest } from '../../server/client.ts';
 import { tokenResponseSchema } from '../../server/messages.ts';
 import { decodeToken, encodeToken } from '../../server/tokens.ts';
-import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 
 /** Enough devices that both gateways own some of them. */
 const DEVICES = 20;
@@ -53,7 +53,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
   const count = async (node: TestMesh, measurement: string) =>
     (await queryStore(node.endpoints, `SELECT count(level) FROM ${measurement}`))[0]?.values[0]?.[1];
   const balanced = (node: TestMesh) =>
-    eventually(
+    patiently(
       async () => {
         const counts = { stored: rounds * DEVICES, queued: 0, dropped: 0 };
         const status = await fullStatus(node.dataDir);
@@ -65,7 +65,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
 
   /** Waits until the gateway sees nothing queued. When a node is removed, whatever was last seen queued at it counts as dropped. */
   const settledAt = (node: TestMesh, gateway: string) =>
-    eventually(async () => {
+    patiently(async () => {
       const survivor = (await fullStatus(node.dataDir)).gateways.filter(({ id }) => id === gateway);
       expect(meshDelivery(survivor)?.counts).toMatchObject({ stored: rounds * DEVICES, queued: 0 });
     });
@@ -131,7 +131,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
     expect(device.connected).toBe(true);
     await device.endAsync();
     expect(readSettings(second.dataDir)).toEqual({ gateway: { anomalies: {} } });
-    await eventually(async () =>
+    await patiently(async () =>
       expect(JSON.parse(await command(second, 'node', 'list', '--json')).nodes).toMatchObject([
         { name: 'node-1', online: true, raft: 'leader', history: 'complete' },
         { name: 'node-3', online: true, raft: 'learner', history: 'complete' },
@@ -188,7 +188,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
     await storesReadings(first);
     await second.up('--join', token);
     await balanced(first);
-    await eventually(async () => {
+    await patiently(async () => {
       const { gateways } = await fullStatus(first.dataDir);
       expect(gateways.flatMap(({ stores = [] }) => stores.map(({ behind }) => behind))).toEqual([0, 0, 0, 0]);
     });

@@ -6,11 +6,12 @@ import { parse, stringify } from 'yaml';
 import { gatewayShards, gatewayStatus } from '../../cli/clients/gateway-api.ts';
 import { derivedPassword } from '../../core/auth/index.ts';
 import type { GatewayStatus, ShardsView } from '../../core/protocol/index.ts';
-import { eventually } from '../support/eventually.ts';
 import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account.ts';
 import { freeze } from '../support/freeze.ts';
-import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
+import { ENTRY, lattice, type TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { processOf } from '../support/process-of.ts';
+import { prepareWithoutFarm } from './without-farm.ts';
 
 /*
  * Moves shards between real processes while readings flow: one owner dies, one stalls until it is declared dead, and one gateway
@@ -21,7 +22,8 @@ const SHARDS = [...Array(64).keys()];
 let mesh: TestMesh;
 
 beforeAll(async () => {
-  mesh = await TestMesh.start('--devices', '5');
+  mesh = await prepareWithoutFarm();
+  await mesh.up('--devices', '5');
 });
 
 afterAll(() => mesh?.destroy());
@@ -29,7 +31,7 @@ afterAll(() => mesh?.destroy());
 describe('shards that move', () => {
   it('do so while readings flow, and each is stored once, whatever happens to the gateways', async () => {
     const fleet = runFleet(mesh, 'moved', 26);
-    await eventually(async () => expect(await countOf(mesh, 'moved')).toBeGreaterThan(200));
+    await patiently(async () => expect(await countOf(mesh, 'moved')).toBeGreaterThan(200));
     await ownerDies();
     const joiner = await join4();
     try {
@@ -72,7 +74,7 @@ async function ownerDies(): Promise<void> {
     const after = await viewThat(({ shards }) => expect(shards.map(({ owner }) => owner)).not.toContain('gateway-3'));
     console.log(`killed: ${owned.length} shards had another owner ${since(killedMs)}`);
     for (const { shard, standBy } of owned) expect(after.shards[shard]?.owner).toBe(standBy);
-    await eventually(async () => expect(takenOver(await statuses()) - before).toBe(owned.length));
+    await patiently(async () => expect(takenOver(await statuses()) - before).toBe(owned.length));
     const readings = (await statuses()).map(({ sharding }) => sharding?.takeovers.readings);
     console.log(
       `killed: the stand-bys had ${readings.join(' and ')} messages that were not stored, in the buffer ${since(killedMs)}`,
@@ -118,7 +120,7 @@ async function view(gateway: number): Promise<ShardsView> {
 
 /** Waits until the first gateway's map passes the check. */
 async function viewThat(fits: (view: ShardsView) => void): Promise<ShardsView> {
-  await eventually(async () => fits(await view(0)));
+  await patiently(async () => fits(await view(0)));
   return view(0);
 }
 

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { chunkFiles, spoilFirstChunk } from '../store/damage-support.ts';
 import { expectBalanced, publishReadings, READINGS, select, storeFolder } from '../store/served-readings.ts';
-import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 
 const nodes: TestMesh[] = [];
 const node = (at: number): TestMesh => nodes[at] as TestMesh;
@@ -17,7 +17,7 @@ beforeAll(async () => {
   }
   await expectBalanced(node(0));
   await publishReadings(node(0));
-  for (const each of nodes) await eventually(async () => expect((await select(each, '', true)).rows).toBe(READINGS));
+  for (const each of nodes) await patiently(async () => expect((await select(each, '', true)).rows).toBe(READINGS));
   expect((await check()).code).toBe(0);
 }, 240_000);
 afterAll(() => Promise.all(nodes.map((each) => each.destroy())));
@@ -33,7 +33,7 @@ it('reports the damage of one node on another, and heals it without an operator 
     const { rows, warnings } = await select(each);
     expect(rows === READINGS || warnings.length > 0).toBe(true);
   }
-  await eventually(
+  await patiently(
     async () => expect(await select(node(2), '', true)).toEqual({ rows: READINGS, warnings: [] }),
     90_000,
     250,

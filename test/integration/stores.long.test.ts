@@ -1,12 +1,14 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeze } from '../support/freeze.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { lattice, type TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { processOf } from '../support/process-of.ts';
+import { prepareWithoutFarm } from './without-farm.ts';
 
 /*
  * Three stores share a mesh's data, and one loses its disk while readings flow. Queries must be unaffected, and the store must
@@ -17,9 +19,8 @@ const HISTORY = 2_000;
 let mesh: TestMesh;
 
 beforeAll(async () => {
-  mesh = await TestMesh.prepare();
-  // Runs the fleet without the demo's farm, whose history would make the repair's size depend on the date.
-  writeFileSync(join(mesh.dataDir, 'demo-set-up'), '');
+  // The farm's history would make the repair's size depend on the date.
+  mesh = await prepareWithoutFarm();
   await mesh.up('--stores', '3', '--brokers', '1', '--gateways', '1', '--devices', '10');
 });
 afterAll(() => mesh?.destroy());
@@ -37,7 +38,7 @@ async function countOf(measurement: string, own?: number): Promise<number> {
 }
 
 it('readings are distributed, as is history written to any store', async () => {
-  await eventually(async () => expect(await countOf('reading')).toBeGreaterThan(100));
+  await patiently(async () => expect(await countOf('reading')).toBeGreaterThan(100));
   const startS = Math.floor(Date.now() / 1_000) - 3 * DAY_S;
   const lines = Array.from({ length: HISTORY }, (_, n) => `history,device=d${n % 50} seq=${n}i ${startS + n}`).join(
     '\n',
@@ -59,7 +60,7 @@ it('one loses its disk: query results are complete, and it is repaired from the 
   rmSync(join(mesh.dataDir, 'store-2'), { recursive: true });
   process.kill(pid, 'SIGKILL');
   await eventually(async () => expect(await countOf('history', 1)).toBe(0));
-  await eventually(async () => {
+  await patiently(async () => {
     // Ignore the exit code: the command is refused while a scheduled run is in progress, which repairs the store just as well.
     await lattice('jobs', 'run', 'repair', '--data', mesh.dataDir);
     expect(await countOf('history', 1)).toBe(before);
@@ -72,7 +73,7 @@ it('one loses its disk: query results are complete, and it is repaired from the 
 });
 
 it('the delivery accounting balances', async () => {
-  await eventually(async () => {
+  await patiently(async () => {
     const { code, stdout } = await lattice('status', '--json', '--data', mesh.dataDir);
     const { account, storeLacks } = JSON.parse(stdout);
     expect({ code, ...account, storeLacks }).toMatchObject({

@@ -3,9 +3,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ownCertificate } from '../support/certificates.ts';
 import { Laptop } from '../support/laptop.ts';
-import { lattice, run, TestMesh } from '../support/mesh.ts';
+import { lattice, run, type TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { soon } from './lan.ts';
+import { prepareWithoutFarm } from './without-farm.ts';
 
 describeWithPeers('a mesh with tls.required', ['mosquitto_pub', 'curl'], () => {
   let mesh: TestMesh;
@@ -13,7 +14,7 @@ describeWithPeers('a mesh with tls.required', ['mosquitto_pub', 'curl'], () => {
   const laptop = new Laptop();
 
   beforeAll(async () => {
-    mesh = await TestMesh.prepare();
+    mesh = await prepareWithoutFarm();
     mesh.configure({ tls: { required: true } });
     await mesh.up('--brokers', '2', '--gateways', '1', '--stores', '2', '--devices', '1');
     caFile = join(mesh.dataDir, 'ca.pem');

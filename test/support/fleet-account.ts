@@ -4,8 +4,8 @@ import { expect } from 'vitest';
 import { stringify } from 'yaml';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import type { MeshStatus } from '../../cli/commands/status/status.ts';
-import { eventually } from './eventually.ts';
 import { lattice, type TestMesh } from './mesh.ts';
+import { patiently } from './patiently.ts';
 
 /** A fleet's reading counts, as seen by its devices. */
 export interface FleetOutcome {
@@ -40,8 +40,8 @@ export async function countOf(mesh: TestMesh, prefix: string): Promise<number> {
 export async function expectClosedAccount(mesh: TestMesh, prefix: string, outcome: FleetOutcome): Promise<void> {
   const { sent, acknowledged, dropped } = outcome;
   expect([acknowledged, dropped]).toEqual([sent, 0]);
-  await eventually(async () => expect(await countOf(mesh, prefix)).toBe(sent));
-  await eventually(async () => {
+  await patiently(async () => expect(await countOf(mesh, prefix)).toBe(sent));
+  await patiently(async () => {
     const { stdout, stderr } = await lattice('status', '--json', '--data', mesh.dataDir);
     if (stdout === '') throw new Error(stderr);
     const { account, storeLacks, closed } = JSON.parse(stdout) as MeshStatus;

@@ -1,11 +1,17 @@
 import { join } from 'node:path';
-import { killProcess } from '../../cli/commands/chaos/operations.ts';
+import { killProcess, statusOf as runStatus } from '../../cli/commands/chaos/operations.ts';
 import { eventually } from './eventually.ts';
 import { freeze } from './freeze.ts';
 import type { TestMesh } from './mesh.ts';
 import { processOf } from './process-of.ts';
+import { withSnapshot } from './startup-snapshot.ts';
 
-export { assertShardsBalanced, readmitGateway, statusOf } from '../../cli/commands/chaos/operations.ts';
+export { assertShardsBalanced, readmitGateway } from '../../cli/commands/chaos/operations.ts';
+
+/** The output and exit code of `lattice status --json`. */
+export function statusOf({ dataDir, endpoints, entry, env }: TestMesh): ReturnType<typeof runStatus> {
+  return runStatus({ dataDir, endpoints, entry, env: withSnapshot({ ...process.env, ...env }) });
+}
 
 /** Kills a mesh process with SIGKILL, once it is running. The supervisor then restarts it. */
 export async function kill(mesh: TestMesh, name: string, { loseFolder = false } = {}): Promise<void> {

@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { startEtcd } from '../../gateway/cluster/coordination/etcd-server.ts';
 import { eventually } from '../../support/eventually.ts';
+import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { command, newNode } from './site.ts';
 
@@ -23,7 +24,7 @@ describeWithPeers('a running node whose etcd is restored', ['etcd', 'etcdctl'], 
 
     await restore();
     const report = /COORDINATION_ROLLED_BACK.*etcd went back.*lattice\/alerts/;
-    await expect.poll(() => command(node, 'status', 1)).toMatch(report);
+    await patiently(async () => expect(await command(node, 'status', 1)).toMatch(report));
     expect(await eventually(token)).toBeGreaterThan(lostToken);
     await command(node, 'alert add hot --when temperature>30');
     await command(node, 'pub mesh/v1/home/oven/state {"temperature":40}');
@@ -32,7 +33,7 @@ describeWithPeers('a running node whose etcd is restored', ['etcd', 'etcdctl'], 
     await expect(logIn()).rejects.toMatchObject({ code: 'AUTH_FAILED' });
     expect(await command(node, 'doctor', 1)).toMatch(report);
     await command(node, 'gap ack damage');
-    await eventually(() => command(node, 'status'));
+    await patiently(() => command(node, 'status'));
     await command(node, 'shadow set pi publishIntervalMs 2000');
     expect(JSON.parse(await command(node, 'shadow get pi --json')).state.desired).toEqual({
       intervalMs: 1000,

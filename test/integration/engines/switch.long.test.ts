@@ -4,8 +4,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { type CrashableVictoria, startCrashableVictoria } from '../../gateway/outputs/victoria/server.ts';
 import { ask, PASSWORD, startInfluxd, USERNAME } from '../../store/servers.ts';
-import { eventually } from '../../support/eventually.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { command, consoleApi, DEVICES, newNode, Readings } from './site.ts';
 
@@ -38,7 +38,7 @@ describeWithPeers(
       await readings.publish(node, 10);
       await readings.balanced(node);
       // Retry, because the command is refused while the job's scheduled run (once a minute) is in progress.
-      await eventually(() => command(node, 'jobs run rollups'));
+      await patiently(() => command(node, 'jobs run rollups'));
       // Import one raw reading, and an hourly rollup, which is all that remains of expired readings.
       const file = join(keys.dataDir, 'old.txt');
       const line = `reading,device=tank-0,site=home level_sum=84,level_count=2i ${longAgoMs}000000`;
@@ -87,7 +87,7 @@ describeWithPeers(
       await influxd.start();
       await readings.balanced(node);
       await readings.charted(node);
-      await eventually(() => command(node, 'doctor'));
+      await patiently(() => command(node, 'doctor'));
       expect(await command(node, 'store check', 1)).toContain('influx_inspect verify');
     });
 

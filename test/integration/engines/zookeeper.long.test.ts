@@ -11,8 +11,8 @@ import {
   zooKeeperDriverTests,
 } from '../../gateway/cluster/coordination/zookeeper-driver.ts';
 import { Ensemble } from '../../gateway/cluster/coordination/zookeeper-server.ts';
-import { eventually } from '../../support/eventually.ts';
 import type { TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers, ZOOKEEPER_JAR } from '../../support/peers.ts';
 import { command, newNode, Readings } from './site.ts';
 
@@ -72,7 +72,7 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
       await client.close();
       await readings.balanced(first);
       await readings.charted(second);
-      expect(await eventually(() => command(second, 'status'))).toMatch(
+      expect(await patiently(() => command(second, 'status'))).toMatch(
         /Cluster \(zookeeper\) +gateway-\d is the leader/,
       );
     });

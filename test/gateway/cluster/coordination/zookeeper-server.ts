@@ -83,18 +83,22 @@ export class Ensemble {
   }
 
   #leader(): Promise<number> {
-    return eventually(async () => {
-      const reports = await Promise.all(
-        MEMBERS.map((at) => {
-          const socket = connect(this.#ports[at] as number, '127.0.0.1');
-          socket.write('srvr');
-          return text(socket);
-        }),
-      );
-      const modes = reports.map((report) => /^Mode: (\w+)/m.exec(report)?.[1]);
-      if (modes.includes(undefined) || !modes.includes('leader')) throw new Error(`The modes are ${modes}.`);
-      return modes.indexOf('leader');
-    }, 90_000);
+    return eventually(
+      async () => {
+        const reports = await Promise.all(
+          MEMBERS.map((at) => {
+            const socket = connect(this.#ports[at] as number, '127.0.0.1');
+            socket.write('srvr');
+            return text(socket);
+          }),
+        );
+        const modes = reports.map((report) => /^Mode: (\w+)/m.exec(report)?.[1]);
+        if (modes.includes(undefined) || !modes.includes('leader')) throw new Error(`The modes are ${modes}.`);
+        return modes.indexOf('leader');
+      },
+      90_000,
+      200,
+    );
   }
 
   #isRunning(at: number): boolean {
