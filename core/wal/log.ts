@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { LatticeError } from '../errors/index.ts';
-import { type Random, systemRandom } from '../random/index.ts';
+import type { Random } from '../random/index.ts';
 import type { Clock } from '../time/index.ts';
 import { CursorSet } from './cursor-set.ts';
 import { encryptSegments } from './encrypt.ts';
@@ -37,7 +37,7 @@ export interface LogDeps {
  * or DISK_FAILED if the folder is unusable. A wrong or missing key is rejected before any change.
  */
 export async function openLog(options: LogOptions, deps: LogDeps): Promise<SegmentedLog> {
-  const { fs = nodeLogFs, clock, random = systemRandom() } = deps;
+  const { fs = nodeLogFs, clock, random } = deps;
   const { directory } = options;
   try {
     const key = fs.keyFor?.(directory);

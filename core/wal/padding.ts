@@ -20,5 +20,6 @@ export function paddingAfter(offset: number, growthBytes = PAGE_BYTES): number {
 
 /** Whether the bytes after a file's last record are padding rather than damage. */
 export function isPadding(bytes: Uint8Array): boolean {
-  return bytes.length < GROWTH_BYTES_MAX && bytes.every((byte) => byte === 0);
+  // All are zero if the first is and each equals the next.
+  return bytes.length < GROWTH_BYTES_MAX && !bytes[0] && Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) === 0;
 }

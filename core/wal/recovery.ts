@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { LatticeError, unsupportedFormat } from '../errors/index.ts';
 import { type EncryptionKey, type FormatCheck, missingKey, requireKey, unknownVersion } from '../files/index.ts';
-import type { Random } from '../random/index.ts';
+import { type Random, systemRandom } from '../random/index.ts';
 import { correctFrame } from './correct.ts';
 import {
   decodeSegmentHeader,
@@ -55,7 +55,7 @@ export interface Recovered {
 export async function recover(
   fs: LogFs,
   directory: string,
-  random: Random,
+  random: Random | undefined,
   durableEnd: number,
   { checkRecord, correctsBits, onRepaired }: Pick<LogOptions, 'checkRecord' | 'correctsBits' | 'onRepaired'>,
   key?: EncryptionKey,
@@ -115,7 +115,7 @@ export async function recover(
     segments,
     active,
     end: segments.at(-1)?.end ?? 0,
-    marker: marker ?? 1 + random.below(0xffff_fffe),
+    marker: marker ?? 1 + (random ?? systemRandom()).below(0xffff_fffe),
     gaps,
     isTailCut,
     isDurable,
