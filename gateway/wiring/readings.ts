@@ -43,6 +43,8 @@ export interface ReadingsOptions {
   buffer: DurableLog;
   recovered: Recovered;
   stores: readonly TimeSeriesStore[];
+  /** Overrides how long the buffer waits before a sync. */
+  syncMs?: number | undefined;
   /** How many of the leading `stores` serve queries: one by default, or the number of members in a store group. */
   asked?: number;
   /** The client for the stores that serve queries, if they form a store group. */
@@ -96,6 +98,7 @@ export class Readings {
       ...syncOptionsOf(config.buffer),
       // Syncs more often in a cluster: cursors commit only after a sync, and other gateways resume and count from them.
       ...(config.members.length > 1 && { syncMs: SHARED_SYNC_MS }),
+      ...(options.syncMs !== undefined && { syncMs: options.syncMs }),
       onSync: () => this.retimer.flush(),
     });
     this.buffer = buffer;

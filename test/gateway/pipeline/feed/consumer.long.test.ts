@@ -40,7 +40,7 @@ describe('failover and restart', () => {
   });
 
   it('counts once when two gateways own a shard', async () => {
-    const { origin, points, start } = testSite();
+    const { origin, points, start } = testSite({ syncMs: 1_000 });
     const gateways = [await start(), await start()];
     origin.publish(plain(2_500));
     await eventually(() => expect(origin.cursor).toMatchObject({ offset: 2_500, counts: { stored: 2_500 } }));
@@ -83,7 +83,7 @@ describe('failover and restart', () => {
   });
 
   it('commits again what the broker has forgotten', async () => {
-    const { origin, start } = testSite();
+    const { origin, start } = testSite({ syncMs: 1_000 });
     origin.publish(plain(3));
     const gateway = await start();
     await eventually(() => expect(origin.cursor.offset).toBe(3));
@@ -262,7 +262,7 @@ describe('losses', () => {
   });
 
   it('does not count as dropped what another gateway has committed', async () => {
-    const { origin, start } = testSite();
+    const { origin, start } = testSite({ syncMs: 1_000 });
     const gateway = await start();
     await counted(gateway, { received: 0 });
     origin.publish(plain(5));
@@ -289,7 +289,7 @@ describe('losses', () => {
   });
 
   it.each(['reject', 'drop-oldest', 'thin'])('counts exactly with a full buffer and the policy %s', async (atBound) => {
-    const { origin, store, points, start } = testSite();
+    const { origin, store, points, start } = testSite({ syncMs: 1_000 });
     store.isUp = false;
     origin.publish(plain(5_000, { text: 'x'.repeat(200) }));
     const gateway = await start({ buffer: { bytesMax: 1024 * 1024, atBound } });

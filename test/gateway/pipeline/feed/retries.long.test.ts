@@ -42,7 +42,7 @@ async function expectOneRetry(site: Site, gateway: TestPipeline): Promise<void> 
 }
 
 it('reports a retry that the failed owner read and did not commit', async () => {
-  const site = testSite();
+  const site = testSite({ syncMs: 200 });
   const first = await site.start();
   await commitFirst(site, [{ v: 0 }, ...numbered(1, 2)]);
   site.origin.losesCommits = true;
@@ -62,7 +62,7 @@ it('reports a retry that the failed owner read and did not commit', async () => 
 });
 
 it('reports a retry after a crash between two checkpoints, and commits the uncertainty', async () => {
-  const site = testSite();
+  const site = testSite({ syncMs: 200 });
   const first = await site.start();
   const path = join(first.dataDir, 'progress.json');
   const checkpoint = await eventually(() => readFile(path));
@@ -76,7 +76,7 @@ it('reports a retry after a crash between two checkpoints, and commits the uncer
 });
 
 it("reports a retry that is read before the previous owner's sequence numbers arrive", async () => {
-  const site = testSite();
+  const site = testSite({ syncMs: 200 });
   const first = await site.start();
   await commitFirst(site, [{ v: 0 }, ...numbered(1, 2)]);
   await first.stop();
@@ -88,7 +88,7 @@ it("reports a retry that is read before the previous owner's sequence numbers ar
 });
 
 it('does not take forgotten sequence numbers, or later readings, for retries', async () => {
-  const site = testSite();
+  const site = testSite({ syncMs: 200 });
   const first = await site.start();
   await statusAt(site, first, 0);
   await commitFirst(site, [{ boot: 'a', seq: 1, v: 1 }]);

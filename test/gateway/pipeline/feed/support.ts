@@ -96,14 +96,14 @@ export class TestOrigin {
 }
 
 /** An origin and a store, with a way to start gateway pipelines between them on real folders. */
-export function testSite() {
+export function testSite(defaults: GatewayOptions = {}) {
   const [origin, store] = [new TestOrigin(), new PointStore()];
   store.isUp = true;
   return {
     origin,
     store,
     points: (name = 'reading') => [...store.points.values()].filter(({ measurement }) => measurement === name),
-    start: (options: GatewayOptions = {}) => startPipeline(origin, [store], options),
+    start: (options: GatewayOptions = {}) => startPipeline(origin, [store], { ...defaults, ...options }),
   };
 }
 
@@ -119,6 +119,8 @@ export interface GatewayOptions {
   fs?: LogFs;
   dataDir?: string;
   buffer?: object;
+  /** Shortens the 10 s that the buffer waits before a sync, which commits and retiming await. */
+  syncMs?: number;
   publish?: (topic: string, payload: string) => Promise<void>;
   prepare?: (readings: Readings) => unknown;
 }
@@ -156,6 +158,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     buffer,
     feedClient,
     stores,
+    syncMs: options.syncMs,
     ...(edits && { reader: stores[0]! }),
     meshClock: options.meshClock ?? clock,
     owns: () => true,

@@ -13,7 +13,7 @@ const BEHIND_MS = BEHIND_S * 1_000;
 async function setUp(wrongByMs: number, ...copies: Output[]) {
   const store = await embeddedStore();
   const site = wrongSite(wrongByMs, [store, ...copies]);
-  const gateway = await site.start();
+  const gateway = await site.start({ syncMs: 400 });
   const has = (...expected: string[]) => eventually(async () => expect(await store.readings()).toEqual(expected));
   return { store, site, gateway, has };
 }
