@@ -82,19 +82,12 @@ async function publishNumbers(port: number, onBlock: (published: number) => Prom
   });
   const gone = once(socket, 'close').then(() => Promise.reject(new Error('the broker has closed the connection')));
   gone.catch(() => {});
+  const blank = { cmd: 'publish', topic: TOPIC, payload: ' '.repeat(PAYLOAD_BYTES), qos: 1 } as const;
+  const packets = Array.from({ length: BLOCK }, (_, index) =>
+    generate({ ...blank, messageId: index + 1, dup: false, retain: false }),
+  );
   for (let first = 0; first < MESSAGES; first += BLOCK) {
-    const packets = Array.from({ length: BLOCK }, (_, index) => {
-      const payload = `${first + index}`.padEnd(PAYLOAD_BYTES);
-      return generate({
-        cmd: 'publish',
-        topic: TOPIC,
-        payload,
-        qos: 1,
-        messageId: index + 1,
-        dup: false,
-        retain: false,
-      });
-    });
+    for (const [index, packet] of packets.entries()) packet.write(`${first + index}`, packet.length - PAYLOAD_BYTES);
     const acknowledged = new Promise<void>((resolve) => {
       onAcknowledged = resolve;
     });

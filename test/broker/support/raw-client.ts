@@ -31,7 +31,12 @@ export class RawClient {
     this.#socket = socket;
     const incoming = parser();
     incoming.on('packet', (packet) => this.#take(packet));
-    socket.on('data', (chunk) => incoming.parse(chunk));
+    socket.on('data', (chunk) => {
+      // The responses to one chunk share a write.
+      socket.cork();
+      incoming.parse(chunk);
+      socket.uncork();
+    });
     cleanup(() => socket.destroy());
   }
 

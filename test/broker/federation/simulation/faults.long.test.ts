@@ -79,9 +79,14 @@ async function faultyMinute(seed: string, name: string): Promise<void> {
   }
   for (const id of ids) if (!mesh.nodes.has(id)) await mesh.revive(id);
   for (const [a, b] of edges) mesh.mend(a, b);
+  // Without further restarts, deliveries only grow, so each is read once.
+  const subscribers = ids.map((id) => ({ id, got: new Set<string | undefined>(), read: 0 }));
   const isDone = (): boolean =>
-    ids.every((id) => {
-      const got = new Set(mesh.broker(id).deliveries.map((text) => text.split(' ')[1]));
+    subscribers.every((subscriber) => {
+      const { id, got } = subscriber;
+      const { deliveries } = mesh.broker(id);
+      for (const text of deliveries.slice(subscriber.read)) got.add(text.split(' ')[1]);
+      subscriber.read = deliveries.length;
       const own = acknowledgedFor.get(id) ?? [];
       return [own, ...acknowledged.values()].every((texts) => texts.every((text) => got.has(text)));
     });

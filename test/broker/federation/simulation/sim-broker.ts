@@ -4,6 +4,7 @@ import type {
   FederationPort,
   RetainedEntry,
 } from '../../../../broker/federation/index.ts';
+import { decodeJson } from '../../../../core/bytes/index.ts';
 import { filterMatches } from '../../../../core/protocol/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import { SimDisk, SimLog } from './sim-disk.ts';
@@ -225,5 +226,5 @@ function encode(record: SimRecord): Buffer {
 }
 
 function parse(record: Uint8Array): SimRecord {
-  return JSON.parse(Buffer.from(record).toString()) as SimRecord;
+  return decodeJson(record) as SimRecord;
 }

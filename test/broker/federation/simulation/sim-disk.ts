@@ -61,7 +61,7 @@ export class SimLog implements DurableLog {
 
   append(record: Uint8Array): Promise<number> {
     return new Promise((resolve) => {
-      this.#pending.push({ record: Uint8Array.from(record), resolve });
+      this.#pending.push({ record: Buffer.from(record), resolve });
       if (!this.#isSyncing) this.#sync();
     });
   }
@@ -84,6 +84,7 @@ export class SimLog implements DurableLog {
       const wake = (): void => {
         if (this.durablePosition <= position && signal?.aborted !== true) return;
         this.#waiters.delete(wake);
+        signal?.removeEventListener('abort', wake);
         resolve();
       };
       this.#waiters.add(wake);

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { type LinkLimits, linkCounters, linkLimits } from '../../../../broker/federation/limits.ts';
 import { LinkFilters } from '../../../../broker/federation/link-filters.ts';
@@ -10,6 +11,7 @@ import { SimBroker } from './sim-broker.ts';
 
 /** LAN timeouts, slightly shortened. */
 const LIMITS: Partial<LinkLimits> = { keepAliveMs: 200, resendMs: 400, refreshMs: 2_000, retainedCompareMs: 3_000 };
+const LOG = pino({ level: 'silent' });
 
 interface SimLink {
   ends: [string, string];
@@ -95,8 +97,11 @@ export class SimMesh {
       const dueMs = this.clock.nextDueMs() ?? endMs;
       const step = Math.min(Math.max(dueMs - this.clock.monotonicMs(), 0), endMs - this.clock.monotonicMs());
       this.clock.advance(step);
-      await new Promise((resolve) => setImmediate(resolve));
+      // A tick that a microtask queues runs after all other microtasks, without a turn of the event loop.
+      await Promise.resolve();
+      await new Promise((resolve) => process.nextTick(resolve));
     }
+    await setImmediate();
   }
 
   /** Runs until the condition holds and returns the virtual ms elapsed. Throws on timeout. */
@@ -159,7 +164,7 @@ export class SimMesh {
       isLeaf: this.#options.leaves?.includes(id) === true,
       limits: this.#limits,
       clock: this.clock,
-      log: pino({ level: 'silent' }),
+      log: LOG,
       onRenewed: () => {},
     });
     this.nodes.set(id, node);
