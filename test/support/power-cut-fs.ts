@@ -22,6 +22,9 @@ type Step =
 type Change = Extract<Step, { kind: 'write' | 'truncate' }>;
 type NameChange = Extract<Step, { kind: 'create' | 'rename' | 'unlink' }>;
 
+/** Shared, because each opening of a log looks for absent files, and stack traces are slow to capture. */
+const NOT_FOUND = errno('ENOENT');
+
 export class PowerCutFs implements LogFs {
   readonly journal: Step[] = [];
   /** Disk capacity. A write beyond it is cut short and rejects with ENOSPC. */
@@ -60,7 +63,7 @@ export class PowerCutFs implements LogFs {
   async open(path: string, mode: 'create' | 'existing'): Promise<LogFile> {
     let file = this.#names.get(path);
     if (file === undefined) {
-      if (mode === 'existing') throw errno('ENOENT');
+      if (mode === 'existing') throw NOT_FOUND;
       file = this.#files.push(Buffer.alloc(0)) - 1;
       this.#record({ kind: 'create', path, file });
       this.#names.set(path, file);
@@ -74,7 +77,7 @@ export class PowerCutFs implements LogFs {
   }
 
   async unlink(path: string): Promise<void> {
-    if (!this.#names.has(path)) throw errno('ENOENT');
+    if (!this.#names.has(path)) throw NOT_FOUND;
     this.#record({ kind: 'unlink', path });
     this.#names.delete(path);
   }
@@ -184,6 +187,7 @@ export class PowerCutFs implements LogFs {
   #handle(file: number): LogFile {
     return {
       size: async () => this.#files[file]!.length,
+      // Buffer.concat copies, so the writer may reuse its buffers.
       writev: async (buffers, offset) => this.#write(file, offset, Buffer.concat(buffers)),
       pread: async (buffer, offset) => {
         if (this.#fails('reads')) throw errno('EIO');
@@ -221,11 +225,9 @@ export class PowerCutFs implements LogFs {
   }
 
   #change(change: Change): void {
-    // Copy the bytes, because the writer may reuse its buffer.
-    const own = change.kind === 'write' ? { ...change, bytes: Buffer.from(change.bytes) } : change;
-    this.#record(own);
+    this.#record(change);
     const files = new Map([[change.file, this.#files[change.file]!]]);
-    applyChange(files, own);
+    applyChange(files, change);
     this.#files[change.file] = files.get(change.file)!;
   }
 
@@ -244,8 +246,7 @@ function applyChange(files: Map<number, Buffer>, change: Change): void {
   const before = files.get(change.file) ?? Buffer.alloc(0);
   const length =
     change.kind === 'truncate' ? change.bytes : Math.max(before.length, change.offset + change.bytes.length);
-  const after = Buffer.alloc(length);
-  before.copy(after);
+  const after = Buffer.concat([before], length);
   if (change.kind === 'write') change.bytes.copy(after, change.offset);
   files.set(change.file, after);
 }

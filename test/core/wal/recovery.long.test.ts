@@ -59,12 +59,13 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     const content = Buffer.from(original.contentOf(path));
     const frames = framesOf(original);
     expect(frames.length).toBe(RECORDS);
+    const zeros = Buffer.alloc(content.length);
     for (let cut = 0; cut <= content.length; cut++) {
       const fs = original.clone();
       fs.setContent(path, content.subarray(0, cut));
       const log = await open(fs, 1500);
       const kept = frames.filter((frame) => frame.path !== path || frame.end <= cut).map((frame) => frame.position);
-      expect([...(await readAll(log)).keys()], `cut at ${cut}`).toEqual(kept);
+      expect([...(await readAll(log)).keys()].join(), `cut at ${cut}`).toBe(kept.join());
       expect(log.nextPosition).toBe(kept.length);
       expect(log.gaps).toEqual([]);
       // The log's frame marker is random and may start with a zero byte, in which case a truncated frame looks like padding.
@@ -72,7 +73,8 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
         SEGMENT_HEADER_BYTES,
         ...frames.filter((frame) => frame.path === path && frame.end <= cut).map((frame) => frame.end),
       );
-      const isBoundary = cut >= SEGMENT_HEADER_BYTES && content.subarray(endOfKept, cut).every((byte) => byte === 0);
+      const rest = content.subarray(endOfKept, cut);
+      const isBoundary = cut >= SEGMENT_HEADER_BYTES && rest.equals(zeros.subarray(0, rest.length));
       expect(log.isTailCut, `cut at ${cut}`).toBe(!isBoundary);
       expect(await log.append(payloadOf(1000))).toBe(kept.length);
       await log.close();
@@ -113,8 +115,9 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
         const about = `TEST_SEED=${seed}, flips at ${places.join(' ')}`;
         const log = await open(fs, segmentBytes);
         const found = await readAll(log);
-        for (const { position } of frames) if (!hit.has(position)) expect(found.has(position), about).toBe(true);
-        for (const [position, text] of found) expect(text, about).toBe(textOf(position));
+        const lost = frames.filter(({ position }) => !hit.has(position) && !found.has(position));
+        const altered = [...found].filter(([position, text]) => text !== textOf(position));
+        expect({ lost, altered }, about).toEqual({ lost: [], altered: [] });
         const missing = Array.from({ length: log.nextPosition }, (_, index) => index).filter(
           (index) => !found.has(index),
         );

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
@@ -8,6 +9,14 @@ import { entry, hardState, number } from '../codec/arbitraries.ts';
 import { type Confirmed, lostOf, openOn, ScriptedMember } from './script.ts';
 
 const KNOWN_CODES = ['RAFT_STORAGE_DAMAGED', 'DISK_FAILED'];
+
+type Outcome = { code: string } | { lost: string[] };
+
+/** Runs for every byte, where expect() would be slow. */
+function expectIntactOrRefused(found: Outcome, about: string): void {
+  const isRight = 'code' in found ? KNOWN_CODES.includes(found.code) : found.lost.length === 0;
+  if (!isRight) expect.unreachable(`${about}: ${JSON.stringify(found)}`);
+}
 
 /*
  * A member with one disk cannot distinguish a torn write at the end of its log from later damage. Damage in the last records may
@@ -30,7 +39,7 @@ describe('a disk that was damaged', () => {
     paths = disk.pathsLike(/./);
   });
 
-  async function outcome(damage: (disk: PowerCutFs) => void): Promise<{ code: string } | { lost: string[] }> {
+  async function outcome(damage: (disk: PowerCutFs) => void): Promise<Outcome> {
     const copy = disk.clone();
     damage(copy);
     try {
@@ -52,8 +61,7 @@ describe('a disk that was damaged', () => {
     for (const path of paths) {
       for (let bit = 0; bit < disk.contentOf(path).length * 8; bit += 5) {
         const found = await outcome((copy) => copy.flipBit(path, bit));
-        if ('code' in found) expect(KNOWN_CODES, `bit ${bit} of ${path}`).toContain(found.code);
-        else expect(found.lost, `bit ${bit} of ${path}`).toEqual([]);
+        expectIntactOrRefused(found, `bit ${bit} of ${path}`);
       }
     }
   });
@@ -63,8 +71,7 @@ describe('a disk that was damaged', () => {
       const content = disk.contentOf(path);
       for (let bytes = 0; bytes < content.length; bytes++) {
         const found = await outcome((copy) => copy.setContent(path, content.subarray(0, bytes)));
-        if ('code' in found) expect(KNOWN_CODES, `${path} cut to ${bytes}`).toContain(found.code);
-        else expect(found.lost, `${path} cut to ${bytes}`).toEqual([]);
+        expectIntactOrRefused(found, `${path} cut to ${bytes}`);
       }
     }
   });
@@ -72,8 +79,7 @@ describe('a disk that was damaged', () => {
   test('by the loss of any one file reads intact, or refuses', async () => {
     for (const path of paths) {
       const found = await outcome((copy) => copy.remove(path));
-      if ('code' in found) expect(KNOWN_CODES, path).toContain(found.code);
-      else expect(found.lost, path).toEqual([]);
+      expectIntactOrRefused(found, path);
     }
   });
 
@@ -99,7 +105,7 @@ describe('a disk that was damaged', () => {
         }
         const { hardState: found, entries, snapshot } = opened.recovered;
         const last = entries.at(-1)?.index ?? snapshot?.metadata.index ?? 0;
-        expect(last, `cut to ${bytes}`).toBeGreaterThanOrEqual(found.commit);
+        assert(last >= found.commit, `cut to ${bytes}: the log ends at ${last}, before commit ${found.commit}`);
       }
     }
   });

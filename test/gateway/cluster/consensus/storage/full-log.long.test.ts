@@ -6,11 +6,11 @@ import { openRaftStorage } from '../../../../../gateway/cluster/consensus/storag
 import { PowerCutFs, SEGMENT_PATH } from '../../../../support/power-cut-fs.ts';
 import { DIRECTORY, entryAt, snapshotAt } from './script.ts';
 
-/** Discards segment writes, since storing half a GiB would be slow. */
+/** Discards writes to segments and their mirrors, since storing half a GiB would be slow. */
 function hollow(disk: PowerCutFs): LogFs {
   const open = async (path: string, mode: 'create' | 'existing'): Promise<LogFile> => {
     const file = await disk.open(path, mode);
-    if (!SEGMENT_PATH.test(path)) return file;
+    if (!SEGMENT_PATH.test(path.replace(/\.mirror$/, ''))) return file;
     return {
       ...file,
       close: async () => {},
@@ -35,10 +35,11 @@ test('a log at its size limit after failed checkpoints accepts entries again aft
   const storage = await openRaftStorage(DIRECTORY, { clock: new VirtualClock(), fs: hollow(new PowerCutFs()) });
   const hardState = { term: 1, vote: 0, commit: 1 };
   await storage.persist({ snapshot: snapshotAt(1, 1), hardState, entries: [] });
+  const filler = Buffer.alloc(4_000_000, 'x');
   const batchAt = (index: number, bytes: number) => ({
     snapshot: undefined,
     hardState: { ...hardState, commit: index },
-    entries: [entryAt(index, 1, 'x'.repeat(bytes))],
+    entries: [{ ...entryAt(index, 1), data: filler.subarray(0, bytes) }],
   });
   let index = 2;
   let code: unknown;
