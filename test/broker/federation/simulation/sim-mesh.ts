@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { type LinkLimits, linkCounters, linkLimits } from '../../../../broker/federation/limits.ts';
 import { LinkFilters } from '../../../../broker/federation/link-filters.ts';
@@ -97,11 +96,8 @@ export class SimMesh {
       const dueMs = this.clock.nextDueMs() ?? endMs;
       const step = Math.min(Math.max(dueMs - this.clock.monotonicMs(), 0), endMs - this.clock.monotonicMs());
       this.clock.advance(step);
-      // A tick that a microtask queues runs after all other microtasks, without a turn of the event loop.
-      await Promise.resolve();
-      await new Promise((resolve) => process.nextTick(resolve));
+      await new Promise((resolve) => setImmediate(resolve));
     }
-    await setImmediate();
   }
 
   /** Runs until the condition holds and returns the virtual ms elapsed. Throws on timeout. */
