@@ -4,6 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import type { ChildMessage } from '../../../core/process/index.ts';
+import { withSnapshot } from '../../support/startup-snapshot.ts';
 import { cleanup, testConfig } from './harness.ts';
 
 export interface BrokerProcess {
@@ -21,7 +22,7 @@ export async function startProcess(dataDir: string, parts: Record<string, unknow
   const entry = join(import.meta.dirname, 'broker-process.ts');
   const child = spawn(process.execPath, [entry, file], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    env: { ...process.env, LATTICE_LOG_LEVEL: 'silent' },
+    env: { ...withSnapshot(), LATTICE_LOG_LEVEL: 'silent' },
   });
   const end = async (signal: NodeJS.Signals): Promise<number | null> => {
     if (child.exitCode === null && child.signalCode === null) {

@@ -202,7 +202,7 @@ describeWithPeers('the PostgreSQL copy', [POSTGRES], () => {
     async (mayEdit) => {
       const target = { url: mayEdit ? url : await insertOnly() };
       const site = wrongSite(-3_600_000, [await embeddedStore(), { target, client: open(target.url) }]);
-      const gateway = await site.start();
+      const gateway = await site.start({ syncMs: 400 });
       const times = async () =>
         column(
           `SELECT value || '@' || floor(extract(epoch FROM time) - ${NOW_MS / 1_000}) FROM lattice_readings ORDER BY time`,
