@@ -281,6 +281,8 @@ describe('a session that moves', () => {
   it('has one transfer in memory at the source, however often the import restarts', async () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage = runInNewContext('gc') as () => void;
+    // With a changed flag, later files in this worker would miss the compile cache.
+    setFlagsFromString('--no-expose-gc');
     const image = { subscriptions: [], incoming: [], inflight: [], known: [] };
     const exporter = new SessionExporter({
       sessionOf: () => ({ image, deliveries: () => upTo(8).map((each) => deliveryOf(each, 1_000_000)) }),

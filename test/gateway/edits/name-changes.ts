@@ -1,7 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { generateKeyPairSync, randomUUID, X509Certificate } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
+import v8 from 'node:v8';
 import { connectAsync, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
@@ -149,6 +151,9 @@ export function testNameChanges(mesh: () => TestMesh): void {
   const moved = () => soon(async () => expect(await run('GET /data/edits')).not.toMatch(/"(running|waiting)"/));
 
   beforeAll(async () => {
+    // `data export` keeps V8's heap small, which would slow every later file in this worker.
+    vi.spyOn(v8, 'setFlagsFromString').mockReturnValue();
+    syncBuiltinESMExports();
     for (const stream of [process.stdout, process.stderr]) {
       const write = stream.write.bind(stream);
       vi.spyOn(stream, 'write').mockImplementation((chunk, ...rest: unknown[]) => {
@@ -198,6 +203,7 @@ export function testNameChanges(mesh: () => TestMesh): void {
 
   afterAll(async () => {
     vi.restoreAllMocks();
+    syncBuiltinESMExports();
     process.exitCode = undefined;
     await Promise.all([client?.endAsync(true), hub?.endAsync(true)]);
   });
