@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
-import { systemClock } from '../../../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../../../core/time/index.ts';
+import { RETRY_BACKOFF } from '../../../../../gateway/cluster/coordination/drivers/etcd/caller.ts';
 import {
   type Coordinator,
   etcdDriverSchema,
@@ -12,10 +13,10 @@ import { eventually } from '../../../../support/eventually.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';
 import { type EtcdServer, startEtcd } from '../etcd-server.ts';
 
-const deps = { clock: systemClock, random: seededRandom('etcd') };
+const random = seededRandom('etcd');
 
-function open(endpoints: string[], changes: Record<string, unknown> = {}): Promise<Coordinator> {
-  return openEtcdCoordinator(etcdDriverSchema.parse({ driver: 'etcd', endpoints, ...changes }), deps);
+function open(endpoints: string[], changes: Record<string, unknown> = {}, clock = systemClock): Promise<Coordinator> {
+  return openEtcdCoordinator(etcdDriverSchema.parse({ driver: 'etcd', endpoints, ...changes }), { clock, random });
 }
 
 const code = (call: Promise<unknown>) => call.then(() => 'resolved', codeOf);
@@ -59,7 +60,19 @@ describe('configuration of the etcd driver', () => {
 
 describe('unreachable etcd', () => {
   test('is COORDINATION_UNAVAILABLE: nothing was changed', async () => {
-    const store = await open(['http://127.0.0.1:9']);
+    // Time passes only between retries, since an attempt that is in flight at the deadline rightly ends as a timeout.
+    let nowMs = 0;
+    const clock: Clock = {
+      ...systemClock,
+      monotonicMs: () => nowMs,
+      wallMs: () => Date.now() + 60_000,
+      setTimer(delayMs, callback) {
+        const isBackoff = delayMs <= RETRY_BACKOFF.lastMs;
+        if (isBackoff) nowMs += delayMs;
+        return systemClock.setTimer(isBackoff ? 0 : 60_000, callback);
+      },
+    };
+    const store = await open(['http://127.0.0.1:9'], {}, clock);
     expect(await code(store.put('a', '1', { timeoutMs: 2_000 }))).toBe('COORDINATION_UNAVAILABLE');
     expect(await code(store.get('a', { timeoutMs: 2_000 }))).toBe('COORDINATION_UNAVAILABLE');
     expect(await code(store.keepAlive('1', { timeoutMs: 2_000 }))).toBe('COORDINATION_UNAVAILABLE');
