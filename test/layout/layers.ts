@@ -17,6 +17,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['inputs', 'polling', 'report'],
     ['local-mesh', 'trace'],
     ['operations'],
+    ['hub'],
   ],
   broker: [
     ['clock-eras', 'properties', 'topic-filters'],
@@ -39,6 +40,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['automations', 'consumption', 'reports', 'sensor-list'],
     ['api', 'polling'],
     ['wiring'],
+    ['hub', 'uplink'],
     ['features'],
   ],
   store: [['engine'], ['influxql'], ['group', 'rollups'], ['http'], ['local']],

@@ -1,0 +1,95 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+
+const DAY_MS = 86_400_000;
+
+const name = z
+  .string()
+  .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, 'must be up to 64 letters, digits, dots, hyphens or underscores');
+export const hubUrlSchema = z
+  .url({ protocol: /^https?$/, error: 'must begin with https://' })
+  .max(200)
+  .regex(/^[\w.:/~%[\]-]+$/, 'must have no user, query or fragment');
+
+const quota = z.strictObject({
+  seriesMax: z.int().positive().optional().describe('How many metrics the site may store, over all its devices.'),
+  valuesPerDayMax: z.int().positive().optional().describe('How many values the site may send in a day.'),
+});
+/** An absent limit has its default. */
+export type HubQuota = z.infer<typeof quota>;
+
+export const hubMemberSchema = z.object({
+  name,
+  id: z.string(),
+  state: z.enum(['invited', 'connected', 'revoked']),
+  invitedMs: z.number(),
+  expiresMs: z.number().describe('When the token expires, if it is unused.'),
+  connectedMs: z.number().optional(),
+  quota,
+});
+export type HubMember = z.infer<typeof hubMemberSchema>;
+
+const uplink = z.object({
+  state: z.enum(['none', 'connecting', 'connected', 'unreachable', 'revoked', 'over-quota']),
+  name: z.string().optional().describe("This site's name at the hub."),
+  urls: z.array(z.string()).optional(),
+  connectedMs: z.number().optional(),
+  lastContactMs: z.number().optional().describe("The hub's last response to this node since its start."),
+  reason: z.string().optional(),
+});
+export type UplinkStatus = z.infer<typeof uplink>;
+
+const change = { access: 'admin', console: true, isSelfAudited: true } as const;
+
+export const HUB = {
+  invite: operation('POST /hub/invitations', 'Create a one-use token with which a site connects to this hub.', {
+    ...change,
+    audit: 'hub.invite',
+    body: z.strictObject({
+      name,
+      urls: z.array(hubUrlSchema).max(8).default([]).describe("Default: the addresses of the hub's nodes."),
+      validMs: z
+        .number()
+        .positive()
+        .max(90 * DAY_MS)
+        .default(DAY_MS),
+      replace: z.boolean().default(false).describe('Reuse a name, and revoke its present credential.'),
+      quota: quota.default({}),
+    }),
+    response: z.object({
+      name,
+      token: z.string(),
+      urls: z.array(z.string()),
+      expiresMs: z.number(),
+      warnings: z.array(z.string()),
+    }),
+  }),
+  revoke: operation('POST /hub/sites/:name/revoke', "Revoke a site's credential or invitation. Its readings stay.", {
+    ...change,
+    audit: 'hub.revoke',
+    response: hubMemberSchema,
+  }),
+  quota: operation('POST /hub/sites/:name/quota', "Change a site's quota.", {
+    ...change,
+    audit: 'hub.quota',
+    body: quota,
+    response: hubMemberSchema,
+  }),
+  connect: operation('POST /hub/uplink', 'Connect this site to a hub.', {
+    ...change,
+    audit: 'hub.connect',
+    body: z.strictObject({ token: z.string().trim().max(4_096) }),
+    response: uplink,
+    timeoutMs: 120_000,
+  }),
+  disconnect: operation('DELETE /hub/uplink', 'Stop sending to the hub, and delete the credential.', {
+    ...change,
+    audit: 'hub.disconnect',
+    response: uplink,
+  }),
+  uplink: operation('GET /hub/uplink', "The state of this node's connection to its hub.", {
+    console: true,
+    scope: 'refuse',
+    response: uplink,
+  }),
+};

@@ -1,0 +1,31 @@
+import type { HubMember, HubQuota } from '../../core/operations/hub.ts';
+import type { Running, Site } from '../wiring/index.ts';
+
+export interface Sender {
+  /** The invitation's name. */
+  site: string;
+  /** The sending gateway's id: a valid name, but chosen by the site. */
+  node: string;
+  /** Identifies the enrolment. It changes when the name is invited again. */
+  id: string;
+  quota: HubQuota;
+}
+
+/** Consumes one kind of section on each node of a hub. */
+export interface Receiver extends Pick<Running, 'findings' | 'limits' | 'status' | 'stop'> {
+  kind: number;
+  /** Resolves with the acknowledgement, after the sync. An error fails only this section, and the site gets its code. */
+  receive(from: Sender, body: Uint8Array): Promise<Uint8Array>;
+  /** Called for each authenticated request, also for a heartbeat without sections. */
+  onContact?(from: Sender): void;
+}
+
+export interface ReceiverContext {
+  members: { get(name: string): HubMember | undefined; list(): HubMember[] };
+  receiver<R extends Receiver>(kind: number): R | undefined;
+}
+
+export type ReceiverFactory = (
+  site: Site,
+  context: ReceiverContext,
+) => Receiver | Receiver[] | Promise<Receiver | Receiver[]>;
