@@ -19,7 +19,8 @@ export function withGrants(command: Command): Command {
 export function withScope(command: Command): Command {
   return command
     .option('--location <name>', 'limit staff or a reader to the devices in this location (repeatable)', collect)
-    .option('--device <pattern>', 'or to devices with this name, in which * is any text (repeatable)', collect);
+    .option('--device <pattern>', 'or to devices with this name, in which * is any text (repeatable)', collect)
+    .option('--site <pattern>', 'or, at a hub, to all devices of this connected site (repeatable)', collect);
 }
 
 export function defineAcl(parent: Command, example: string): Command {

@@ -66,6 +66,7 @@ export {
   sameAccess,
   scopeSchema,
   scopeText,
+  seesSite,
   visibility,
 } from './scope.ts';
 export { FACTS_ACCOUNT, type ScopeView, scopeViewOf } from './scope-view.ts';

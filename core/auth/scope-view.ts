@@ -1,6 +1,6 @@
 import type { AccountDirectory } from './account-directory.ts';
 import type { AccountRecord } from './account-record.ts';
-import { type Scope, type Sees, scopeFactsSchema, visibility } from './scope.ts';
+import { type Scope, type Sees, scopeFactsSchema, seesSite, visibility } from './scope.ts';
 
 /**
  * Brokers and stores know no locations, formulas or renames. Gateways put these facts in the record of a removed account, so that
@@ -10,6 +10,7 @@ export const FACTS_ACCOUNT = '$scope-facts';
 
 export interface ScopeView {
   sees: Sees;
+  seesSite(site: string, ownSite: string): boolean;
   /** The present name for the name in a device's topics. */
   nameOf(own: string): string;
   /** The computed metrics of a device that read a hidden one. */
@@ -38,6 +39,7 @@ function buildView(record: AccountRecord, scope: Scope): ScopeView | undefined {
     if (sees(device) && !sees(device, metric)) hidden.set(device, [...(hidden.get(device) ?? []), metric]);
   return {
     sees,
+    seesSite: (site, ownSite) => seesSite(scope, site, ownSite),
     nameOf: (own) => names.get(own) ?? own,
     hiddenMetrics: (device) => hidden.get(device) ?? [],
     located: facts.locations.flatMap(([device]) => (sees(device) ? device : [])),

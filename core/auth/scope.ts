@@ -4,12 +4,19 @@ import { deviceLabelSchema, locationKey, matchesPattern } from '../protocol/inde
 
 /** Keeps a scope within an HTTP header. */
 const ENTRIES_MAX = 20;
-const listOf = (entry: z.ZodString) => z.array(entry).max(ENTRIES_MAX, `must be at most ${ENTRIES_MAX}`).default([]);
+const listOf = (entry: z.ZodString) => z.array(entry).max(ENTRIES_MAX, `must be at most ${ENTRIES_MAX}`);
+const patternOf = (what: string) =>
+  z.string().regex(/^[\w.*-]{1,64}$/, `must be a ${what} name, in which * stands for any text`);
 
-/** The devices that a user may see: those in one of the locations, and those whose present name matches a pattern. */
+/**
+ * The devices that a user may see: those of the own site that are in one of the locations or whose present name matches a
+ * pattern, and all devices of the connected sites that match `sites`. It is strict, so that a node denies the login of a user
+ * whose scope has a key that it does not know. For the same reason, `sites` has no default.
+ */
 export const scopeSchema = z.strictObject({
-  locations: listOf(deviceLabelSchema.shape.location.unwrap().min(1, 'must not be empty')),
-  devices: listOf(z.string().regex(/^[\w.*-]{1,64}$/, 'must be a device name, in which * stands for any text')),
+  locations: listOf(deviceLabelSchema.shape.location.unwrap().min(1, 'must not be empty')).default([]),
+  devices: listOf(patternOf('device')).default([]),
+  sites: listOf(patternOf('site')).optional(),
 });
 export type Scope = z.infer<typeof scopeSchema>;
 
@@ -70,6 +77,14 @@ export function visibility(scope: Scope | undefined, facts: ScopeFacts | undefin
   };
 }
 
+/**
+ * Whether a user may see the whole of a site. A connected site is visible whole or not at all, since it chooses its own device
+ * names and locations. No pattern covers the own site: there, `visibility` decides by device.
+ */
+export function seesSite(scope: Scope | undefined, site: string, ownSite: string): boolean {
+  return scope === undefined || (site !== ownSite && (scope.sites ?? []).some((each) => matchesPattern(each, site)));
+}
+
 function indexOf(facts: ScopeFacts): Index {
   const index: Index = { locations: new Map(), inputs: new Map() };
   for (const [device, location] of facts.locations) index.locations.set(device, locationKey(location));
@@ -89,5 +104,7 @@ export function sameAccess(one: Access, other: Access): boolean {
 export function scopeText(scope: Scope | undefined): string {
   if (scope === undefined) return 'all devices';
   const terms = [...scope.locations.map((each) => `in ${each}`), ...scope.devices.map((each) => `named ${each}`)];
-  return terms.length === 0 ? 'no devices' : `devices ${terms.join(' or ')}`;
+  const own = terms.length === 0 ? '' : `devices ${terms.join(' or ')}`;
+  if (!scope.sites?.length) return own || 'no devices';
+  return `all devices at ${scope.sites.join(' or ')}${own && `, and this site's ${own}`}`;
 }

@@ -36,9 +36,12 @@ function accessOf(settings: SsoSettings | undefined, { issuer, groups }: Link) {
     settings?.provider.issuer === issuer ? settings.groups.filter(({ group }) => groups.includes(group)) : [];
   const role = SSO_ROLES.find((each) => rules.some((rule) => rule.role === each));
   const scopes = rules.filter((rule) => rule.role === role).map(({ scope }) => scope);
-  const union = (key: 'locations' | 'devices'): string[] =>
+  const union = (key: 'locations' | 'devices' | 'sites'): string[] =>
     [...new Set(scopes.flatMap((scope) => scope?.[key] ?? []))].sort();
-  const scope = scopes.includes(undefined) ? undefined : { locations: union('locations'), devices: union('devices') };
+  const sites = union('sites');
+  const scope = scopes.includes(undefined)
+    ? undefined
+    : { locations: union('locations'), devices: union('devices'), ...(sites.length > 0 && { sites }) };
   // A union beyond a scope's limits gives no access.
   return role && scopeSchema.optional().safeParse(scope).success ? { role, scope } : undefined;
 }

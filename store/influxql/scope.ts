@@ -28,8 +28,9 @@ export function scopeFilter(
   const narrow = (measurement: Measurement): Measurement => {
     const omitted = new Set<string>();
     const series = measurement.series().filter(({ tags }) => {
-      const device = tags.get('device');
-      if (device === undefined || tags.get('site') !== site || !view.sees(device, tags.get('metric'))) return false;
+      const [device, at] = [tags.get('device'), tags.get('site')];
+      if (at !== site) return at !== undefined && view.seesSite(at, site);
+      if (device === undefined || !view.sees(device, tags.get('metric'))) return false;
       const hidden = measurement.name === MEASUREMENTS.reading ? view.hiddenMetrics(device).find(isRead) : undefined;
       if (hidden) omitted.add(`${device} is omitted: its ${hidden} is computed from a device outside your scope`);
       return !hidden;

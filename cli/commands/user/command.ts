@@ -28,6 +28,7 @@ A client can use only MQTT, and only the topics granted to it.
 Examples:
   $ lattice user add grafana
   $ lattice user add grower --role staff --location Greenhouse --device 'weather-*'
+  $ lattice user add shopkeeper --site shop
   $ lattice user add node-red --role operator --password-stdin < password.txt
   $ lattice user add display --subscribe 'tele/+/SENSOR'`)
     .addOption(new Option('--role <role>', 'reader by default, or client with --subscribe').choices(ROLES))
@@ -35,13 +36,13 @@ Examples:
   withScope(meshOptions(user.command('set <name>')))
     .description("change a user's role, or the devices that the user sees")
     .details(`
---location and --device replace the earlier ones. The change also applies to open connections.
+--location, --device and --site replace the earlier ones. The change also applies to open connections.
 
 Examples:
   $ lattice user set grower --role reader
   $ lattice user set grower --location Greenhouse --location 'Cold room'
   $ lattice user set grower --all-devices`)
-    .addOption(new Option('--all-devices', 'remove the limit').conflicts(['location', 'device']))
+    .addOption(new Option('--all-devices', 'remove the limit').conflicts(['location', 'device', 'site']))
     .addOption(new Option('--role <role>', 'the new role').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userSet(name, options, audited));
   withScope(meshOptions(user.command('invite <name>')))
@@ -55,7 +56,7 @@ Examples:
     .addOption(
       new Option('--role <role>', "the user's role").choices(['reader', 'staff', 'operator']).default('reader'),
     )
-    .addOption(new Option('--withdraw', 'revoke the link').conflicts(['role', 'location', 'device']))
+    .addOption(new Option('--withdraw', 'revoke the link').conflicts(['role', 'location', 'device', 'site']))
     .run(async (options, name) => (await import('./invite.ts')).userInvite(name, options));
   meshOptions(user.command('import <password-file>'))
     .description("import users from Mosquitto's password and ACL files")

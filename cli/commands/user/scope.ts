@@ -8,12 +8,13 @@ import { DEVICES } from '../../../core/operations/devices.ts';
 export interface ScopeOptions {
   location?: string[] | undefined;
   device?: string[] | undefined;
+  site?: string[] | undefined;
 }
 
-/** Undefined if neither option was given. Throws USAGE. */
-export function scopeOf({ location, device }: ScopeOptions): Scope | undefined {
-  if (location === undefined && device === undefined) return undefined;
-  const { data, error } = scopeSchema.safeParse({ locations: location, devices: device });
+/** Undefined if no option was given. Throws USAGE. */
+export function scopeOf({ location, device, site }: ScopeOptions): Scope | undefined {
+  if (location === undefined && device === undefined && site === undefined) return undefined;
+  const { data, error } = scopeSchema.safeParse({ locations: location, devices: device, ...(site && { sites: site }) });
   const issue = error?.issues[0];
   if (issue) throw new LatticeError('USAGE', `--${String(issue.path[0]).slice(0, -1)} ${issue.message}.`);
   return data;
@@ -26,6 +27,10 @@ export function accessText({ role, scope }: { role: string; scope?: Scope | unde
 
 /** Warns of each location that no device has, since it may be misspelled. Says nothing without a gateway. */
 export async function warnOfLocations(endpoints: Endpoints, scope: Scope | undefined): Promise<void> {
+  if (scope?.sites?.includes(endpoints.site))
+    process.stderr.write(
+      `Warning: --site covers only connected sites. For all of ${endpoints.site}, use --device '*'.\n`,
+    );
   if (!scope?.locations.length) return;
   const labels = (await callGateways(endpoints, DEVICES.labels).catch(() => undefined))?.labels;
   if (labels === undefined) return;

@@ -55,7 +55,7 @@ export function userSet(
 ): Promise<number> {
   const given = scopeOf(options);
   if (!(given || options.role || options.allDevices))
-    throw new LatticeError('USAGE', 'Give --role, --location, --device or --all-devices.');
+    throw new LatticeError('USAGE', 'Give --role, --location, --device, --site or --all-devices.');
   return AccountAdmin.run(options, async (admin) => {
     const before = admin.directory.users.get(userOf(admin, username).username) as Account;
     const [role, passwordHash] = [options.role ?? before.role, before.passwordHash];
