@@ -17,6 +17,7 @@ export const EXPORT = {
       timeoutMs: Number.POSITIVE_INFINITY,
       responseType: 'application/x-ndjson',
       body: z.strictObject({
+        site: text.optional().describe('A site that is connected to this hub. Default: this site.'),
         device: patterns.describe('Device names or `*` patterns. Default: all.'),
         metric: patterns.describe('Metric names or `*` patterns. Default: all.'),
         from: text.optional(),

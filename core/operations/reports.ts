@@ -7,6 +7,7 @@ const name = z.string().min(1).max(128);
 const month = z.string().regex(/^(?:19[7-9]|2[01]\d)\d-(?:0[1-9]|1[0-2])$/, 'must be a month, such as 2026-11');
 const limit = z.union([z.number(), z.string().trim().min(1)]).pipe(z.coerce.number('must be a number'));
 const subject = z.strictObject({
+  site: name.optional().describe('A site that is connected to this hub. Default: this site.'),
   device: name,
   metric: name.optional().describe("Default: the device's measurements."),
   min: limit.optional().describe('Lower limit, in `units`. Default: from the alert rules.'),

@@ -30,8 +30,10 @@ nav > * { font: inherit; display: inline-block; padding: 10px }
 @media (max-width: 30rem) { table { font-size: 11px } }
 @media print { body { font: 9pt/1.2 sans-serif; padding: 0 } nav { display: none } section + section { break-before: page } }`;
 
-export const reportTitle = ({ label, month }: Report): string => `${label}: record for ${monthName(month)}`;
-export const reportFileName = ({ device, month }: Report): string => `${device.replace(/[^\w.-]/g, '_')}-${month}.html`;
+export const reportTitle = ({ label, month, site, hub }: Report): string =>
+  `${hub ? `${site}, ` : ''}${label}: record for ${monthName(month)}`;
+export const reportFileName = ({ device, month, site, hub }: Report): string =>
+  `${(hub ? `${site}-${device}` : device).replace(/[^\w.-]/g, '_')}-${month}.html`;
 
 const tag = (name: string, text: string, attributes = ''): string =>
   `<${name}${attributes}>${escapeHtml(text)}</${name}>`;

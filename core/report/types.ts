@@ -42,6 +42,8 @@ export type Log = { entries: LogEntry[]; caveat?: string | undefined };
 /** The range ends at `createdAtMs` if the month is not over. */
 export interface Report extends TimeRange, Record<'alerts' | 'changes' | 'notes', Log> {
   site: string;
+  /** The hub's name, if it made the record of a connected site. */
+  hub?: string;
   device: string;
   label: string;
   location?: string | undefined;

@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
+import type { Scope } from '../../core/auth/index.ts';
 import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import {
   type ExportEvent,
@@ -14,7 +15,7 @@ import {
 import { quotasOf } from '../../core/net/http/index.ts';
 import { EXPORT } from '../../core/operations/export.ts';
 import { bulkWork } from '../../core/process/index.ts';
-import { type MetricSetting, statedKindOf } from '../../core/protocol/index.ts';
+import { type DeviceLabel, type MetricSetting, statedKindOf } from '../../core/protocol/index.ts';
 import {
   createReader,
   hasPolicies,
@@ -40,24 +41,35 @@ export interface ExportApi extends Pick<ExportSite, 'sees'> {
   setting: (device: string, metric: string) => MetricSetting | undefined;
   calibrations: NonNullable<ExportSite['calibrations']>;
   prices?: () => Promise<ExportSite['prices']>;
+  /** Reasons why the site's stored readings may be incomplete. */
+  warnings?: string[];
   clock: Clock;
 }
 
-export function exportRoutes(app: FastifyInstance, api: ExportApi): void {
+/** Everything that gives a site's stored readings their meaning. */
+export interface SiteView extends ExportApi {
+  labelOf(device: string): DeviceLabel | undefined;
+}
+
+/** Finds the site that a request names. Throws USAGE if it is unknown or outside the scope. */
+export type SiteLookup = (name: string | undefined, scope?: Scope, sees?: ExportApi['sees']) => Promise<ExportApi>;
+
+export function exportRoutes(app: FastifyInstance, lookUp: SiteLookup): void {
   const running = quotasOf(app).of('exports', EXPORTS_MAX);
-  router(app)(EXPORT.readings, ({ body, user, sees }, _request, reply) => {
+  router(app)(EXPORT.readings, ({ body, user, sees }, { identity }, reply) => {
     if (reply.raw.destroyed) return undefined;
     if (!running.takeUntilClosed(reply.raw, user))
       throw new LatticeError('UNREACHABLE', `${EXPORTS_MAX} exports are running already.`);
-    return Readable.from(linesOf(body, { ...api, sees }), { objectMode: false });
+    const lines = linesOf(body, () => lookUp(body.site, identity?.scope, sees));
+    return Readable.from(lines, { objectMode: false });
   });
 }
 
 /** Failures are events too, since most of them come after the response has begun. */
-async function* linesOf(request: ExportRequest, api: ExportApi): AsyncGenerator<string> {
+async function* linesOf(request: ExportRequest, open: () => Promise<ExportApi>): AsyncGenerator<string> {
   bulkWork.running++;
   try {
-    for await (const event of eventsOf(request, api)) yield eventLine(event);
+    for await (const event of eventsOf(request, await open())) yield eventLine(event);
   } catch (error) {
     yield `${JSON.stringify({ type: 'error', ...describeError(error) })}\n`;
   } finally {
@@ -125,7 +137,7 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
     const prices = request.cost ? await api.prices?.() : undefined;
     const site = { timeZone, describe, calibrations, source, nowMs: clock.wallMs(), sees, prices };
     for await (const event of exportEvents(request, site)) {
-      if (event.type === 'end') event.warnings.push(...readers.flatMap(({ warnings = [] }) => [...warnings]));
+      if (event.type === 'end') event.warnings.push(...[api, ...readers].flatMap(({ warnings = [] }) => [...warnings]));
       yield event;
     }
   } finally {

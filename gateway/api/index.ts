@@ -6,7 +6,7 @@ export { automationRoutes } from './automations.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { deviceRoutes } from './devices.ts';
 export { editRoutes } from './edits.ts';
-export { exportRoutes, factsOf, isStoredNumber, openSource } from './export.ts';
+export { exportRoutes, factsOf, isStoredNumber, openSource, type SiteView } from './export.ts';
 export { metricRoutes } from './metric-settings.ts';
 export { warnOfNames } from './name-warnings.ts';
 export { type Route, router } from './router.ts';

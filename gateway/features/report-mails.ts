@@ -51,6 +51,7 @@ function start(site: Site): Running {
       route(REPORTS.mails, () => all().list());
       route(REPORTS.removeMail, ({ params }, request) => all().remove(params.id, actorOf(request)));
       route(REPORTS.addMail, async ({ body: { contact, ...subject } }, request) => {
+        if (subject.site === config.site) delete subject.site;
         // Refuses an e-mail that could never be sent.
         await reportOf(site, subject);
         addressOf(site, contact);
@@ -65,7 +66,7 @@ function start(site: Site): Running {
         error
           ? {
               code: 'REPORT_NOT_SENT' as const,
-              reason: `The record of ${subject.device} did not reach ${contact}: ${error}`,
+              reason: `The record of ${subject.site ? `${subject.site}/` : ''}${subject.device} did not reach ${contact}: ${error}`,
             }
           : [],
       ),

@@ -1,22 +1,24 @@
-import type { Sees } from '../../core/auth/index.ts';
+import type { Scope, Sees } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { counterOf, HEADER_FIELDS, nearNames, type Source, timeRangeOf } from '../../core/history/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
 import { REPORTS, type ReportRequest } from '../../core/operations/reports.ts';
-import { deviceKey, isRawField, rolesOf } from '../../core/protocol/index.ts';
+import { isRawField, rolesOf } from '../../core/protocol/index.ts';
 import { metricLabel } from '../../core/protocol/words.ts';
 import { addMonths, type Limit, type Log, minuteAt, monthAt, type Report, sectionOf } from '../../core/report/index.ts';
 import { displayUnit, markedUnit } from '../../core/units/index.ts';
-import { factsOf, openSource, router } from '../api/index.ts';
+import { factsOf, openSource, router, type SiteView } from '../api/index.ts';
 import { auditLogLines } from '../cluster/audit-log/index.ts';
 import { changesOf, type Subject } from '../reports/index.ts';
 import type { Feature, Site } from '../wiring/index.ts';
 import { alerts } from './alerts.ts';
 import { notesOf } from './notes.ts';
+import { siteViewOf } from './site-view.ts';
 
 /** As for exports, each holds one page of readings. */
 const RUNNING_MAX = 32;
 const SECTIONS_MAX = 12;
+const AT_SITE: Log = { entries: [], caveat: 'Unknown at the hub. They are in the record that the site itself makes.' };
 
 /** A device's record of one month. */
 export const report: Feature = {
@@ -24,43 +26,49 @@ export const report: Feature = {
   start: (site) => ({
     routes(app) {
       const running = quotasOf(app).of('reports', RUNNING_MAX);
-      router(app)(REPORTS.get, ({ query, user, sees }) => {
+      router(app)(REPORTS.get, ({ query, user, sees }, { identity }) => {
         if (!running.take(user)) throw new LatticeError('UNREACHABLE', 'Too many records are being made. Try again.');
-        return reportOf(site, query, sees).finally(() => running.add(user, -1));
+        return reportOf(site, query, identity?.scope, sees).finally(() => running.add(user, -1));
       });
     },
   }),
 };
 
 /** Throws USAGE, SETTINGS_NOT_LOADED, or the error of the store or the KV store. */
-export async function reportOf(site: Site, request: ReportRequest, sees?: Sees): Promise<Report> {
+export async function reportOf(site: Site, request: ReportRequest, scope?: Scope, sees?: Sees): Promise<Report> {
   const { config, clock, devices, settings } = site;
   if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The time zone is not known yet.');
-  const [{ timeZone }, nowMs] = [settings.current, Math.floor(clock.wallMs())];
+  const view = await siteViewOf(site, request.site, scope, sees);
+  const isOwn = view.site === config.site;
+  const [{ timeZone }, nowMs] = [view, Math.floor(clock.wallMs())];
   const { device, month = addMonths(monthAt(nowMs, timeZone), -1) } = request;
   const whole = timeRangeOf({ from: month, to: addMonths(month, 1) }, timeZone, nowMs);
   if (whole.fromMs >= nowMs) refuse(`The month ${month} has not begun.`);
   const range = { device, fromMs: whole.fromMs, toMs: Math.min(whole.toMs, nowMs) };
   await devices.labels.load();
-  const { label = device, location } = devices.labels.labelOf(device) ?? {};
+  const { label = device, location } = view.labelOf(device) ?? {};
   const isMoving = site.fleet.edits.unfinished.some((edit) => edit.kind !== 'delete' && edit.to === device);
-  const { source, readers } = openSource({ ...config, clock });
+  const { source, readers } = openSource(view);
   try {
-    const metrics = await metricsOf(site, source, request, sees);
+    const metrics = await metricsOf(view, source, { ...request, units: request.units ?? settings.current.units });
+    const rules = isOwn ? site.features.get(alerts)?.service : undefined;
     const sections: Report['sections'] = [];
     for (const metric of metrics) {
-      const ofRules = await site.features.get(alerts)?.service?.limitsOf({ device, metric: metric.field }, sees);
+      const ofRules = await rules?.limitsOf({ device, metric: metric.field }, sees);
       const limits = limitsOf(request, metric.unit.store, ofRules);
       sections.push(await sectionOf({ ...metric, ...range, limits }, { source, timeZone, nowMs }));
     }
     // A deletion may also have named a hidden device's metric.
     const otherMetric = request.metric ? undefined : (name: string) => `readings of ${sees ? 'another metric' : name}`;
-    const logs = await logsOf(site, { ...range, timeZone, metrics, otherMetric }, sees);
-    const warnings = readers.flatMap(({ warnings = [] }) => [...warnings]);
-    if (isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
+    const logs = isOwn
+      ? await logsOf(site, { ...range, timeZone, metrics, otherMetric }, sees)
+      : { alerts: AT_SITE, changes: AT_SITE, notes: AT_SITE };
+    const warnings = [view, ...readers].flatMap(({ warnings = [] }) => [...warnings]);
+    if (isOwn && isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
     if (nowMs < whole.toMs) warnings.push('The month is not over yet.');
     return {
-      site: config.site,
+      site: view.site,
+      ...(!isOwn && { hub: config.site }),
       ...range,
       label,
       location,
@@ -77,15 +85,15 @@ export async function reportOf(site: Site, request: ReportRequest, sees?: Sees):
 }
 
 /** The named metric, or else the device's measurements, temperatures first. A hidden device is refused like an unknown one. */
-async function metricsOf(site: Site, source: Source, { device, metric, min, max, units }: ReportRequest, sees?: Sees) {
+async function metricsOf(view: SiteView, source: Source, { device, metric, min, max, units }: ReportRequest) {
+  const { sees, setting } = view;
   const numeric = [...(await source.fields(device))].flatMap(([field, isNumeric]) =>
     isNumeric && !HEADER_FIELDS.has(field) && !isRawField(field) && sees?.(device, field) !== false ? field : [],
   );
   if (numeric.length === 0)
     refuse(`No readings of ${device} are stored.${sees ? '' : nearNames(device, await source.devices())}`);
-  const entry = site.devices.entry(device);
-  const settings = site.state.settings.latest(deviceKey(site.config.site, device))?.settings;
-  const describe = (_device: string, field: string) => factsOf(field, entry, settings?.get(field));
+  const entry = view.device(device);
+  const describe = (_device: string, field: string) => factsOf(field, entry, setting(device, field));
   const roles = rolesOf({ ...Object.fromEntries(numeric.map((field) => [field, 0])), ...entry?.metrics }, entry?.roles);
   const isMeasured = (field: string): boolean =>
     !['state', 'diagnostic'].includes(roles[field] ?? '') && !counterOf({ describe }, device, field);
@@ -93,13 +101,12 @@ async function metricsOf(site: Site, source: Source, { device, metric, min, max,
   const choice = `Choose one metric of ${device} with --metric: ${numeric.join(', ')}.`;
   if (fields.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
   if (fields.length > 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
-  const system = units ?? site.settings.current.units ?? 'metric';
   return fields
     .sort((a, b) => Number(/temp/i.test(b)) - Number(/temp/i.test(a)))
     .map((field) => ({
       field,
-      label: settings?.get(field)?.label ?? metricLabel(field),
-      unit: displayUnit(system, field, markedUnit(field, entry) ?? describe(device, field).unit),
+      label: setting(device, field)?.label ?? metricLabel(field),
+      unit: displayUnit(units ?? 'metric', field, markedUnit(field, entry) ?? describe(device, field).unit),
     }));
 }
 

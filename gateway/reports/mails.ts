@@ -43,7 +43,8 @@ export class ReportMails {
   async add(contact: string, subject: ReportMail['subject'], actor: Act['details']): Promise<void> {
     const month = addMonths(this.#openMonth(), -1);
     const isSame = (mail: ReportMail): boolean =>
-      mail.contact === contact && mail.subject.device === subject.device && mail.subject.metric === subject.metric;
+      mail.contact === contact &&
+      (['site', 'device', 'metric'] as const).every((key) => mail.subject[key] === subject[key]);
     const act = { act: REPORTS.addMail.audit, details: { ...(subject as Act['details']), contact, ...actor } };
     // Saving again also repeats a month that only some recipients got.
     const again = ({ error, nextMonth }: ReportMail): string => (error && nextMonth > month ? month : nextMonth);
@@ -64,9 +65,14 @@ export class ReportMails {
     });
   }
 
-  async moveDevice(from: string, device: string): Promise<void> {
+  /** `site` names a connected site. */
+  async moveDevice(from: string, device: string, site?: string): Promise<void> {
     await this.#update((mails) =>
-      mails.map((mail) => (mail.subject.device === from ? { ...mail, subject: { ...mail.subject, device } } : mail)),
+      mails.map((mail) =>
+        mail.subject.site === site && mail.subject.device === from
+          ? { ...mail, subject: { ...mail.subject, device } }
+          : mail,
+      ),
     );
   }
 

@@ -8,6 +8,7 @@ export const FORMATS = ['csv', 'ndjson', 'parquet', 'table'] as const;
 
 function exportOptions(command: Command, every: string, format: string): Command {
   return meshOptions(selectionOptions(command))
+    .option('--site <name>', 'at a hub: a connected site (default: this site)')
     .option('--every <period>', `period in the site's time zone: 15m, 1h, 1d, 1w, 1mo, 1y (default: ${every})`)
     .option('--counter', 'treat the metrics as counters (default: as `lattice metric list` shows)')
     .addOption(kindOption('read the metrics as this kind; `lattice metric set --kind` keeps it').conflicts('counter'))
@@ -35,6 +36,7 @@ Examples:
   $ lattice data export --metric temperature --from 7d --every 1d
   $ lattice data export --metric temperature --from 2026 --every 1mo --above 10 --below 0
   $ lattice data export --from 7d --locale de --output woche.csv
+  $ lattice data export --site shop --device cold-room --from 7d
   $ lattice data export --output all.parquet`)
     .run(async (options) => (await import('./export.ts')).exportData(options));
   exportOptions(data.command('consumption'), '1d', 'else table')

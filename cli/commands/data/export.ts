@@ -19,6 +19,7 @@ type Format = (typeof FORMATS)[number];
 export interface ExportOptions extends history.ExportRequest {
   data: string;
   json: boolean;
+  site?: string | undefined;
   device?: string[] | undefined;
   metric?: string[] | undefined;
   format?: Format | undefined;
@@ -49,7 +50,7 @@ export function showConsumption(options: ExportOptions): Promise<number> {
 
 /** Throws USAGE, UNREACHABLE, DISK_FAILED, or the store's error. */
 export async function exportData(options: ExportOptions): Promise<number> {
-  const { device, metric, from, to, every, counter, kind, onlyCounters, cost, above, below } = options;
+  const { site, device, metric, from, to, every, counter, kind, onlyCounters, cost, above, below } = options;
   const output = options.output === '-' ? undefined : options.output;
   const format = formatOf({ ...options, output });
   const dialect = options.locale === undefined ? undefined : dialectOf(options.locale, format);
@@ -65,7 +66,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
   const signal = shutdownSignal();
   const sink = await openSink(output);
   try {
-    const body = { device, metric, from, to, every, counter, kind, onlyCounters, cost, above, below };
+    const body = { site, device, metric, from, to, every, counter, kind, onlyCounters, cost, above, below };
     const response = await openAtGateways(endpoints, EXPORT.readings, { body, signal });
     const { rows, warnings } = await writeExport(history.readEvents(response), format, sink, dialect);
     if (rows === 0) warnings.push('No readings in this time range.');

@@ -7,6 +7,7 @@ export function addReportCommand(data: Command): void {
   meshOptions(data.command('report'))
     .description("write a device's record of one month as a printable page")
     .requiredOption('--device <name>', 'the device')
+    .option('--site <name>', 'at a hub: a connected site (default: this site)')
     .option('--month <month>', "such as 2026-11, in the site's time zone (default: last month)")
     .option('--metric <name>', "only this metric (default: the device's measurements)")
     .option('--min <value>', "lower limit, in the record's units (default: from the alert rules)")
@@ -18,6 +19,7 @@ The page has daily figures, a chart, excursions, gaps, acknowledgements, calibra
 
 Examples:
   $ lattice data report --device cold-room --month 2026-11 --output november.html
+  $ lattice data report --site shop --device cold-room --metric temperature --max 5
   $ lattice data report --device cold-room --metric temperature --units us --min 33 --max 41`)
     .run(async (options) => (await import('./report.ts')).writeReport(options));
 }

@@ -8,10 +8,10 @@ import { openSink } from './sink.ts';
 export async function writeReport(
   options: ReportRequest & { data: string; json: boolean; output?: string },
 ): Promise<number> {
-  const { device, month, metric, min, max, units, json } = options;
+  const { site, device, month, metric, min, max, units, json } = options;
   if (/\.(?:pdf|csv|json|xlsx?|docx?)$/i.test(options.output ?? ''))
     throw new LatticeError('USAGE', 'A record is an .html file. For a PDF, open it in a browser and print it.');
-  const report = await callSite(options, REPORTS.get, { query: { device, month, metric, min, max, units } });
+  const report = await callSite(options, REPORTS.get, { query: { site, device, month, metric, min, max, units } });
   if (json && (options.output ?? '-') === '-') return printResult(json, report, '');
   const { output = reportFileName(report) } = options;
   const sink = await openSink(output === '-' ? undefined : output);

@@ -31,7 +31,7 @@ it.each(['ends', 'fails', 'loses its client'])('counts as bulk work until it %s'
     store.close().closeAllConnections();
     await app.close();
   });
-  exportRoutes(app, {
+  exportRoutes(app, async () => ({
     site: 'home',
     timeZone: 'UTC',
     store: storeTargetSchema.parse({ url: `http://127.0.0.1:${(store.address() as AddressInfo).port}` }),
@@ -39,7 +39,7 @@ it.each(['ends', 'fails', 'loses its client'])('counts as bulk work until it %s'
     setting: () => undefined,
     calibrations: () => [],
     clock: systemClock,
-  });
+  }));
   const url = await app.listen({ host: '127.0.0.1', port: 0 });
   const client = new AbortController();
   const [served, queried] = [once(app.server, 'request'), once(store, 'request')];
