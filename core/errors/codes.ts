@@ -469,6 +469,7 @@ export const ERROR_CODES = {
     what: 'An alert rule of this name exists.',
     remedy: 'Choose another name, or add `--replace`.',
   },
+  SITE_NOT_FOUND: { what: 'The hub has no site of this name.', remedy: 'List them with `lattice hub sites`.' },
   ALERT_RULE_UNKNOWN: { what: 'The alert rule does not exist.', remedy: 'List rules with `lattice alert list`.' },
   ALERT_NOT_FIRING: { what: 'There is no firing alert to acknowledge.', remedy: 'See `lattice alert list`.' },
   ALERT_CONTACT_UNKNOWN: { what: 'The contact does not exist.', remedy: 'See `lattice alert contact list`.' },

@@ -17,6 +17,7 @@ import { PRICES } from './prices.ts';
 import { REPORTS } from './reports.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
+import { SITES } from './sites.ts';
 import { SSO } from './sso.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
@@ -46,6 +47,7 @@ const AREAS = [
   SETTINGS,
   PRICES,
   SITE,
+  SITES,
   SSO,
 ];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));

@@ -160,6 +160,8 @@ export const gatewayStatusSchema = z.object({
   state: stateStatusSchema.optional(),
   /** Absent while the site has never had an alert rule. */
   alerts: alertsStatusSchema.optional(),
+  /** On a hub: its sites, in all and by health. */
+  sites: z.object({ total: count, counts: z.record(z.string(), count) }).optional(),
 });
 export type GatewayStatus = z.infer<typeof gatewayStatusSchema>;
 

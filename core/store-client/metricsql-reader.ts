@@ -26,7 +26,15 @@ const POINTS_PER_QUERY = 10_000;
 const sample = z.tuple([z.number(), z.string()]);
 const resultSchema = z.object({
   isPartial: z.boolean().optional(),
-  data: z.object({ result: z.array(z.object({ value: sample.optional(), values: z.array(sample).default([]) })) }),
+  data: z.object({
+    result: z.array(
+      z.object({
+        metric: z.record(z.string(), z.string()).default({}),
+        value: sample.optional(),
+        values: z.array(sample).default([]),
+      }),
+    ),
+  }),
 });
 const exportedSchema = z.object({
   metric: z.record(z.string(), z.string()),
@@ -113,6 +121,26 @@ export class MetricsQlReader implements EngineReader {
         found.push(Math.round(Number(value?.[1]) * 1_000));
     }
     return found.sort((one, other) => one - other).at(edge === 'first' ? 0 : -1);
+  }
+
+  /** The last sample up to `toMs` of each of a site's readings, by `DEVICE/FIELD`. The window is as in `edgeMs`. */
+  async latest(site: string, toMs: number): Promise<Map<string, { timeMs: number; value: number }>> {
+    const prefix = `${MEASUREMENTS.reading}_`;
+    const window = `${this.#selector([prefix], { site }, '.+')}[${toMs - 2 * DAY_MS}ms] offset -${HOUR_MS}ms`;
+    const read = async (rollup: string): Promise<Map<string, number>> => {
+      const query = `${rollup}_over_time(${window}) keep_metric_names`;
+      const found = await this.#query('/api/v1/query', { query, time: seconds(toMs - HOUR_MS) });
+      return new Map(
+        found.map(({ metric, value }) => [
+          `${metric['device']}/${metric['__name__']?.slice(prefix.length)}`,
+          Number(value?.[1]),
+        ]),
+      );
+    };
+    const [times, values] = [await read('tlast'), await read('last')];
+    return new Map(
+      [...values].map(([key, value]) => [key, { timeMs: Math.round((times.get(key) ?? 0) * 1_000), value }]),
+    );
   }
 
   /** The values that a label has ever had in the series of a measurement with these tags. */

@@ -5,6 +5,7 @@ import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '..
 /** The HTTP status for each error code. Any other error is a fault of the gateway, and gets 500. */
 const STATUSES: Partial<Record<ErrorCode, number>> = {
   ALERT_RULE_INVALID: 400,
+  SITE_NOT_FOUND: 404,
   ALERT_RULE_UNKNOWN: 404,
   ALERT_RULE_EXISTS: 409,
   ALERT_NOT_FIRING: 409,

@@ -18,6 +18,7 @@ import { reportMails } from './report-mails.ts';
 import { scopeFacts } from './scope-facts.ts';
 import { sensorList } from './sensor-list.ts';
 import { siteSettings } from './settings.ts';
+import { sites } from './sites.ts';
 import { sso } from './sso.ts';
 import { updates } from './updates.ts';
 import { users } from './users.ts';
@@ -31,6 +32,7 @@ export const FEATURES: readonly Feature[] = [
   inputs,
   updates,
   alerts,
+  sites,
   boards,
   notes,
   sso,

@@ -1,4 +1,5 @@
 import type { ReceiverFactory } from './receiver.ts';
+import { StateReceiver } from './state.ts';
 
 /** The receivers start in this order, and stop in reverse. */
-export const RECEIVERS: readonly ReceiverFactory[] = [];
+export const RECEIVERS: readonly ReceiverFactory[] = [(site, context) => new StateReceiver(site, context)];

@@ -10,6 +10,8 @@ import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';
 const RIGHTS = `
 GET /health public
 GET /status reader console
+GET /hub/sites reader console
+GET /hub/sites/:name reader console
 GET /metrics reader
 GET /metrics/readings reader
 GET /query reader console

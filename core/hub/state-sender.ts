@@ -1,0 +1,51 @@
+import type { SiteFigures } from '../operations/sites.ts';
+import { digestOf, hashOf, LAST_KEY } from './state.ts';
+
+export interface StatePiece {
+  body: Uint8Array;
+  hasMore: boolean;
+  /** Returns false if the hub has something else, and so needs the whole state again. */
+  onAck(ack: Uint8Array): boolean;
+}
+
+/** Tracks which items the hub has of one node, and encodes the difference. */
+export class StateSender {
+  /** The hashes of the acknowledged items. */
+  readonly #known = new Map<string, number>();
+  /** The hub's items are known up to this key. */
+  #cursor = '';
+  /** A piece without an acknowledgement may have been applied, so the digests must be compared. */
+  #isInDoubt = false;
+
+  /** `items` has each item's JSON by key. Returns undefined if nothing has changed and there are no figures. */
+  next(items: ReadonlyMap<string, string>, bytesMax: number, figures?: SiteFigures): StatePiece | undefined {
+    const changed = [...new Set([...items.keys(), ...this.#known.keys()])]
+      .sort()
+      .map((key) => ({ key, json: items.get(key) ?? 'null' }))
+      .filter(({ key, json }) => this.#known.get(key) !== hashOf(key, json));
+    if (changed.length === 0 && this.#cursor === LAST_KEY && !this.#isInDoubt && !figures) return undefined;
+    let bytes = 0;
+    const taken = changed.filter(({ key, json }, at) => {
+      bytes += Buffer.byteLength(`["${key}",${json}],`);
+      return at === 0 || bytes <= bytesMax;
+    });
+    const hasMore = taken.length < changed.length;
+    const end = hasMore ? (taken.at(-1)?.key ?? '') : LAST_KEY;
+    const range = end > this.#cursor ? [this.#cursor, end] : undefined;
+    const set = taken.length > 0 ? taken.map(({ key, json }) => [key, JSON.parse(json)]) : undefined;
+    this.#isInDoubt = true;
+    const onAck = (ack: Uint8Array): boolean => {
+      this.#isInDoubt = false;
+      if (range) this.#cursor = end;
+      for (const { key, json } of taken) {
+        if (json === 'null') this.#known.delete(key);
+        else this.#known.set(key, hashOf(key, json));
+      }
+      if (hasMore || digestOf(this.#known.values()).equals(ack)) return true;
+      this.#known.clear();
+      this.#cursor = '';
+      return false;
+    };
+    return { body: Buffer.from(JSON.stringify({ set, range, figures })), hasMore, onAck };
+  }
+}

@@ -1,0 +1,99 @@
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import { siteFiguresSchema } from '../operations/sites.ts';
+import { ALERT_SEVERITIES } from '../protocol/alert-selection.ts';
+import * as protocol from '../protocol/index.ts';
+import { UNIT_SYSTEMS } from '../units/index.ts';
+
+/*
+ * The state section. Each node describes its site as a map of JSON items: `alert/ID`, `device/NAME` and `about`. It sends the
+ * items that changed, and the hub acknowledges with a digest of all that it has. If the digests differ, the node sends the whole
+ * map again, in ranges of keys, so that the hub's copy is never empty in between.
+ */
+
+/** For one node. An item must fit in a CRDT value, even with every character escaped. */
+export const STATE_LIMITS = { items: 10_000, bytes: 4 * 1024 * 1024, itemBytes: 30_000, problems: 20 };
+
+const UNPRINTABLE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
+const text = z.string().overwrite((given) => given.slice(0, 300).replace(UNPRINTABLE, ' '));
+const timeMs = z.number().min(0).max(8e15);
+const byMetric = <T extends z.ZodType>(value: T) => z.record(z.string().refine(protocol.isMetricName), value);
+const setting = protocol.metricSettingSchema.extend({ formula: text.optional() });
+
+function isTimeZone(timeZone: string): boolean {
+  try {
+    return new Intl.DateTimeFormat('en', { timeZone }).format(0) !== '';
+  } catch {
+    return false;
+  }
+}
+
+/** Parsing drops every field that is not named here, such as a poll URL. The site parses before it sends. */
+export const ITEMS = {
+  about: z.object({
+    version: text,
+    timeZone: z.string().refine(isTimeZone).optional().catch(undefined),
+    /** The longest pause between this node's requests. */
+    heartbeatMs: z.number().positive().max(3_600_000),
+    /** All gateways of the site; empty while unknown. */
+    nodes: z.array(text),
+    problems: z.array(text).max(STATE_LIMITS.problems),
+  }),
+  alert: z.object({
+    rule: text,
+    ruleLabel: text.optional(),
+    device: text,
+    metric: text.optional(),
+    isMissing: z.boolean().optional(),
+    sinceMs: timeMs,
+    firedAtMs: timeMs.optional(),
+    value: z.number().optional(),
+    isSilenced: z.boolean(),
+    severity: z.enum(ALERT_SEVERITIES),
+    ack: z.object({ atMs: timeMs, by: text.optional() }).optional(),
+    text,
+    /** The text in the systems of units in which it differs. */
+    texts: z.partialRecord(z.enum(UNIT_SYSTEMS), text).optional(),
+  }),
+  device: z.object({
+    state: z.enum(['online', 'silent', 'offline']),
+    staleAfterMs: timeMs,
+    /** The values themselves travel as readings. */
+    types: byMetric(z.enum(['number', 'boolean', 'string', 'unavailable'])),
+    label: text.optional(),
+    location: text.optional(),
+    units: byMetric(text).optional(),
+    labels: byMetric(text).optional(),
+    states: byMetric(text).optional(),
+    roles: byMetric(z.enum(['diagnostic', 'counter', 'state', ...protocol.NUMBER_KINDS])).optional(),
+    kinds: byMetric(z.enum(protocol.NUMBER_KINDS)).optional(),
+    /** The metrics whose kind is only a guess. */
+    guessed: z.array(text).optional(),
+    settings: byMetric(setting).optional(),
+    calibrations: byMetric(z.array(setting.extend({ fromMs: timeMs }))).optional(),
+  }),
+};
+export type Item<Kind extends keyof typeof ITEMS> = z.output<(typeof ITEMS)[Kind]>;
+
+const key = z.string().regex(/^[a-z]{1,16}(?:\/[\w.-]{1,64})?$/);
+/** Sorts after every key. */
+export const LAST_KEY = '~';
+
+export const stateSectionSchema = z.object({
+  /** null removes an item. */
+  set: z.array(z.tuple([key, z.unknown()])).default([]),
+  /** `set` has every item whose key is above the first and up to the second. */
+  range: z.tuple([z.string(), z.string()]).optional(),
+  figures: siteFiguresSchema.optional(),
+});
+export type StateSection = z.output<typeof stateSectionSchema>;
+
+export const hashOf = (itemKey: string, json: string): number =>
+  hash('sha256', itemKey + json, 'buffer').readUInt32BE();
+
+/** The acknowledgement. */
+export function digestOf(hashes: Iterable<number>): Buffer {
+  const digest = Buffer.alloc(4);
+  digest.writeUInt32BE([...hashes].reduce((sum, each) => (sum + each) >>> 0, 0));
+  return digest;
+}

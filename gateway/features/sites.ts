@@ -1,0 +1,63 @@
+import { seesSite } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { addGauge } from '../../core/net/http/index.ts';
+import { SITE_HEALTHS, SITES, type SiteSummary } from '../../core/operations/sites.ts';
+import { router } from '../api/index.ts';
+import type { SiteDirectory } from '../hub/directory.ts';
+import type { StateReceiver } from '../hub/state.ts';
+import type { Feature, Running, Site } from '../wiring/index.ts';
+import { hub } from './hub.ts';
+
+/** Repeated here, so that a site without a hub imports none of its code. */
+const STATE: StateReceiver['kind'] = 1;
+
+const receiverOf = ({ features }: Pick<Site, 'features'>) => features.get(hub)?.current?.receiver<StateReceiver>(STATE);
+
+/** The sites of this hub, with their devices and time zones. Undefined unless this is a hub and has loaded its members. */
+export const connectedSites = (site: Pick<Site, 'features'>): SiteDirectory | undefined => receiverOf(site)?.directory;
+
+/** Shows a hub's sites in the API, in `status` and as metrics. */
+export const sites: Feature = { name: 'sites', start };
+
+function start(site: Site): Running {
+  const all = (): SiteSummary[] | undefined => receiverOf(site)?.list(() => true);
+  return {
+    routes(app) {
+      router(app)(SITES.list, ({ query: { query, offset, limit, units } }, { identity }) => {
+        const isWanted = (name: string): boolean =>
+          seesSite(identity?.scope, name, site.config.site) && name.toLowerCase().includes(query.toLowerCase());
+        const found = receiverOf(site)?.list(isWanted, units) ?? [];
+        return { ...countsOf(found), sites: found.slice(offset).slice(0, limit) };
+      });
+      router(app)(SITES.get, ({ params: { name }, query }, { identity }) => {
+        const [receiver, member] = [receiverOf(site), site.features.get(hub)?.current?.members.get(name)];
+        if (receiver && member && seesSite(identity?.scope, name, site.config.site))
+          return receiver.detail(member, query.units);
+        throw new LatticeError('SITE_NOT_FOUND', `This hub has no site named ${name}.`);
+      });
+    },
+    status() {
+      const found = all();
+      return found ? { sites: countsOf(found) } : {};
+    },
+    fillMetrics(registry) {
+      const found = all();
+      if (found === undefined) return;
+      const [gauge, { counts }] = [
+        addGauge(registry, 'lattice_hub_sites', 'Sites of this hub', ['health']),
+        countsOf(found),
+      ];
+      for (const health of SITE_HEALTHS) gauge.set({ health }, counts[health] ?? 0);
+      const backlog = found.reduce((sum, each) => sum + (each.isStale ? 0 : (each.backlog ?? 0)), 0);
+      addGauge(registry, 'lattice_hub_backlog_readings', 'Readings that the sites in contact have yet to send').set(
+        backlog,
+      );
+    },
+  };
+}
+
+function countsOf(found: SiteSummary[]): { total: number; counts: Record<string, number> } {
+  const counts: Record<string, number> = {};
+  for (const { health } of found) counts[health] = (counts[health] ?? 0) + 1;
+  return { total: found.length, counts };
+}

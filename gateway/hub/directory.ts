@@ -1,0 +1,153 @@
+import type { Item } from '../../core/hub/state.ts';
+import type { HubMember } from '../../core/operations/hub.ts';
+import type { SiteDetail, SiteFigures, SiteSummary } from '../../core/operations/sites.ts';
+import { ALERT_SEVERITIES } from '../../core/protocol/alert-selection.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { UnitSystem } from '../../core/units/index.ts';
+import type { NodeState, NodeStates } from './node-states.ts';
+import type { ReceiverContext } from './receiver.ts';
+
+/** For a node that has not stated its own. */
+const HEARTBEAT_MS = 240_000;
+/** A node is silent after this many heartbeat intervals, which leaves time to retry a failed request. */
+const SILENT_HEARTBEATS = 1.5;
+
+export interface DirectoryOptions {
+  nodes: NodeStates;
+  members: ReceiverContext['members'];
+  /** What the hub itself knows about the delivery of a site's readings. */
+  delivery(site: string): SiteFigures & { problems?: string[] };
+  clock: Clock;
+}
+
+interface Contents extends Pick<SiteSummary, 'devices' | 'offline'> {
+  revisions: string;
+  alerts: Item<'alert'>[];
+  problems: string[];
+}
+
+const silentMsOf = (node?: NodeState): number => SILENT_HEARTBEATS * (node?.about?.heartbeatMs ?? HEARTBEAT_MS);
+
+/** The one place to look up a connected site. It merges the reports of the site's nodes, so that the site needs no leader. */
+export class SiteDirectory {
+  readonly #options: DirectoryOptions;
+  /** Cached, so that a list of all sites parses no device. */
+  readonly #contents = new Map<string, Contents>();
+
+  constructor(options: DirectoryOptions) {
+    this.#options = options;
+  }
+
+  /** Includes the invited and the revoked sites, as does `has`. */
+  names(): string[] {
+    return this.#options.members.list().map(({ name }) => name);
+  }
+
+  has(site: string): boolean {
+    return this.#options.members.get(site) !== undefined;
+  }
+
+  timeZone(site: string): string | undefined {
+    return this.#options.nodes.of(site).findLast(({ about }) => about?.timeZone)?.about?.timeZone;
+  }
+
+  /** Changes when the site's devices may have. */
+  revision(site: string): string {
+    return String(
+      this.#reporting(site)
+        .map(({ revision }) => revision)
+        .sort(),
+    );
+  }
+
+  /** By name. In a partition, each node knows best about the devices that it still receives. */
+  devices(site: string): Map<string, Item<'device'>> {
+    const devices = new Map<string, Item<'device'>>();
+    for (const node of this.#reporting(site).sort((one, other) => one.revision - other.revision)) {
+      for (const [name, item] of this.#options.nodes.items(node, 'device'))
+        if (item.state !== 'silent' || devices.get(name)?.state !== 'online') devices.set(name, item);
+    }
+    return devices;
+  }
+
+  /** How long a site has been out of contact, and from when on that is a fault. */
+  silence({ name, connectedMs = 0 }: HubMember): { quietMs: number; limitMs: number } {
+    const { nodes, clock } = this.#options;
+    const last = nodes.of(name).at(-1);
+    const quietMs = last ? clock.monotonicMs() - last.heardMs : Math.abs(clock.wallMs() - connectedMs);
+    return { quietMs, limitMs: silentMsOf(last) };
+  }
+
+  describe(member: HubMember, units: UnitSystem = 'metric'): Omit<SiteDetail, 'devices'> {
+    const { name, state } = member;
+    const [all, reporting, contents] = [this.#options.nodes.of(name), this.#reporting(name), this.#contentsOf(name)];
+    const { problems: undelivered = [], ...delivery } = this.#options.delivery(name);
+    const figures: SiteFigures = {};
+    for (const [key, value] of all.flatMap((node) => Object.entries(node.figures ?? {})) as [
+      keyof SiteFigures,
+      number,
+    ][])
+      figures[key] = (figures[key] ?? 0) + value;
+    const { quietMs, limitMs } = this.silence(member);
+    const isStale = state !== 'connected' || quietMs >= limitMs;
+    const lost = all.filter((node) => !reporting.includes(node)).map(({ node }) => `${node} does not reach the hub.`);
+    const problems = [...contents.problems, ...lost, ...undelivered];
+    const alerts = contents.alerts.map(({ texts, ...alert }) => ({
+      ...alert,
+      state: 'firing' as const,
+      text: texts?.[units] ?? alert.text,
+    }));
+    let health: SiteSummary['health'] = reporting.some(({ isWhole, about }) => isWhole && about) ? 'ok' : 'unknown';
+    if (problems.length > 0 || alerts.some(({ severity }) => severity !== 'info')) health = 'warning';
+    if (alerts.some(({ severity, isSilenced }) => severity === 'critical' && !isSilenced)) health = 'alert';
+    if (isStale) health = state === 'connected' ? 'silent' : state;
+    const headline = health === 'alert' ? alerts[0]?.text : (problems[0] ?? alerts[0]?.text);
+    const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
+    return {
+      site: {
+        name,
+        health,
+        isStale,
+        lastContactMs: all.at(-1)?.contactMs,
+        headline,
+        ...counts,
+        ...figures,
+        ...delivery,
+      },
+      timeZone: this.timeZone(name),
+      nodes: all.map((each) => ({
+        node: each.node,
+        version: each.about?.version,
+        lastContactMs: each.contactMs,
+        isStale: isStale || !reporting.includes(each),
+      })),
+      problems,
+      alerts,
+    };
+  }
+
+  /** The nodes that were not silent at the site's last contact. */
+  #reporting(site: string): NodeState[] {
+    const all = this.#options.nodes.of(site);
+    return all.filter((node) => node.heardMs + silentMsOf(node) >= (all.at(-1) as NodeState).heardMs);
+  }
+
+  #contentsOf(site: string): Contents {
+    const [revisions, known] = [this.revision(site), this.#contents.get(site)];
+    if (known?.revisions === revisions) return known;
+    const [{ nodes }, reporting, devices] = [this.#options, this.#reporting(site), this.devices(site)];
+    const alerts = new Map(reporting.flatMap((node) => [...nodes.items(node, 'alert')]));
+    const offline = [...devices].flatMap(([name, { state, label }]) => (state === 'online' ? [] : (label ?? name)));
+    const problems = [...new Set(reporting.flatMap(({ about }) => about?.problems ?? []))];
+    if (offline.length > 0)
+      problems.push(`${offline[0]} ${offline.length > 1 ? `and ${offline.length - 1} more are` : 'is'} not reporting.`);
+    if (reporting.some((node) => nodes.hasInvalid(node)))
+      problems.push('The hub cannot read some devices or alerts of this site. Upgrade the hub.');
+    const rank = (alert: Item<'alert'>): number =>
+      2 * ALERT_SEVERITIES.indexOf(alert.severity) + Number(alert.isSilenced);
+    const sorted = [...alerts.values()].sort((one, other) => rank(one) - rank(other) || other.sinceMs - one.sinceMs);
+    const contents = { revisions, devices: devices.size, offline: offline.length, alerts: sorted, problems };
+    this.#contents.set(site, contents);
+    return contents;
+  }
+}

@@ -1,0 +1,144 @@
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { getOrCreate } from '../../core/collections/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { digestOf, hashOf, ITEMS, type Item, LAST_KEY, STATE_LIMITS, type StateSection } from '../../core/hub/state.ts';
+import type { SiteFigures } from '../../core/operations/sites.ts';
+import { isMeshName } from '../../core/protocol/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
+
+/** A CRDT document for each `SITE/NODE`, with a leaf for each item and three more. */
+const COLLECTION = 'hub-node';
+const [ITEM, CONTACT, FIGURES, WHOLE] = ['=i.', '=contact', '=figures', '=whole'];
+const NODES_MAX = 16;
+/** For all nodes of a site, with room for old items that a new range has yet to replace. */
+const SITE_BYTES_MAX = 6 * STATE_LIMITS.bytes;
+const LEAF_BYTES = 200;
+const CONTACT_STEP_MS = 1_000;
+const CLOCK_SKEW_MS = 60_000;
+
+/** The hash of an item as it was sent, and its validated JSON, which is empty if it is invalid. */
+type Saved = [hash: number, json: string];
+
+export interface NodeState {
+  site: string;
+  node: string;
+  contactMs: number;
+  /** The same on the monotonic clock, so that a clock step does not change its age. */
+  heardMs: number;
+  about?: Item<'about'> | undefined;
+  figures?: SiteFigures | undefined;
+  /** Whether all of its items have arrived at least once. */
+  isWhole?: boolean;
+  /** Changes when an item does. */
+  revision: number;
+}
+
+/** Keeps what the nodes of connected sites have reported in the hub's CRDT state. */
+export class NodeStates {
+  readonly stop: () => void;
+  readonly #shared: Pick<SharedState, 'state' | 'write'>;
+  readonly #clock: Clock;
+  readonly #sites = new Map<string, Map<string, NodeState>>();
+  #revision = 0;
+
+  constructor(shared: Pick<SharedState, 'state' | 'write'>, clock: Clock) {
+    [this.#shared, this.#clock] = [shared, clock];
+    for (const { key } of shared.state.docs(COLLECTION)) this.#index(key, CONTACT);
+    this.stop = shared.state.onChange(({ collection, key, leaf }) => {
+      if (collection === COLLECTION) this.#index(key, leaf);
+    });
+  }
+
+  /** The most recently heard last. */
+  of(site: string): NodeState[] {
+    return [...(this.#sites.get(site)?.values() ?? [])].sort((one, other) => one.heardMs - other.heardMs || 0);
+  }
+
+  /** A node's valid items of one kind, by name. */
+  *items<Kind extends 'alert' | 'device'>(of: NodeState, kind: Kind): Generator<[string, Item<Kind>]> {
+    for (const [key, [, json]] of this.#saved(of.site, of.node))
+      if (json && key.startsWith(`${kind}/`)) yield [key.slice(kind.length + 1), JSON.parse(json)];
+  }
+
+  hasInvalid({ site, node }: NodeState): boolean {
+    return [...this.#saved(site, node).values()].some(([, json]) => json === '');
+  }
+
+  noteContact(site: string, node: string): void {
+    const [nowMs, known] = [Math.floor(this.#clock.wallMs()), this.#sites.get(site)?.get(node)];
+    if (known === undefined) for (const old of this.of(site).slice(0, 1 - NODES_MAX)) this.#remove(old);
+    if (known === undefined || Math.abs(nowMs - known.contactMs) >= CONTACT_STEP_MS)
+      this.#write(site, node, CONTACT, nowMs);
+  }
+
+  /** Returns the digest of the node's items. Throws STATE_FULL before it changes any. */
+  apply(site: string, node: string, { set, range, figures }: StateSection): Uint8Array {
+    this.noteContact(site, node);
+    const before = this.#saved(site, node);
+    const after = new Map([...before].filter(([key]) => !range || key <= range[0] || key > range[1]));
+    for (const [key, value] of new Map(set)) {
+      if (value === null) after.delete(key);
+      else after.set(key, validated(key, value));
+    }
+    const all = this.of(site).flatMap((each) => [...(each.node === node ? after : this.#saved(site, each.node))]);
+    if (all.reduce((sum, [, [, json]]) => sum + LEAF_BYTES + json.length, 0) > SITE_BYTES_MAX)
+      throw new LatticeError('STATE_FULL', `A site's labels and alerts may take ${SITE_BYTES_MAX} bytes.`);
+    for (const key of new Set([...before.keys(), ...after.keys()]))
+      if (String(before.get(key)) !== String(after.get(key))) this.#write(site, node, ITEM + key, after.get(key));
+    if (figures) this.#write(site, node, FIGURES, figures as StateValue);
+    if (range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, true);
+    const { nodes = [] } = this.#sites.get(site)?.get(node)?.about ?? {};
+    for (const other of nodes.includes(node) ? this.of(site) : []) if (!nodes.includes(other.node)) this.#remove(other);
+    return digestOf([...after.values()].map(([hash]) => hash));
+  }
+
+  #saved(site: string, node: string): Map<string, Saved> {
+    const saved = new Map<string, Saved>();
+    for (const { leaf, value } of this.#shared.state.doc(COLLECTION, `${site}/${node}`)?.leaves() ?? [])
+      if (value !== undefined && leaf.startsWith(ITEM)) saved.set(leaf.slice(ITEM.length), value as Saved);
+    return saved;
+  }
+
+  #remove({ site, node }: NodeState): void {
+    const items = [...this.#saved(site, node).keys()].map((key) => ITEM + key);
+    for (const leaf of [...items, FIGURES, WHOLE, CONTACT]) this.#write(site, node, leaf, undefined);
+  }
+
+  #write(site: string, node: string, leaf: string, value: StateValue | undefined): void {
+    this.#shared.write({ collection: COLLECTION, key: `${site}/${node}`, leaf }, value);
+  }
+
+  #index(key: string, changed: string): void {
+    const read = <T>(leaf: string) => this.#shared.state.doc(COLLECTION, key)?.leaf(leaf)?.value as T | undefined;
+    const [site = '', node = ''] = key.split('/');
+    const [nodes, contactMs] = [getOrCreate(this.#sites, site, () => new Map()), read<number>(CONTACT)];
+    const known: NodeState | undefined = nodes.get(node);
+    if (contactMs === undefined) return void nodes.delete(node);
+    const ageMs = this.#clock.wallMs() - contactMs;
+    // A contact in the future dates from before the clock was set back, so it cannot count as recent.
+    const heardMs = ageMs < -CLOCK_SKEW_MS ? Number.NEGATIVE_INFINITY : this.#clock.monotonicMs() - Math.max(0, ageMs);
+    const about =
+      known && changed !== `${ITEM}about`
+        ? known.about
+        : tryParseJson<Item<'about'>>(read<Saved>(`${ITEM}about`)?.[1] || '');
+    nodes.set(node, {
+      site,
+      node,
+      contactMs,
+      heardMs: known?.contactMs === contactMs ? known.heardMs : heardMs,
+      about,
+      figures: read(FIGURES),
+      isWhole: read(WHOLE) === true,
+      revision: known && !changed.startsWith(ITEM) ? known.revision : ++this.#revision,
+    });
+  }
+}
+
+function validated(key: string, value: unknown): Saved {
+  const [[kind, name = ''], json] = [key.split('/'), JSON.stringify(value)];
+  const isKnown = key === 'about' || ((kind === 'alert' || kind === 'device') && isMeshName(name));
+  const fits = isKnown && Buffer.byteLength(json) <= STATE_LIMITS.itemBytes;
+  const item = fits ? ITEMS[kind as keyof typeof ITEMS].safeParse(value).data : undefined;
+  return [hashOf(key, json), item ? JSON.stringify(item) : ''];
+}

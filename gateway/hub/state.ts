@@ -1,0 +1,66 @@
+import { decodeJson } from '../../core/bytes/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
+import { SECTION } from '../../core/hub/sections.ts';
+import { stateSectionSchema } from '../../core/hub/state.ts';
+import type { HubMember } from '../../core/operations/hub.ts';
+import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../core/operations/sites.ts';
+import type { UnitSystem } from '../../core/units/index.ts';
+import type { Site } from '../wiring/index.ts';
+import { SiteDirectory } from './directory.ts';
+import { latestValues, withValues } from './latest-values.ts';
+import { NodeStates } from './node-states.ts';
+import type { Receiver, ReceiverContext, Sender } from './receiver.ts';
+
+const SYNC_TIMEOUT_MS = 10_000;
+/** How long a live reading may take from a site to the hub's store. */
+const TRANSIT_MS = 180_000;
+
+/** Receives the sites' state sections, and answers requests about the sites. */
+export class StateReceiver implements Receiver {
+  readonly kind = SECTION.state;
+  readonly directory: SiteDirectory;
+  readonly #site: Site;
+  readonly #members: ReceiverContext['members'];
+  readonly #nodes: NodeStates;
+
+  constructor(site: Site, context: ReceiverContext) {
+    const [{ clock }, { members }] = [site, context];
+    [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
+    this.directory = new SiteDirectory({ nodes: this.#nodes, members, clock, delivery: () => ({}) });
+  }
+
+  onContact({ site, node }: Sender): void {
+    this.#nodes.noteContact(site, node);
+  }
+
+  async receive({ site, node }: Sender, body: Uint8Array): Promise<Uint8Array> {
+    const digest = this.#nodes.apply(site, node, stateSectionSchema.parse(decodeJson(body)));
+    await this.#site.state.shared.flushed(SYNC_TIMEOUT_MS);
+    return digest;
+  }
+
+  /** Worst first. */
+  list(isWanted: (name: string) => boolean, units?: UnitSystem): SiteSummary[] {
+    const rank = ({ health }: SiteSummary): number => SITE_HEALTHS.indexOf(health);
+    return this.#members
+      .list()
+      .flatMap((member) => (isWanted(member.name) ? this.directory.describe(member, units).site : []))
+      .sort((one, other) => rank(one) - rank(other) || other.firing - one.firing || (one.name < other.name ? -1 : 1));
+  }
+
+  async detail(member: HubMember, units?: UnitSystem): Promise<SiteDetail> {
+    const [described, items] = [this.directory.describe(member, units), this.directory.devices(member.name)];
+    const latest = await latestValues(this.#site, member.name, [...items.values()]).catch((error: unknown) => {
+      this.#site.log.warn({ site: member.name, reason: messageOf(error) }, 'cannot read the latest values');
+      described.problems.push("The hub's store did not return the latest values.");
+      return new Map();
+    });
+    const arrivedMs = described.site.isStale ? Number.POSITIVE_INFINITY : this.#site.clock.wallMs() - TRANSIT_MS;
+    const devices = [...items].map((item) => withValues(member.name, item, latest, arrivedMs));
+    return { ...described, devices: devices.sort((one, other) => (one.device < other.device ? -1 : 1)) };
+  }
+
+  stop(): void {
+    this.#nodes.stop();
+  }
+}
