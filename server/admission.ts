@@ -5,6 +5,7 @@ import {
   type CoordinatorDriver,
   coordinatorIn,
   readSecrets,
+  SITE,
   siteDirOf,
   siteEngines,
 } from '../core/local-mesh/index.ts';
@@ -70,6 +71,7 @@ export class Admission {
       const authority = readSiteAuthority(siteDirOf(setup.dataDir));
       const { number, cert } = await this.#tokens.redeem(secret, async () => {
         this.#checkJoining(joining, replace);
+        this.#checkSite(wanted.site);
         this.#checkEngines(joining, wanted);
         if (replace !== undefined) await this.#replace(replace);
         const number = await this.#claimNumber();
@@ -120,6 +122,13 @@ export class Admission {
 
   #checkRemoval(nodes: readonly NodeView[], names: readonly string[], force: boolean): string[] {
     return checkRemoval(nodes, names, force, coordinatorIn(siteEngines(this.#node.setup.settings)) !== undefined);
+  }
+
+  #checkSite(wanted: string | undefined): void {
+    const { site = SITE } = this.#node.setup.secrets;
+    if (wanted === undefined && site !== SITE)
+      refuse(`This site is named ${site}. Upgrade Lattice on the joining node.`);
+    if (wanted && wanted !== site) refuse(`The token is for the site ${site}, not ${wanted}. Omit --site to join it.`);
   }
 
   #checkJoining(joining: JoinRequest['node'], replace: string | undefined): void {

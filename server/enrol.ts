@@ -27,7 +27,7 @@ const JOIN_TIMEOUT_MS = 90_000;
 export type ChooseReplaced = (offline: OfflineNode[]) => Promise<string | undefined>;
 
 /** Creates a site with this node as its first. Reuses any secrets and CA that `lattice up` or a restore left in `dataDir`. */
-export async function createSite(dataDir: string, planned: NodeState): Promise<NodeState> {
+export async function createSite(dataDir: string, planned: NodeState, site?: string): Promise<NodeState> {
   const { publicKey, privateKey: key } = generateKeys();
   const nodes = planned.nodes.map((node) =>
     node.number === planned.own ? { ...node, keyPin: keyPinOf(publicKey) } : node,
@@ -37,7 +37,7 @@ export async function createSite(dataDir: string, planned: NodeState): Promise<N
     ? readSiteAuthority(siteDirOf(dataDir))
     : { caKey: generateKeys().privateKey };
   const name = nodeName({ number: state.own });
-  const [issued] = await Promise.all([issueCertificate({ ...authority, name, publicKey }), loadSecrets(dataDir)]);
+  const [issued] = await Promise.all([issueCertificate({ ...authority, name, publicKey }), loadSecrets(dataDir, site)]);
   await saveCredentials(dataDir, { ...authority, ...issued, key });
   await saveState(dataDir, state);
   return state;
@@ -50,7 +50,7 @@ export async function joinSite(
   own: NodeRecord,
   network: MeshNetwork,
   wanted: SavedEngines = {},
-  chooseReplaced?: ChooseReplaced,
+  { chooseReplaced, site: wantedSite }: { chooseReplaced?: ChooseReplaced; site?: string | undefined } = {},
 ): Promise<NodeState> {
   const { address, ca, clientAddress } = await findIssuer(token);
   const host = network.deviceHosts.includes(clientAddress) ? clientAddress : own.host;
@@ -78,6 +78,7 @@ export async function joinSite(
       etcd: wanted.etcd?.endpoints,
       zookeeper: wanted.zookeeper?.endpoints ?? [],
       replace,
+      site: wantedSite ?? '',
     },
     schema: joinResponseSchema,
   });

@@ -14,6 +14,8 @@ export const joinRequestSchema = z.object({
   etcd: z.array(z.string()).optional(),
   /** Empty without the option. Absent if the node's version has no ZooKeeper driver. */
   zookeeper: z.array(z.string()).optional(),
+  /** The joining node's --site; empty without the option. Absent if its version knows only the default name. */
+  site: z.string().optional(),
   /** An offline node to remove first. */
   replace: z.string().optional(),
 });

@@ -65,7 +65,8 @@ export interface NodeSetup {
 export type PartConfigs = Partial<Record<Role, Record<string, unknown>>>;
 
 /** The addresses of all brokers, gateways and stores of the site, with this node's listed first. */
-export function siteLayout({ dataDir, state, network, settings }: Omit<NodeSetup, 'secrets'>): MeshLayout {
+export function siteLayout(setup: Omit<NodeSetup, 'secrets'> & Partial<NodeSetup>): MeshLayout {
+  const { dataDir, state, network, settings, secrets } = setup;
   const own = ownRecord(state);
   const alone = planMesh({ brokers: 1, gateways: 1, devices: 0, demo: false, portBase: own.portBase, network });
   const nodes = [own, ...state.nodes.filter((node) => node !== own)];
@@ -79,6 +80,7 @@ export function siteLayout({ dataDir, state, network, settings }: Omit<NodeSetup
   const [store = alone.stores[0], ...stores] = parts('store');
   return {
     ...alone,
+    site: secrets?.site ?? alone.site,
     tls: tlsSettingsOf(dataDir, settings),
     engines: siteEngines(settings),
     brokers: parts('broker'),
@@ -164,7 +166,7 @@ function checkUnmanaged({ file, sections }: SettingsFile): void {
   if (found.length === 0) return;
   const advice = found.some((path) => path.endsWith('.ack'))
     ? 'Use `lattice serve --ack`, which applies to every node of the site.'
-    : '`lattice serve` sets names, peers and ports itself; see --port-base.';
+    : '`lattice serve` sets names, peers and ports itself; see --site and --port-base.';
   const detail = `${file}: remove ${found.join(', ')}. ${advice}`;
   throw new LatticeError('CONFIG_INVALID', detail);
 }

@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { LatticeError } from '../core/errors/index.ts';
 import {
   checkPorts,
+  checkSiteName,
   LOOPBACK,
   loadSecrets,
   loadSettings,
@@ -32,6 +33,7 @@ import { decodeToken, hashOf, isLocalToken, type JoinToken } from './tokens.ts';
 
 /** The options of `lattice serve`. Omitted ones default to the values saved in the data folder. */
 export interface NodeChoice extends NetworkChoice, EngineOptions {
+  site?: string | undefined;
   portBase?: number | undefined;
   roles?: Role[] | undefined;
   join?: string | undefined;
@@ -50,6 +52,7 @@ export async function prepareNode(
   const saved = await readState(dataDir);
   if (saved !== undefined) checkEnrolled(dataDir, saved);
   const token = choice.join === undefined ? undefined : unspentToken(dataDir, decodeToken(choice.join), saved);
+  checkSiteName(dataDir, choice.site);
   const network = await settleNetwork(dataDir, { ...choice, listen: choice.listen ?? (token && listenFor(token)) });
   let state = saved === undefined ? firstState(choice, network) : withChoice(saved, choice, network);
   if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state, choice);
@@ -62,9 +65,8 @@ export async function prepareNode(
     tcpPorts({ ...own, roles: runningRoles(own, settings) }),
   );
   if (token === undefined) for (const note of await adoptEngines(dataDir, settings)) warn(note);
-  if (token !== undefined)
-    state = await joinSite(dataDir, token, own, network, settings.engines, choice.chooseReplaced);
-  else if (saved === undefined) state = await createSite(dataDir, state);
+  if (token !== undefined) state = await joinSite(dataDir, token, own, network, settings.engines, choice);
+  else if (saved === undefined) state = await createSite(dataDir, state, choice.site);
   else if (state !== saved) await saveState(dataDir, state);
   if (token !== undefined && choice.floatingAddress !== undefined) {
     state = withFloating(state, choice, network);

@@ -1,11 +1,12 @@
 import { join } from 'node:path';
 import { loadConfig, parseConfig } from '../../core/config/index.ts';
 import { createInputs, type InputRule, type InputsConfig, withRules } from '../../core/inputs/index.ts';
-import { readSettings, SITE } from '../../core/local-mesh/index.ts';
+import { loadEndpoints, readSettings, readSiteName } from '../../core/local-mesh/index.ts';
 import { SETTINGS } from '../../core/operations/settings.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { gatewayConfigSchema } from '../../gateway/config.ts';
 import { decodeOptionsOf } from '../../gateway/wiring/device-notes.ts';
+import { isContext } from './contexts.ts';
 import { callSite } from './gateway-api.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -34,5 +35,6 @@ async function liveTimeZone(data: string): Promise<string> {
 
 function configOf(dataDir: string): ReturnType<typeof schema.parse> {
   const { inputs, gateway } = readSettings(dataDir);
-  return parseConfig(JSON.stringify({ site: SITE, ...gateway, inputs }), schema, join(dataDir, 'settings.yaml'));
+  const site = isContext(dataDir) ? loadEndpoints(dataDir).site : readSiteName(dataDir);
+  return parseConfig(JSON.stringify({ site, ...gateway, inputs }), schema, join(dataDir, 'settings.yaml'));
 }

@@ -59,10 +59,12 @@ export {
 } from './saved-engines.ts';
 export { saveNetwork, settleNetwork } from './saved-network.ts';
 export {
+  checkSiteName,
   loadSecrets,
   type MeshSecrets,
   RESTORE_FOLDER,
   readSecrets,
+  readSiteName,
   saveSecrets,
   secretsPath,
   secretsSchema,

@@ -5,6 +5,7 @@ import { runsEmbeddedStore, type SiteEngines } from './engines.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
 
 export interface MeshChoice {
+  site?: string | undefined;
   brokers: number;
   gateways: number;
   /** The number of embedded stores. Default: 1. */
@@ -77,7 +78,7 @@ export function planMesh(choice: MeshChoice): MeshLayout {
   const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
   const { network } = choice;
   return {
-    site: SITE,
+    site: choice.site ?? SITE,
     host: network === undefined || isWildcard(network.bindAddress) ? LOOPBACK : network.bindAddress,
     network,
     tls: choice.tls,

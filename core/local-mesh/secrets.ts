@@ -4,7 +4,9 @@ import { z } from 'zod';
 import { generatePassword, hashPassword, previousSiteKeysSchema, verifyPassword } from '../auth/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored, writeMirrored } from '../files/index.ts';
+import { isMeshName } from '../protocol/index.ts';
 import { systemClock } from '../time/index.ts';
+import { SITE } from './layout.ts';
 import { SECRETS_MIRROR } from './mirrors.ts';
 
 const accountSchema = z.object({
@@ -16,6 +18,8 @@ const accountSchema = z.object({
 });
 
 export const secretsSchema = z.object({
+  /** Absent for the default name. It is here since it must reach every joining node and backup together with the key. */
+  site: z.string().optional(),
   /** Machine passwords are derived from it. */
   siteKey: z.string().min(16),
   previousSiteKeys: previousSiteKeysSchema,
@@ -42,11 +46,32 @@ export function readSecrets(dataDir: string): MeshSecrets | undefined {
   }
 }
 
+/** Throws CONFIG_UNREADABLE. */
+export function readSiteName(dataDir: string): string {
+  return readSecrets(dataDir)?.site ?? SITE;
+}
+
+/** Throws USAGE for an invalid `--site`, and REFUSED_FOR_SAFETY if the folder's site has another name. */
+export function checkSiteName(dataDir: string, wanted: string | undefined): void {
+  if (wanted === undefined) return;
+  if (!isMeshName(wanted) || !/^[a-z\d]/i.test(wanted))
+    throw new LatticeError(
+      'USAGE',
+      '--site takes up to 64 letters, digits, "-", "_" and ".", and begins with a letter or digit.',
+    );
+  const site = readSecrets(dataDir) ? readSiteName(dataDir) : wanted;
+  if (site === wanted) return;
+  throw new LatticeError(
+    'REFUSED_FOR_SAFETY',
+    `${dataDir} holds the site ${site}, whose name is in its topics and stored readings and cannot change. Omit --site, or use an empty --data folder. At a hub, a site has the name of its invitation.`,
+  );
+}
+
 /** Exists in a data folder while `lattice restore` fills it. */
 export const RESTORE_FOLDER = 'restore.unfinished';
 
 /** Creates the secrets on the first start, and applies a password that was edited in the file. */
-export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
+export async function loadSecrets(dataDir: string, newSite = SITE): Promise<MeshSecrets> {
   if (existsSync(join(dataDir, RESTORE_FOLDER))) {
     throw new LatticeError(
       'REFUSED_FOR_SAFETY',
@@ -61,7 +86,7 @@ export async function loadSecrets(dataDir: string): Promise<MeshSecrets> {
   const secrets: MeshSecrets = {
     siteKey: newSiteKey(),
     consoleToken: generatePassword(),
-    ...known,
+    ...(known ?? (newSite !== SITE && { site: newSite })),
     operator,
     reader,
   };

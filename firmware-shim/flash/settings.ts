@@ -13,7 +13,7 @@ import {
   type Endpoints,
   loadEndpoints,
   readSecrets,
-  SITE,
+  readSiteName,
   thisMachine,
 } from '../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../core/net/index.ts';
@@ -68,7 +68,7 @@ export async function identitiesOf(
   // A third-party broker has its own accounts.
   if (options.passwordFile === undefined) for (const each of names) assertUnreserved(each);
   const dataDir = resolve(options.data);
-  const site = options.site ?? endpointsOf(dataDir)?.site ?? SITE;
+  const site = options.site ?? endpointsOf(dataDir)?.site ?? readSiteName(dataDir);
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
   const given = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
   // Broker URLs are checked only for a local mesh, since the check compares them with this machine's interfaces.

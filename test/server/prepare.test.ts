@@ -31,6 +31,17 @@ describe('preparing a node', () => {
     await expect(prepareNode(folder, { roles: ['broker'] })).rejects.toThrow('leaves out gateway');
   });
 
+  it('names a new site, and refuses another name later', async () => {
+    const portBase = await freePortBase();
+    for (const site of ['', 'a/b', '..', 'a'.repeat(65)])
+      await expect(prepareNode(folder, { portBase, site })).rejects.toThrow('--site takes');
+    for (const choice of [{ portBase, site: 'shop' }, {}, { site: 'shop' }]) {
+      const configs = Object.values(partConfigs(await prepareNode(folder, choice)));
+      expect(configs.map((config) => config['site'])).toEqual(['shop', 'shop', 'shop', 'shop']);
+    }
+    await expect(prepareNode(folder, { site: 'home' })).rejects.toThrow('holds the site shop');
+  });
+
   it('remembers --ack, and follows a later choice of another node, even a removed one', async () => {
     const portBase = await freePortBase();
     const ackOf = async (choice: NodeChoice) => partConfigs(await prepareNode(folder, choice)).broker?.['ack'];

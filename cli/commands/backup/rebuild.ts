@@ -12,7 +12,7 @@ import {
   readCounts,
   readEngines,
   readSecrets,
-  SITE,
+  readSiteName,
   saveCounts,
   saveEngines,
   withNewNamespace,
@@ -126,7 +126,7 @@ async function writePoints(engine: Engine, { database, policy, text }: RecordOf<
 async function restoreRetained(dataDir: string, id: string, records: readonly Buffer[]): Promise<void> {
   const config = brokerConfigSchema.parse({
     id,
-    site: SITE,
+    site: readSiteName(dataDir),
     siteKey: readSecrets(dataDir)?.siteKey,
     dataDir: join(dataDir, id),
     listen: { port: 0 },

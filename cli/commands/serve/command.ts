@@ -8,6 +8,7 @@ import { parseRoles } from '../../arguments/roles.ts';
 export function addServeCommand(program: Command): void {
   engineOptions(meshOptions(program.command('serve')))
     .description("run this machine's node of a site, in one process")
+    .option('--site <name>', 'name of a new site, as in its topics; it cannot change later (default: home)')
     .option('--join <token>', 'join the site that issued this token; see `lattice token create`')
     .option('--replace <node>', 'with --join: take the place of this offline node, without being asked')
     .option(
@@ -49,6 +50,7 @@ ${ENGINES_HELP}
 
 Examples:
   $ lattice serve --listen 0.0.0.0
+  $ lattice serve --listen 0.0.0.0 --site shop
   $ lattice serve --listen 0.0.0.0 --store http://db:8428 --etcd http://db1:2379,http://db2:2379,http://db3:2379
   $ lattice serve --listen 0.0.0.0 --zookeeper zk1:2181,zk2:2181,zk3:2181/lattice
   $ lattice serve --listen 0.0.0.0 --floating-address 192.168.1.50

@@ -15,6 +15,7 @@ export function addServiceCommands(program: Command, entry: string): void {
   meshOptions(service.command('install'))
     .description('write a hardened systemd unit for `lattice serve`')
     .option('--user <name>', "system user to run as (default: the data folder's owner, else you, unless that is root)")
+    .option('--site <name>', "passed to `lattice serve` (default: the data folder's)")
     .option('--listen <address>', 'passed to `lattice serve` (default: last used)')
     .option('--port-base <n>', 'passed to `lattice serve`, 1024 to 65000 (default: last used)', whole(1_024, 65_000))
     .option('--config <file>', 'settings file (default: settings.yaml in the data folder)')

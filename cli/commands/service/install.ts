@@ -13,7 +13,7 @@ import {
 import { basename, dirname, join, resolve } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { findKeyNote, readKeyFile, requireKey, writeFileAtomic } from '../../../core/files/index.ts';
-import { LOOPBACK, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { checkSiteName, LOOPBACK, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type Ipv4Address, ipv4Addresses, subnetOf } from '../../../core/net/index.ts';
 import { whyCannotHold } from '../../../server/floating-setting.ts';
 import { portsOf } from '../../../server/roster.ts';
@@ -25,6 +25,7 @@ export interface InstallOptions {
   entry: string;
   data: string;
   user?: string;
+  site?: string;
   listen?: string;
   portBase?: number;
   config?: string;
@@ -59,8 +60,10 @@ async function install(options: InstallOptions): Promise<void> {
   const user = serviceUser(options.user, dataDir);
   const config = options.config === undefined ? undefined : realpathSync(options.config);
   const keyFile = serviceKeyFile(dataDir, options.encryptionKeyFile);
+  checkSiteName(dataDir, options.site);
   const flags = Object.entries({
     '--data': dataDir,
+    '--site': options.site,
     '--listen': listen,
     '--port-base': portBase,
     '--config': config,

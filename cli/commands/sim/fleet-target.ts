@@ -66,7 +66,13 @@ async function brokersAndLogin(options: TargetOptions): Promise<FleetTarget> {
   if (options.broker !== undefined) {
     const [mesh, ...others] = options.broker.map((url) => meshOf(url, dataDir));
     const dialectLogin = mesh && others.every(Boolean) && { username: mesh.username, password: mesh.password };
-    return { brokers: options.broker, ...(siteKey && { siteKey }), ...(dialectLogin && { dialectLogin }) };
+    const site = options.site ?? mesh?.site ?? (siteKey && readSecrets(dataDir)?.site);
+    return {
+      brokers: options.broker,
+      ...(site && { site }),
+      ...(siteKey && { siteKey }),
+      ...(dialectLogin && { dialectLogin }),
+    };
   }
   if (siteKey === undefined && options.username === undefined) {
     throw new LatticeError('UNREACHABLE', `No mesh has run in ${dataDir}.`);

@@ -22,6 +22,7 @@ import {
   type ProcessConfig,
   planMesh,
   readSecrets,
+  readSiteName,
   runsEmbeddedStore,
   type SettingsFile,
   saveCounts,
@@ -68,7 +69,11 @@ export class MeshRun {
 
   constructor(options: MeshRunOptions) {
     this.#options = options;
-    this.#layout = planMesh({ ...options, tls: tlsSettingsOf(options.dataDir, loadSettings(options.dataDir)) });
+    this.#layout = planMesh({
+      ...options,
+      site: readSiteName(options.dataDir),
+      tls: tlsSettingsOf(options.dataDir, loadSettings(options.dataDir)),
+    });
     this.#supervisor = new Supervisor({
       ...options,
       onReady: () => {
