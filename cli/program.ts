@@ -25,6 +25,7 @@ import { addFleetCommands } from './commands/fleet/command.ts';
 import { addGapCommands } from './commands/gap/command.ts';
 import { addGatewayCommands } from './commands/gateway/command.ts';
 import { addGrafanaCommands } from './commands/grafana/command.ts';
+import { addHubCommands } from './commands/hub/command.ts';
 import { addInputCommands } from './commands/input/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
 import { addKeyCommands } from './commands/key/command.ts';
@@ -125,6 +126,7 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Administration:');
   addSiteCommands(program);
+  addHubCommands(program);
   addPriceCommands(program);
   addNodeCommands(program);
   addTokenCommands(program);

@@ -69,6 +69,18 @@ export const gatewayConfigSchema = z.strictObject({
   admin: adminConfigSchema.optional().describe('Remote administration with `lattice login`. Default: disabled.'),
   store: mainStoreSchema.describe('Primary time-series store, for writes and for the queries of jobs.'),
   copies: z.array(storeTargetSchema).max(8).default([]).describe('Extra outputs that receive every reading.'),
+  uplink: z
+    .strictObject({
+      intervalMs: z
+        .int()
+        .min(100)
+        .max(60_000)
+        .default(60_000)
+        .describe('Time between batches, and the longest retry delay.'),
+      backlogBytesPerS: z.int().min(500).default(262_144).describe('Rate limit for catching up, before compression.'),
+    })
+    .prefault({})
+    .describe('Sending to a hub, after `lattice hub connect`.'),
   tls: tlsSchema,
   inputs: inputsSchema,
   buffer: bufferConfigSchema.prefault({}).describe('Disk buffer for readings that are not stored yet.'),

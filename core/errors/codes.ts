@@ -833,6 +833,27 @@ export const ERROR_CODES = {
     remedy: 'Configure time.reference on the gateways, or check its status with `lattice time`.',
   },
 
+  HUB_UNREACHABLE: {
+    what: 'This site cannot deliver its data to its hub.',
+    remedy: 'Check the network and the hub. The site keeps working, and sends the rest later.',
+  },
+  HUB_REFUSED: {
+    what: 'The hub refused a token, a credential or a request.',
+    remedy: 'For a new token, run `lattice hub invite NAME --replace` on the hub.',
+  },
+  HUB_REVOKED: {
+    what: 'The hub has revoked this site.',
+    remedy: 'Connect with a new token, or run `lattice hub disconnect`.',
+  },
+  HUB_OVER_QUOTA: {
+    what: 'The site has reached its quota at the hub.',
+    remedy: 'Raise it on the hub with `lattice hub quota`.',
+  },
+  HUB_SITE_EXISTS: {
+    what: 'The hub already has a site of this name.',
+    remedy: 'Choose another name, or add --replace to revoke its credential and continue its history.',
+  },
+
   SHARDS_WITHOUT_STAND_BY: {
     what: 'Some shards have no standby; if their owner fails, its buffered readings are delayed until it restarts.',
     remedy: 'Start the offline gateways, or add one; `lattice shards` shows the assignments.',

@@ -3,6 +3,14 @@ import { operation } from '../gateway-client/index.ts';
 
 const DAY_MS = 86_400_000;
 
+export const HUB_KEYS = {
+  /** Exists once a hub has invited a site. */
+  enabled: 'lattice/hub/v1/enabled',
+  members: 'lattice/hub/v1/members/',
+  /** A site's encrypted credential. */
+  uplink: 'lattice/hub/v1/uplink',
+};
+
 const name = z
   .string()
   .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, 'must be up to 64 letters, digits, dots, hyphens or underscores');
@@ -42,6 +50,7 @@ export type UplinkStatus = z.infer<typeof uplink>;
 const change = { access: 'admin', console: true, isSelfAudited: true } as const;
 
 export const HUB = {
+  receive: operation('POST /uplink', "A site's encrypted data. The body authenticates the site.", { access: 'public' }),
   invite: operation('POST /hub/invitations', 'Create a one-use token with which a site connects to this hub.', {
     ...change,
     audit: 'hub.invite',

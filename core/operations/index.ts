@@ -10,6 +10,7 @@ import { DEVICES } from './devices.ts';
 import { EDITS } from './edits.ts';
 import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
+import { HUB } from './hub.ts';
 import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
 import { NOTES } from './notes.ts';
@@ -49,6 +50,7 @@ const AREAS = [
   SITE,
   SITES,
   SSO,
+  HUB,
 ];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
 

@@ -1,7 +1,54 @@
-import type { ReceiverContext } from '../hub/receiver.ts';
-import type { Feature, Running } from '../wiring/index.ts';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { LatticeError } from '../../core/errors/index.ts';
+import { quotasOf } from '../../core/net/http/index.ts';
+import { HUB, HUB_KEYS, type HubMember, hubMemberSchema } from '../../core/operations/hub.ts';
+import { actorOf, adminAccess, router } from '../api/index.ts';
+import type { Hub } from '../hub/hub.ts';
+import type { ReceiverFactory } from '../hub/receiver.ts';
+import { type Feature, type OnDemand, onDemand, type Site } from '../wiring/index.ts';
 
-export const hub: Feature<Running & { readonly current?: ReceiverContext | undefined }> = {
+export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDemand<Hub>> => ({
   name: 'hub',
-  start: () => ({}),
-};
+  start(site) {
+    const loaded = onDemand(
+      site,
+      HUB_KEYS.enabled,
+      async () => new (await import('../hub/hub.ts')).Hub(site, receivers),
+    );
+    return Object.assign(loaded, { routes: (app: FastifyInstance) => serve(app, site, loaded) });
+  },
+});
+
+/** Receives other sites' data. It loads with the first invitation. */
+export const hub = hubWith();
+
+function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Hub>): void {
+  const route = router(app, adminAccess(site.config));
+  const quotas = quotasOf(app);
+  async function change(request: FastifyRequest, name: string, { quota, ...rest }: Partial<HubMember>) {
+    const unknown = (): never => {
+      throw new LatticeError('USAGE', `This hub has no site ${name}.`);
+    };
+    const act = request.routeOptions.config.operation?.audit as string;
+    const details = { ...(quota as Record<string, number>), ...actorOf(request) };
+    const { members } = (await loaded.refresh()) ?? unknown();
+    const next = (old: HubMember = unknown()): HubMember => ({ ...old, ...rest, quota: { ...old.quota, ...quota } });
+    return hubMemberSchema.parse(await members.change(name, { act, details }, next));
+  }
+
+  route(HUB.invite, async ({ body }, request) => {
+    const { invite } = await import('../hub/invitations.ts');
+    const invitation = await invite(site, body, actorOf(request), loaded.current?.members);
+    await loaded.refresh();
+    return invitation;
+  });
+  route(HUB.revoke, ({ params }, request) => change(request, params.name, { state: 'revoked' }));
+  route(HUB.quota, ({ params, body }, request) => change(request, params.name, { quota: body }));
+  app.post(HUB.receive.path, {
+    config: { operation: HUB.receive, hasOwnAuthentication: true },
+    // Served before the body is parsed, so that the limits apply by site rather than by address.
+    onRequest: async (request, reply) =>
+      loaded.current ? loaded.current.serve(request.raw, reply.hijack().raw, quotas) : reply.code(503).send(),
+    handler() {},
+  });
+}

@@ -6,6 +6,7 @@ import { consumption } from './consumption.ts';
 import { devices } from './devices.ts';
 import { edits } from './edits.ts';
 import { dataExport } from './export.ts';
+import { hub } from './hub.ts';
 import { dataImport } from './import.ts';
 import { inputs } from './inputs.ts';
 import { metrics } from './metrics.ts';
@@ -21,6 +22,7 @@ import { siteSettings } from './settings.ts';
 import { sites } from './sites.ts';
 import { sso } from './sso.ts';
 import { updates } from './updates.ts';
+import { uplink } from './uplink.ts';
 import { users } from './users.ts';
 
 /** A gateway starts its features in this order, and stops them in reverse. */
@@ -46,6 +48,8 @@ export const FEATURES: readonly Feature[] = [
   consumption,
   edits,
   dataImport,
+  hub,
+  uplink,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.
   automations,

@@ -20,6 +20,8 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     /** Whether devices may also read the route, with their release passwords. */
     isForDevices?: boolean;
+    /** The route takes no password, and authenticates its callers itself. */
+    hasOwnAuthentication?: boolean;
     scope?: ScopeRule | undefined;
   }
 }
@@ -31,7 +33,7 @@ const READERS: ReadonlySet<Role> = new Set(['operator', 'staff', 'reader', 'cons
 export function letReadersIn(app: FastifyInstance, authenticator: Authenticator, openRoute: string): void {
   app.decorateRequest('identity', undefined);
   app.addHook('onRequest', async (request, reply) => {
-    if (request.routeOptions.url === openRoute) return;
+    if (request.routeOptions.url === openRoute || request.routeOptions.config.hasOwnAuthentication) return;
     const credentials = parseBasicAuth(request.headers.authorization);
     if (credentials === undefined) return refuse(reply, 401, 'AUTH_REQUIRED');
     const login = { address: request.ip, socket: request.socket, ...credentials };

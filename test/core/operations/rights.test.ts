@@ -40,6 +40,13 @@ POST /sso/readmit admin sso.readmit
 GET /sso/button reader console
 POST /sso/begin reader console
 POST /sso/finish reader console sso.login
+POST /uplink public
+POST /hub/invitations admin console hub.invite
+POST /hub/sites/:name/revoke admin console hub.revoke
+POST /hub/sites/:name/quota admin console hub.quota
+POST /hub/uplink admin console hub.connect
+DELETE /hub/uplink admin console hub.disconnect
+GET /hub/uplink reader console
 GET /jobs reader console
 POST /jobs/:name/run operator console job.run
 GET /devices reader console

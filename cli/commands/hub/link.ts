@@ -1,0 +1,43 @@
+import { text } from 'node:stream/consumers';
+import { printResult } from '../../../core/command/output.ts';
+import { HUB, type HubQuota } from '../../../core/operations/hub.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+
+type Options = { data: string; json: boolean; url?: string[]; ttl?: number; replace?: boolean } & HubQuota;
+
+const quotaOf = ({ seriesMax, valuesPerDayMax }: Options): HubQuota => ({ seriesMax, valuesPerDayMax });
+
+export async function invite(options: Options, name: string): Promise<number> {
+  const body = { name, urls: options.url, validMs: options.ttl, replace: options.replace, quota: quotaOf(options) };
+  return printResult(options.json, await callSite(options, HUB.invite, { body }), (made) =>
+    [
+      `On ${name}, run:\n\n  lattice hub connect ${made.token}\n`,
+      `The token works once, until ${new Date(made.expiresMs).toISOString().slice(0, 16).replace('T', ' ')} UTC.`,
+      `The site must be able to reach ${made.urls.join(' or ')}.`,
+      ...made.warnings,
+    ].join('\n'),
+  );
+}
+
+export async function connect(options: Options, given: string): Promise<number> {
+  const token = given === '-' ? await text(process.stdin) : given;
+  const status = await callSite(options, HUB.connect, { body: { token } });
+  return printResult(options.json, status, `Connected to the hub as ${status.name}.`);
+}
+
+export async function disconnect(options: Options): Promise<number> {
+  const done =
+    'Disconnected. The hub keeps the readings that it has, and expects more until you revoke this site there.';
+  return printResult(options.json, await callSite(options, HUB.disconnect), done);
+}
+
+export async function revoke(options: Options, name: string): Promise<number> {
+  const member = await callSite(options, HUB.revoke, { params: { name } });
+  return printResult(options.json, member, `Revoked ${name}. Its stored readings stay.`);
+}
+
+export async function setQuota(options: Options, name: string): Promise<number> {
+  const member = await callSite(options, HUB.quota, { params: { name }, body: quotaOf(options) });
+  const { seriesMax = 'default', valuesPerDayMax = 'default' } = member.quota;
+  return printResult(options.json, member, `Quota of ${name}: series ${seriesMax}, values a day ${valuesPerDayMax}.`);
+}

@@ -1,0 +1,91 @@
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { HUB } from '../operations/hub.ts';
+import type { Clock } from '../time/index.ts';
+import { BODY_BYTES_MAX } from './envelope.ts';
+
+/** The idle time before a TCP keepalive probe. Probes cost data, so by default a heartbeat comes first. */
+const PROBE_MS = { min: 20_000, max: 600_000 };
+const PROBING_LASTS_MS = 6 * 3_600_000;
+
+export class RequestTimeout extends Error {}
+
+/** One kept-alive HTTP connection to one of a hub's URLs. */
+export class Connection {
+  readonly url: string;
+  readonly #clock: Clock;
+  readonly #module: typeof http | typeof https;
+  readonly #agent: http.Agent;
+  #usedMs = 0;
+  /** How long the socket had been idle, if the last request failed on a reused one. */
+  #lostAfterMs: number | undefined;
+  #probing = { afterMs: PROBE_MS.max, untilMs: 0 };
+
+  constructor(url: string, clock: Clock) {
+    this.url = url;
+    this.#clock = clock;
+    this.#module = /^https:/i.test(url) ? https : http;
+    // The pinned key authenticates the hub. The certificate may be a proxy's, or not name the address that a NAT forwards.
+    this.#agent = new this.#module.Agent({
+      keepAlive: true,
+      rejectUnauthorized: false,
+      ecdhCurve: 'X25519:P-256:P-384',
+    });
+  }
+
+  /** Whether the last request failed on an old socket, so that a new one may work. */
+  get wasStale(): boolean {
+    return this.#lostAfterMs !== undefined;
+  }
+
+  async post(body: Buffer, timeoutMs: number, signal: AbortSignal): Promise<{ status: number; body: Buffer }> {
+    const idleMs = this.#clock.monotonicMs() - this.#usedMs;
+    const options = { method: 'POST', agent: this.#agent, signal };
+    const request = this.#module.request(this.url.replace(/\/*$/, HUB.receive.path), options);
+    let timeout: RequestTimeout | undefined;
+    const timer = this.#clock.setTimer(timeoutMs, () => {
+      timeout = new RequestTimeout(`no response within ${Math.round(timeoutMs / 1_000)} s`);
+      request.destroy(timeout);
+    });
+    try {
+      request.removeHeader('connection');
+      const response = await new Promise<IncomingMessage>((resolve, reject) =>
+        request
+          .on('response', resolve)
+          .on('error', reject)
+          .on('close', () => reject(new Error('connection closed')))
+          .end(body),
+      );
+      this.#adaptProbing();
+      const chunks: Buffer[] = [];
+      let bytes = 0;
+      for await (const chunk of response) {
+        bytes += chunk.length;
+        if (bytes > BODY_BYTES_MAX) throw new Error('the response is too large');
+        chunks.push(chunk);
+      }
+      return { status: response.statusCode ?? 0, body: Buffer.concat(chunks) };
+    } catch (error) {
+      this.#lostAfterMs = request.reusedSocket ? idleMs : undefined;
+      throw timeout ?? error;
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  /** If a new socket works right after an idle one failed, a NAT probably dropped it. Probes keep the next one's mapping. */
+  #adaptProbing(): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs > this.#probing.untilMs) this.#probing.afterMs = PROBE_MS.max;
+    if (this.#lostAfterMs !== undefined && this.#lostAfterMs > PROBE_MS.min) {
+      const afterMs = Math.max(PROBE_MS.min, 0.45 * Math.min(this.#lostAfterMs, this.#probing.afterMs));
+      this.#probing = { afterMs, untilMs: nowMs + PROBING_LASTS_MS };
+    }
+    Object.assign(this.#agent, { keepAliveMsecs: this.#probing.afterMs });
+    [this.#usedMs, this.#lostAfterMs] = [nowMs, undefined];
+  }
+}

@@ -1,0 +1,41 @@
+import { randomBytes } from 'node:crypto';
+import { z } from 'zod';
+import { LatticeError } from '../errors/index.ts';
+import { hubMemberSchema, hubUrlSchema } from '../operations/hub.ts';
+import { deriveKey, KEY_BYTES } from './cipher.ts';
+
+const PREFIX = 'hub1.';
+const key = z.base64url().length(43);
+const tokenSchema = z.object({
+  name: hubMemberSchema.shape.name,
+  urls: z.array(hubUrlSchema).min(1).max(8),
+  hubKey: key,
+  secret: z.base64url(),
+});
+export type Token = z.infer<typeof tokenSchema>;
+
+/** A site keeps this, without the token's secret once it has enrolled. */
+export const credentialSchema = tokenSchema.partial({ secret: true }).extend({ id: z.string(), privateKey: key });
+export type Credential = z.infer<typeof credentialSchema>;
+
+/** An enrolment's id is a hash of its token's secret, so the hub stores nothing secret. */
+export const idOf = (secret: string): string => deriveKey(secret, 'id').toString('hex', 0, 16);
+
+export function formatToken({ name, urls, hubKey, secret }: Token): string {
+  return `${PREFIX}${Buffer.from([name, ...urls].join(' ')).toString('base64url')}.${secret}.${hubKey}`;
+}
+
+/** Throws USAGE. */
+export function parseToken(text: string): Token {
+  const [, address = '', secret, hubKey] = text.replace(/\s/g, '').split('.');
+  const [name, ...urls] = Buffer.from(address, 'base64url').toString().split(' ');
+  const { data } = tokenSchema.safeParse({ name, urls, secret, hubKey });
+  if (data && text.startsWith(PREFIX)) return data;
+  throw new LatticeError('USAGE', "This is not a hub's token, or a part of it is missing.");
+}
+
+/** The same `siteKey` gives the same credential, so that only this site can repeat an enrolment whose response was lost. */
+export function credentialOf(token: Token, siteKey: Buffer | string = randomBytes(KEY_BYTES)): Credential {
+  const privateKey = deriveKey(siteKey, 'credential', token.secret).toString('base64url');
+  return { ...token, id: idOf(token.secret), privateKey };
+}

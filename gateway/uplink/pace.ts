@@ -1,0 +1,31 @@
+export const BATCH_BYTES = { min: 4_096, first: 32_768, max: 524_288 };
+/** A full request should take about this long, so that an alert never waits long behind one. */
+const TARGET_MS = 10_000;
+const TIMEOUT_MS = { min: 20_000, max: 600_000 };
+
+/** Sizes requests and their timeouts to the link's measured rate. Bytes are counted before compression. */
+export class Pace {
+  bytesMax = BATCH_BYTES.first;
+  /** Grows with each timeout, so that even an item that cannot be split gets through. */
+  #slack = 1;
+
+  timeoutMs(bytes: number): number {
+    return Math.min(TIMEOUT_MS.max, this.#slack * (TIMEOUT_MS.min + (2 * TARGET_MS * bytes) / this.bytesMax));
+  }
+
+  onResponse(bytes: number, elapsedMs: number): void {
+    const fitting = (bytes * TARGET_MS) / Math.max(1, elapsedMs);
+    // A small request that was quick shows the latency rather than the rate.
+    this.#resize(elapsedMs > TARGET_MS ? fitting : Math.max(this.bytesMax, Math.min(fitting, 4 * bytes)));
+    this.#slack = Math.max(1, Math.min(this.#slack, (2 * elapsedMs) / TIMEOUT_MS.min));
+  }
+
+  onFailure(isTimeout: boolean): void {
+    if (isTimeout && this.bytesMax === BATCH_BYTES.min) this.#slack = Math.min(2 * this.#slack, 8);
+    this.#resize(this.bytesMax / 4);
+  }
+
+  #resize(bytes: number): void {
+    this.bytesMax = Math.round(Math.max(BATCH_BYTES.min, Math.min(BATCH_BYTES.max, bytes)));
+  }
+}

@@ -1,0 +1,49 @@
+import { HubClient } from '../../core/hub/client.ts';
+import type { Credential } from '../../core/hub/token.ts';
+import type { UplinkStatus } from '../../core/operations/hub.ts';
+import type { Site } from '../wiring/index.ts';
+import { SendLoop } from './send-loop.ts';
+import type { Source, SourceContext, SourceFactory } from './source.ts';
+import { SOURCES } from './sources.ts';
+
+/** The site's side of one node. */
+export class Uplink implements SourceContext {
+  readonly id: string;
+  readonly name: string;
+  readonly connectedMs: number;
+  readonly #site: Site;
+  readonly #urls: string[];
+  readonly #factories: readonly SourceFactory[];
+  readonly #sources: Source[] = [];
+  readonly #loop: SendLoop;
+
+  constructor(site: Site, saved: Credential & { connectedMs: number }, factories = SOURCES) {
+    const { config, clock, log, deps } = site;
+    this.id = saved.id;
+    this.name = saved.name;
+    this.connectedMs = saved.connectedMs;
+    this.#site = site;
+    this.#urls = saved.urls;
+    this.#factories = factories;
+    const client = new HubClient(saved, { node: config.id, clock });
+    this.#loop = new SendLoop({ ...config.uplink, client, clock, log, random: deps.random.fork('uplink') });
+  }
+
+  get parts(): (Source | SendLoop)[] {
+    return [...this.#sources, this.#loop];
+  }
+
+  async start(): Promise<void> {
+    for (const create of this.#factories) this.#sources.push(...[await create(this.#site, this)].flat());
+    this.#loop.start(this.#sources.toSorted((one, other) => one.kind - other.kind));
+  }
+
+  readonly wake = (): void => this.#loop.wake();
+
+  readonly source = <S extends Source>(kind: number): S | undefined =>
+    this.#sources.find((source) => source.kind === kind) as S | undefined;
+
+  describe(): UplinkStatus {
+    return { name: this.name, urls: this.#urls, connectedMs: this.connectedMs, ...this.#loop.describe() };
+  }
+}

@@ -1,0 +1,65 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Input, Operation, Output } from '../../core/gateway-client/index.ts';
+import { HUB } from '../../core/operations/hub.ts';
+import { hubWith } from '../../gateway/features/hub.ts';
+import { FEATURES } from '../../gateway/features/index.ts';
+import { uplinkWith } from '../../gateway/features/uplink.ts';
+import type { ReceiverFactory } from '../../gateway/hub/receiver.ts';
+import type { SourceFactory } from '../../gateway/uplink/source.ts';
+import type { Feature, Site } from '../../gateway/wiring/index.ts';
+import { SITE_KEY, startBroker } from '../broker/support/harness.ts';
+import { gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';
+
+interface NodeOptions {
+  /** With either list, the node runs no other features. Default: the product's lists and features. */
+  sources?: SourceFactory[];
+  receivers?: ReceiverFactory[];
+  /** Overrides of the gateway's configuration. Without `store`, the store is unreachable. */
+  config?: object;
+}
+
+export type TestNode = Awaited<ReturnType<typeof startNode>>;
+
+/** A broker and a gateway in this process, until the test ends. The broker harness's logins work with the default key. */
+export async function startNode({ sources, receivers, config }: NodeOptions = {}, siteKey: string = SITE_KEY) {
+  const broker = await startBroker({ siteKey });
+  let site!: Site;
+  const spy: Feature = {
+    name: 'spy',
+    start(given) {
+      site = given;
+      return undefined;
+    },
+  };
+  const features = sources || receivers ? [hubWith(receivers), uplinkWith(sources)] : FEATURES;
+  const admin = { brokers: [{ id: 'broker-1', host: '127.0.0.1', port: broker.port }] };
+  const gateway = await gatewayAt(broker.port, [spy, ...features], {
+    siteKey,
+    admin,
+    uplink: { intervalMs: 200 },
+    ...config,
+  });
+  async function call<Op extends Operation>(op: Op, body?: Input<Op, 'body'>, name = '') {
+    const authorization = `Basic ${btoa(`${OPERATOR.username}:${OPERATOR.password}`)}`;
+    const response = await fetch(gateway.url + op.path.replace(/:\w+/, name), {
+      method: op.method,
+      headers: { authorization, ...(body ? { 'content-type': 'application/json' } : {}) },
+      body: body ? JSON.stringify(body) : null,
+    });
+    const result = JSON.parse(await response.text());
+    if (!response.ok) throw new LatticeError(result.code, result.detail);
+    return result as Output<Op, 'response'>;
+  }
+  const invite = async (name: string, more: Partial<Input<typeof HUB.invite, 'body'>> = {}): Promise<string> =>
+    (await call(HUB.invite, { name, urls: [gateway.url], ...more })).token;
+  return { ...gateway, broker, site, call, invite };
+}
+
+export const startHub = (options?: NodeOptions): Promise<TestNode> => startNode(options, 'the-site-key-of-the-hub');
+
+/** Starts a site and connects it to the hub. */
+export async function startSite(hub: TestNode, name: string, options?: NodeOptions): Promise<TestNode> {
+  const node = await startNode(options);
+  await node.call(HUB.connect, { token: await hub.invite(name) });
+  return node;
+}
