@@ -1,0 +1,20 @@
+import { createHash } from 'node:crypto';
+import { isMeshName, MEASUREMENTS, type Point } from '../protocol/index.ts';
+
+/**
+ * A device's name at the hub, where all of a site's readings have one `site` tag. A device of `ownSite` keeps its name, and one
+ * with another local tag becomes `TAG..DEVICE`. A name that would be ambiguous or too long ends in `...` and a 96-bit hash.
+ */
+export function deviceAtHub(ownSite: string, site: string, device: string): string {
+  const name = site === ownSite ? device : `${site}..${device}`;
+  const separators = name.match(/\.(?=\.)/g)?.length ?? 0;
+  if (separators === (site === ownSite ? 0 : 1) && isMeshName(name)) return name;
+  const hash = createHash('sha256').update(JSON.stringify([site === ownSite || site, device]));
+  return `${name.replace(/[^\w.-]/g, '_').slice(0, 45)}...${hash.digest('base64url').slice(0, 16)}`;
+}
+
+/** A local reading as it is sent: under its name at the hub, and without a site. */
+export function pointForHub(ownSite: string, { tags, fields, timeNs }: Omit<Point, 'measurement'>): Point {
+  const device = deviceAtHub(ownSite, tags['site'] ?? '', tags['device'] ?? '');
+  return { measurement: MEASUREMENTS.reading, tags: { device }, fields, timeNs };
+}

@@ -1,0 +1,88 @@
+import { crc32 } from 'node:zlib';
+import { ByteWriter } from '../bytes/index.ts';
+import type { Point } from '../protocol/index.ts';
+import { type Batch, batchReader, encodeBatch } from './points.ts';
+
+/*
+ * The `live` and `backlog` sections.
+ *
+ *     body   mustFlush, the CRC-32 of the layout that the hub has (0: none), the rest of the layout, the columns
+ *     ack    a receipt; or nothing, if the hub does not have that layout
+ */
+
+/** A longer layout is not remembered. */
+export const LAYOUT_BYTES_MAX = 16 * 1024;
+const REASON_LENGTH_MAX = 200;
+
+/** One gateway's readings since its site was connected. */
+export interface ReadingCounts {
+  /** Stored, rejected, or waiting for the hub's sync. A repeat is not counted. */
+  sent: number;
+  stored: number;
+  rejected: number;
+  /** In the buffer, and not sent yet. */
+  backlog: number;
+  /** Trimmed from the buffer unsent, and not yet repaired from the store. */
+  missed: number;
+  /** The reason for the last rejection. */
+  reason?: string | undefined;
+}
+
+export interface Receipt {
+  rejected: number;
+  reason?: string | undefined;
+  /**
+   * Set if the hub's store acknowledges from memory. The write is durable once a receipt of the same `epoch` has a `checkedMs` of at
+   * least its `dueMs`, and must be repeated if the epoch changes first. Both times are by the hub's monotonic clock.
+   */
+  flush?: { epoch: number; dueMs: number; checkedMs: number } | undefined;
+}
+
+/** Encodes one gateway's sections of one kind. */
+export class ReadingsEncoder {
+  #known: Uint8Array = new Uint8Array();
+  #sent = this.#known;
+
+  /** With `mustFlush`, the hub responds only when the write is durable. */
+  encode(points: readonly Point[], mustFlush = false): Uint8Array {
+    const { layout, columns } = encodeBatch(points, this.#known);
+    const writer = new ByteWriter();
+    writer.byte(Number(mustFlush));
+    writer.uint(4, crc32(this.#known));
+    writer.sized(layout.subarray(this.#known.length));
+    writer.bytes(columns);
+    this.#sent = layout;
+    return writer.copy();
+  }
+
+  /** Reads the response to the last section. Undefined if its points must be encoded and sent again. */
+  acknowledge(ack: Uint8Array): Receipt | undefined {
+    this.#known = ack.length > 0 && this.#sent.length <= LAYOUT_BYTES_MAX ? this.#sent : new Uint8Array();
+    if (ack.length === 0) return undefined;
+    const reader = batchReader(ack);
+    const rejected = reader.varint();
+    const reason = rejected > 0 ? printable(reader.text(REASON_LENGTH_MAX)) : undefined;
+    if (!reader.hasMore) return { rejected, reason };
+    return { rejected, reason, flush: { epoch: reader.varint(), dueMs: reader.varint(), checkedMs: reader.varint() } };
+  }
+}
+
+/** `known` is the layout of the sender's last section. Undefined if the body builds on another. */
+export function readSection(body: Uint8Array, known?: Uint8Array): (Batch & { mustFlush: boolean }) | undefined {
+  const reader = batchReader(body);
+  const [mustFlush, checksum, added] = [reader.flag(), reader.uint(4), reader.sized()];
+  const start = checksum === 0 || known === undefined ? new Uint8Array() : known;
+  if (crc32(start) !== checksum) return undefined;
+  return { mustFlush, layout: new Uint8Array(Buffer.concat([start, added])), columns: body.subarray(reader.at) };
+}
+
+export function encodeReceipt({ rejected, reason = '', flush }: Receipt): Uint8Array {
+  const writer = new ByteWriter();
+  writer.varint(rejected);
+  if (rejected > 0) writer.text(printable(reason));
+  for (const value of flush ? [flush.epoch, flush.dueMs, flush.checkedMs] : []) writer.varint(value);
+  return writer.copy();
+}
+
+/** A reason may quote the other side's text, and is shown in terminals. */
+export const printable = (reason: string): string => reason.slice(0, REASON_LENGTH_MAX).replace(/[^ -~]/g, '?');

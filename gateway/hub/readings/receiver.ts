@@ -1,0 +1,92 @@
+import { Cache, getOrCreate } from '../../../core/collections/index.ts';
+import { msOf } from '../../../core/history/index.ts';
+import { decodeBatch } from '../../../core/hub/points.ts';
+import { encodeReceipt, LAYOUT_BYTES_MAX, readSection } from '../../../core/hub/readings.ts';
+import { SECTION } from '../../../core/hub/sections.ts';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { READING_LIMITS } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
+import { repeat } from '../../../core/time/index.ts';
+import type { Finding, Site } from '../../wiring/index.ts';
+import type { Receiver } from '../receiver.ts';
+import { HubOutputs } from './outputs.ts';
+import { Usage } from './usage.ts';
+import { openUsageFiles } from './usage-files.ts';
+import { HubWriter } from './writer.ts';
+
+export interface ReadingsReceiver extends Receiver {
+  writer: HubWriter;
+  usage: Usage;
+}
+
+const SAVE_MS = 60_000;
+const LAYOUTS_PER_SITE = 8;
+/** The year 2100: the limit for timestamps while the hub does not know the time. */
+const LATEST_MS = 4_102_444_800_000;
+/** These leave room for the hub's own devices in the embedded store, where rollups multiply both series and fields. */
+const EMBEDDED_LIMITS = { devicesMax: DEVICES_MAX, namesMax: 3_000 };
+const EXTERNAL_LIMITS = { devicesMax: 1_000_000, namesMax: 100_000 };
+
+/** The receivers of the `live` and `backlog` sections. */
+export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, Receiver]> {
+  const { config, clock, cluster, deps } = site;
+  const usage = new Usage(outputOf(config.store).isEmbedded ? EMBEDDED_LIMITS : EXTERNAL_LIMITS);
+  const save = await openUsageFiles(usage, config.dataDir, site.log);
+  const timer = repeat(clock, SAVE_MS, save);
+  const stopping = new AbortController();
+  const outputs = new HubOutputs([site.store, ...site.copies], clock, deps.random.below(2 ** 32));
+  const latestMs = (): number =>
+    cluster.knowsTime && !cluster.mayBeBehind ? clock.wallMs() + READING_LIMITS.futureMsMax : LATEST_MS;
+  const writer = new HubWriter({ outputs, usage, clock, latestMs, signal: stopping.signal });
+  writer.onStored((_from, points) => {
+    for (const point of points) site.readings.recovered.touched.note(msOf(point));
+  });
+  const live: ReadingsReceiver = {
+    ...sectionReceiver(SECTION.live, writer),
+    writer,
+    usage,
+    findings() {
+      const found: Finding[] = [];
+      const note = (reason: string, code = 'STORE_REJECTED') => found.push({ code, reason });
+      if (writer.fault) note(`Connected sites are keeping their readings: ${writer.fault}`, 'STORE_UNREACHABLE');
+      if (outputs.rejectedByCopies > 0)
+        note(`Extra outputs rejected ${outputs.rejectedByCopies} readings of connected sites.`);
+      for (const name of usage.days.keys()) {
+        const { rejected, reason } = usage.today(name, clock.wallMs());
+        if (rejected > 0 && found.length < 10) note(`${rejected} readings of ${name} were rejected today: ${reason}.`);
+      }
+      return found;
+    },
+    limits: () =>
+      Object.entries({ devices: usage.devices, 'metric names': usage.names, 'queued readings': writer.queue }).map(
+        ([name, { used, max }]) => ({
+          name: `${name} of connected sites`,
+          used,
+          max,
+          advice: 'More are refused. See docs/scaling.md.',
+        }),
+      ),
+    stop() {
+      timer.cancel();
+      stopping.abort();
+      return save();
+    },
+  };
+  return [live, sectionReceiver(SECTION.backlog, writer)];
+}
+
+export function sectionReceiver(kind: number, writer: HubWriter): Receiver {
+  const bySite = new Map<string, Cache<string, Uint8Array>>();
+  return {
+    kind,
+    async receive(from, body) {
+      const layouts = getOrCreate(bySite, from.site, () => new Cache<string, Uint8Array>(LAYOUTS_PER_SITE));
+      const batch = readSection(body, layouts.get(from.node));
+      if (batch === undefined) return new Uint8Array();
+      const options = { isLive: kind === SECTION.live, mustFlush: batch.mustFlush };
+      const receipt = await writer.write(from, decodeBatch(batch, from.site), options);
+      if (batch.layout.length <= LAYOUT_BYTES_MAX) layouts.set(from.node, batch.layout);
+      return encodeReceipt(receipt);
+    },
+  };
+}

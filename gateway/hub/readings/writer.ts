@@ -1,0 +1,97 @@
+import { Quota } from '../../../core/collections/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { msOf } from '../../../core/history/index.ts';
+import { printable, type Receipt } from '../../../core/hub/readings.ts';
+import type { Point } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { Sender } from '../receiver.ts';
+import type { HubOutputs } from './outputs.ts';
+import { OPERATION_VALUES, type Usage } from './usage.ts';
+import { validated } from './validate.ts';
+
+export interface WriterOptions {
+  outputs: HubOutputs;
+  usage: Usage;
+  clock: Clock;
+  /** The latest timestamp to accept. */
+  latestMs(): number;
+  signal: AbortSignal;
+}
+
+export interface WriteOptions {
+  /** Live readings may use all of the day's quota. */
+  isLive?: boolean;
+  /** If false, the caller must follow the receipt's `flush`. */
+  mustFlush?: boolean;
+}
+
+export type StoredListener = (from: Sender, points: readonly Point[]) => void;
+
+/** Only small, recent batches share a write. A store may reject old points, and finding those must not delay other sites. */
+const GROUPED = { pointsMax: 1_000, ageMsMax: 3_600_000 };
+
+/** The one way by which a site's readings reach the hub's stores. */
+export class HubWriter {
+  readonly queue = new Quota('readings of sites that wait for the store', 200_000);
+  /** Why the last write failed. */
+  fault: string | undefined;
+  readonly #options: WriterOptions;
+  readonly #listeners: StoredListener[] = [];
+
+  constructor(options: WriterOptions) {
+    this.#options = options;
+  }
+
+  /** The listener sees the points that the store accepted, in any order and perhaps repeatedly. It must not throw. */
+  onStored(listener: StoredListener): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Stores readings under the sender's name. Rejects with HUB_OVER_QUOTA or STORE_UNREACHABLE if the site must send them again. */
+  async write(
+    from: Sender,
+    points: readonly Point[],
+    options: WriteOptions = {},
+  ): Promise<Receipt & { stored: number }> {
+    const { outputs, usage, clock, signal } = this.#options;
+    const { isLive = false, mustFlush = true } = options;
+    const [nowMs, latestMs] = [clock.wallMs(), this.#options.latestMs()];
+    if (!this.queue.allows(from.site, points.length)) throw new LatticeError('STORE_UNREACHABLE', 'The hub is busy.');
+    const [today, cost] = [usage.today(from.site, nowMs), usage.charge(from, points, nowMs, isLive)];
+    let reason: string | undefined;
+    const valid = points.flatMap((given) => {
+      const point = validated(from.site, given, latestMs);
+      const fault = typeof point === 'string' ? point : usage.admit(from, point);
+      reason ??= fault;
+      return fault === undefined ? (point as Point) : [];
+    });
+    this.queue.add(from.site, points.length);
+    try {
+      const isGrouped = valid.length <= GROUPED.pointsMax && valid.every((one) => msOf(one) > nowMs - GROUPED.ageMsMax);
+      const { rejected, flush, error } = await (isGrouped ? outputs.writeGrouped(valid) : outputs.write(valid));
+      const refused = new Set(rejected.map(({ index }) => index));
+      const stored = valid.filter((_, at) => !refused.has(at));
+      for (const listener of this.#listeners) listener(from, stored);
+      if (error !== undefined) throw error;
+      if (flush !== undefined && mustFlush) await outputs.flushed(flush, signal);
+      if (valid.length > 0) this.fault = undefined;
+      reason ??= rejected[0]?.reason;
+      today.values += OPERATION_VALUES * rejected.length;
+      today.rejected += points.length - stored.length;
+      if (reason !== undefined) today.reason = printable(reason);
+      return {
+        stored: stored.length,
+        rejected: points.length - stored.length,
+        reason,
+        flush: mustFlush ? undefined : flush,
+      };
+    } catch (cause) {
+      today.values -= cost;
+      this.fault = printable(messageOf(cause));
+      // The store's own message has its address, which a site need not learn.
+      throw new LatticeError('STORE_UNREACHABLE', 'The hub cannot write to its store.', { cause });
+    } finally {
+      this.queue.add(from.site, -points.length);
+    }
+  }
+}
