@@ -14,6 +14,9 @@ import { UNIT_SYSTEMS } from '../units/index.ts';
 /** For one node. An item must fit in a CRDT value, even with every character escaped. */
 export const STATE_LIMITS = { items: 10_000, bytes: 4 * 1024 * 1024, itemBytes: 30_000, problems: 20 };
 
+/** A node compares digests at least once in this many heartbeat intervals. */
+export const CHECK_HEARTBEATS = 4;
+
 const UNPRINTABLE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
 const text = z.string().overwrite((given) => given.slice(0, 300).replace(UNPRINTABLE, ' '));
 const timeMs = z.number().min(0).max(8e15);

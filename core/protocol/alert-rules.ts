@@ -21,6 +21,7 @@ export const ALERT_CONDITIONS = [
   { when: 'store unreachable', meaning: 'a gateway cannot write to its store' },
   { when: 'battery low', meaning: "a battery's percentage, flag, level or voltage is low" },
   { when: 'automation fault', meaning: 'an automation is locked out, has a stale input or is not obeyed' },
+  { when: 'site silent', meaning: 'a site stops reporting to this hub' },
 ] as const;
 
 export const alertNameSchema = z
@@ -101,7 +102,7 @@ export const alertRuleRequestSchema = z.strictObject({
   when: z.string().max(300),
   /** The condition that ends an alert, in place of a hysteresis. */
   until: z.string().max(300).optional(),
-  /** How long the condition must hold. Default: 5 min for `silent`, 30 s for `node down` and `store unreachable`, 10 s for `automation fault`, otherwise 0. */
+  /** How long the condition must hold. Default: 5 min for `silent`, 10 min for `site silent`, 30 s for `node down` and `store unreachable`, 10 s for `automation fault`, otherwise 0. */
   forMs: z
     .int()
     .min(0)
@@ -237,6 +238,8 @@ const activeAlertSchema = z.object({
   rule: z.string(),
   /** A device or a node. */
   device: z.string(),
+  /** `device` names a site of this hub. */
+  isSite: z.boolean().optional(),
   state: z.enum(['pending', 'firing']),
   /** When the condition began to hold. */
   sinceMs: z.number(),

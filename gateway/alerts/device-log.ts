@@ -1,5 +1,6 @@
 import type { TimeRange } from '../../core/history/index.ts';
 import type { LogEntry } from '../../core/report/index.ts';
+import { isAboutSites } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
@@ -17,6 +18,7 @@ export function deviceLog(
   const sinceMs = kept.findLast(({ sequence }, at) => sequence !== (kept[at - 1]?.sequence ?? 0) + 1)?.queuedMs ?? 0;
   const entries = events.flatMap(({ notification, isReminder, isSilenced }): LogEntry[] => {
     const { rule, devices, count, state, ack, atMs } = notification;
+    if (isAboutSites(notification.when)) return [];
     const isNamed = devices.includes(query.device);
     // A large group names only its first devices, in order.
     if (!isNamed && !(count > devices.length && query.device > (devices.at(-1) ?? query.device))) return [];

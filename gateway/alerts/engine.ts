@@ -60,6 +60,7 @@ export interface EngineOptions
   gateway: string;
   timeZone: () => string | undefined;
   machines?: SiteView['machines'];
+  sites?: SiteView['sites'];
   storage: HeartbeatOptions['storage'];
   /** Runs from the start, and is awaited at the stop. */
   alongside?: (engine: Engine) => Promise<void>;
@@ -518,6 +519,7 @@ export class Engine {
     const alone = this.isAlone ? { cause: this.cause(), downSinceMs } : undefined;
     return {
       gateways: this.gateways,
+      sites: this.#options.sites,
       machines,
       reports,
       seenMs: this.#seenMs,

@@ -1,5 +1,5 @@
 import type { DeviceNames, Move } from '../edits/index.ts';
-import { type Alerts, type Observation, subjectOf } from './core/index.ts';
+import { type Alerts, isAboutSites, type Observation, subjectOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
@@ -36,6 +36,7 @@ export function movedEvents({ events }: Mirror, names: DeviceNames): EventRecord
   // Needs no time, and so also covers a rename under a wrong clock: a device's original name that nobody else has taken.
   const vacated = (name: string): string | undefined => (names.isRenamed(name) ? undefined : names.nameOf(name));
   return Array.from(events.values(), ({ notification: sent, ...event }) => {
+    if (isAboutSites(sent.when)) return { ...event, notification: sent };
     const devices = sent.devices.map((name) => names.moveSince(name, sent.atMs)?.to ?? vacated(name) ?? name);
     const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
     const summary = sent.summary.replace(/^[\w.-]+/, (word) => (word === sent.device ? device : word));

@@ -14,6 +14,7 @@ import {
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import {
   type Input,
+  isAboutSites,
   own,
   parseCondition,
   readsField,
@@ -51,7 +52,7 @@ export function plainWords(sent: AlertNotification, naming: Naming, units: UnitS
       return isShared ? first : wordingOf(metric, undefined, units);
     }) ?? asWritten(sent.when, units);
   // An acknowledgement's comment, and a label, are a user's text.
-  if (sent.ack) return { text: summary, when };
+  if (sent.ack || isAboutSites(sent.when)) return { text: summary, when };
   if (sent.when === 'automation fault') {
     const text = plainReason(summary, (device, metric) => {
       const entry = naming.entryOf(device);

@@ -149,7 +149,8 @@ export class RuleBook {
       };
       const record = this.#record(request, known, by);
       // The alerts of the devices that are still covered continue; the leader ends the others.
-      const isContinued = record.when === known?.when && isAboutDevices(old.condition);
+      const isContinued =
+        record.when === known?.when && (isAboutDevices(old.condition) || old.condition.kind === 'site silent');
       return isContinued ? { ...record, id: old.id, createdAtMs: old.createdAtMs } : record;
     });
   }
@@ -232,7 +233,7 @@ export class RuleBook {
 
   #patternsOf(rule: RuleRecord, device: string): string[] {
     const { condition } = ruleOf(rule);
-    const isAboutNodes = !isAboutDevices(condition) && condition.kind !== 'automation fault';
+    const isAboutNodes = !isAboutDevices(condition) && !['automation fault', 'site silent'].includes(condition.kind);
     return isAboutNodes ? withParts(device, this.#options.machines) : [device];
   }
 

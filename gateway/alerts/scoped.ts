@@ -1,28 +1,46 @@
 import type { Sees } from '../../core/auth/index.ts';
 import type { AlertRule } from '../../core/protocol/index.ts';
-import { type Condition, matches, parseCondition, type Rule, readsField, selects } from './core/index.ts';
+import {
+  type Condition,
+  isAboutSites,
+  matches,
+  parseCondition,
+  type Rule,
+  readsField,
+  type SiteContacts,
+  selects,
+} from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
+/** `site` decides about a hub's sites, which are hidden without it. */
+type SeesSites = Sees & { site?: (name: string) => boolean };
+
 /** The alerts as a user with a scope sees them: none about nodes, and none whose condition reads a hidden value. */
 export class Scoped {
-  readonly #sees: Sees;
+  readonly #sees: SeesSites;
+  readonly #sites: (() => SiteContacts) | undefined;
   readonly #devices: string[] = [];
   readonly #site: { mirror: Mirror; directory: Directory };
 
   constructor(
-    sees: Sees,
+    sees: SeesSites,
     devices: Iterable<readonly [name: string, unknown]>,
     site: { mirror: Mirror; directory: Directory },
+    sites?: () => SiteContacts,
   ) {
-    [this.#sees, this.#site] = [sees, site];
+    [this.#sees, this.#site, this.#sites] = [sees, site, sites];
     for (const [name] of devices) if (sees(name)) this.#devices.push(name);
   }
 
   /** The user's devices that a rule covers. Without any, the rule is hidden. */
   devicesOf(name: string): string[] {
     const rule = this.#site.mirror.rules.get(name);
+    if (rule?.condition.kind === 'site silent')
+      return [...(this.#sites?.()?.keys() ?? [])].filter(
+        (site) => this.#sees.site?.(site) && selects(rule.selector, site),
+      );
     const covers = ({ selector, condition }: Rule, device: string): boolean =>
       selects(selector, device, this.#site.directory.locationOf(device)) && this.#reads(condition, device);
     return rule === undefined ? [] : this.#devices.filter((device) => covers(rule, device));
@@ -32,8 +50,9 @@ export class Scoped {
     { rule, device, metric }: { rule: string; device: string; metric?: string | undefined },
     when?: string,
   ): boolean {
-    if (!this.#sees(device, metric)) return false;
     const known = this.#site.mirror.rules.get(rule);
+    if (isAboutSites(when ?? known?.when)) return this.#sees.site?.(device) === true;
+    if (!this.#sees(device, metric)) return false;
     if (known !== undefined && !this.#reads(known.condition, device)) return false;
     return when === undefined || when === known?.when ? known !== undefined : this.#reads(parseCondition(when), device);
   }

@@ -83,7 +83,7 @@ export class AlertService {
       .filter((alert) => scoped?.shows(alert) !== false)
       .map((alert, at) => ({
         ...alert,
-        label: directory.labelOf(alert.device)?.label,
+        label: alert.isSite ? undefined : directory.labelOf(alert.device)?.label,
         ...(units && at < WORDED_MAX && { text: activeText(alert, mirror, directory, units, nowMs) }),
       }));
     const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };
@@ -257,7 +257,9 @@ export class AlertService {
   }
 
   #scoped(sees: Sees | undefined): Scoped | undefined {
-    return sees && new Scoped(sees, this.#options.devices.lastSeen(this.#options.site), this.engine);
+    return (
+      sees && new Scoped(sees, this.#options.devices.lastSeen(this.#options.site), this.engine, this.#options.sites)
+    );
   }
 
   /** The devices of a rule that a scoped user means by a pattern. Hidden rules and devices are treated like absent ones. */
@@ -376,6 +378,7 @@ export class AlertService {
       devices: { keys: () => [...kept.keys()].sort(), get },
       locationOf,
       detector: detector(),
+      sites: this.#options.sites,
       gateways: this.engine.gateways,
       reports: this.engine.reports.fresh(),
     };

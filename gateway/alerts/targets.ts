@@ -4,7 +4,7 @@ import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } 
 import type { Clock } from '../../core/time/index.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
-import { severityOf } from './core/index.ts';
+import { isAboutSites, severityOf } from './core/index.ts';
 import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
@@ -79,7 +79,7 @@ export class Targets {
     try {
       const format = { dateStyle: 'medium', timeStyle: 'long', timeZone: timeZone() } as const;
       const since = new Date(sent.sinceMs).toLocaleString('en-GB', format);
-      const device = deviceLabel(sent.device, directory);
+      const device = isAboutSites(sent.when) ? sent.device : deviceLabel(sent.device, directory);
       return { words: { ...plainWords(sent, directory, units?.() ?? 'metric'), rule, device, since } };
     } catch {
       // Wording must never keep an alert quiet, as with a time zone that this node does not know.

@@ -79,6 +79,7 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
         ruleLabel: rule.label,
         ...subjectOf(key),
         ...(isFlapping && { isFlapping }),
+        ...(rule.condition.kind === 'site silent' && { isSite: true }),
         state: phase,
         sinceMs: Math.floor(sinceMs),
         value,

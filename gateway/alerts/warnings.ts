@@ -1,4 +1,4 @@
-import { oneLine } from '../../core/command/output.ts';
+import { duration, oneLine } from '../../core/command/output.ts';
 import { selectionText } from '../../core/protocol/alert-selection.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
@@ -29,7 +29,7 @@ const NAMED_MAX = { names: 8, missed: 50 };
 /** The warnings need to see only this many devices that have the same fields and rules. */
 export const ALIKE_MAX = 1_000;
 
-export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports'> {
+export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports' | 'sites'> {
   devices: { keys(): Iterable<string>; get(device: string): DeviceEntry | undefined };
   locationOf: (device: string) => string | undefined;
   detector: Pick<Detector, 'monitors'> | undefined;
@@ -54,6 +54,15 @@ export function warningsOf(rule: Rule, sources: WarningSources): string[] {
   const hysteresis = condition.kind === 'threshold' ? hysteresisWarnings(condition, hysteresisOf(rule)) : [];
   if (isAboutDevices(condition)) return [...upgrade, ...hysteresis, ...deviceWarnings(rule, sources)];
   if (condition.kind === 'automation fault') return upgrade;
+  if (condition.kind === 'site silent') {
+    const limits = [...(sources.sites?.() ?? [])].flatMap(([name, { limitMs }]) =>
+      selects(rule.selector, name) ? limitMs : [],
+    );
+    if (limits.length === 0) return [...upgrade, 'No connected site matches. See `lattice hub sites`.'];
+    const limitMs = Math.max(...limits);
+    if (rule.forMs >= limitMs) return upgrade;
+    return [...upgrade, `An idle site calls rarely, so this rule fires only after ${duration(limitMs)}.`];
+  }
   const nodes = [...nodeLevels(rule, sources, 0).keys()];
   if (nodes.some((node) => selects(rule.selector, node))) return upgrade;
   return [`No broker or gateway matches ${selectionText({ ...rule, ...rule.selector })}. Names: ${listed(nodes)}.`];

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { admitsScope, type ScopeFacts, type Sees, visibility } from '../../core/auth/index.ts';
+import { admitsScope, type ScopeFacts, type Sees, seesSite, visibility } from '../../core/auth/index.ts';
 import { filterRecords } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
@@ -19,7 +19,9 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
     if (scope === undefined || rule === 'open') return undefined;
     if (!admitsScope(rule))
       return reply.code(403).send(describeError(new LatticeError('OUT_OF_SCOPE', 'This covers the whole site.')));
-    request.sees = visibility(scope, await scopes?.facts());
+    request.sees = Object.assign(visibility(scope, await scopes?.facts()), {
+      site: (name: string) => seesSite(scope, name, scopes?.site ?? name),
+    });
     const { site, device = '' } = request.params as Record<string, string>;
     if (rule !== 'device' || (site === scopes?.site && request.sees(device))) return undefined;
     // The response is the same whether or not the device exists.

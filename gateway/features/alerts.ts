@@ -12,6 +12,7 @@ import { isCaughtUp } from '../pipeline/accounting/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 import { automations } from './automations.ts';
 import { DowntimeWatch } from './downtime.ts';
+import { connectedSites } from './sites.ts';
 
 const LOW_WEAR_FACTOR = 10;
 /** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */
@@ -97,6 +98,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     units: () => site.settings.current.units,
     publicUrl: () => site.settings.current.publicUrl,
     machines: config.machines,
+    sites: () => connectedSites(site)?.contacts(),
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
     alongside: (engine) => downtime.run(engine),

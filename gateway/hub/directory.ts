@@ -1,9 +1,10 @@
-import type { Item } from '../../core/hub/state.ts';
+import { CHECK_HEARTBEATS, type Item } from '../../core/hub/state.ts';
 import type { HubMember } from '../../core/operations/hub.ts';
 import type { SiteDetail, SiteFigures, SiteSummary } from '../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../core/protocol/alert-selection.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
+import type { SiteContacts } from '../alerts/index.ts';
 import type { NodeState, NodeStates } from './node-states.ts';
 import type { ReceiverContext } from './receiver.ts';
 
@@ -28,14 +29,20 @@ interface Contents extends Pick<SiteSummary, 'devices' | 'offline'> {
 
 const silentMsOf = (node?: NodeState): number => SILENT_HEARTBEATS * (node?.about?.heartbeatMs ?? HEARTBEAT_MS);
 
+/** Heartbeats alone do not keep a node's state current. */
+const isCurrent = ({ about, contactMs, wholeMs = 0 }: NodeState): boolean =>
+  about !== undefined && contactMs - wholeMs < 2 * CHECK_HEARTBEATS * about.heartbeatMs;
+
 /** The one place to look up a connected site. It merges the reports of the site's nodes, so that the site needs no leader. */
 export class SiteDirectory {
   readonly #options: DirectoryOptions;
+  readonly #startedMs: number;
   /** Cached, so that a list of all sites parses no device. */
   readonly #contents = new Map<string, Contents>();
 
   constructor(options: DirectoryOptions) {
     this.#options = options;
+    this.#startedMs = options.clock.monotonicMs();
   }
 
   /** Includes the invited and the revoked sites, as does `has`. */
@@ -70,8 +77,16 @@ export class SiteDirectory {
     return devices;
   }
 
+  /** For `site silent`. */
+  contacts(): SiteContacts {
+    const { members, clock } = this.#options;
+    const listenedMs = clock.monotonicMs() - this.#startedMs;
+    const connected = members.list().filter(({ state }) => state === 'connected');
+    return new Map(connected.map((member) => [member.name, { ...this.#silence(member), listenedMs }]));
+  }
+
   /** How long a site has been out of contact, and from when on that is a fault. */
-  silence({ name, connectedMs = 0 }: HubMember): { quietMs: number; limitMs: number } {
+  #silence({ name, connectedMs = 0 }: HubMember): { quietMs: number; limitMs: number } {
     const { nodes, clock } = this.#options;
     const last = nodes.of(name).at(-1);
     const quietMs = last ? clock.monotonicMs() - last.heardMs : Math.abs(clock.wallMs() - connectedMs);
@@ -88,7 +103,7 @@ export class SiteDirectory {
       number,
     ][])
       figures[key] = (figures[key] ?? 0) + value;
-    const { quietMs, limitMs } = this.silence(member);
+    const { quietMs, limitMs } = this.#silence(member);
     const isStale = state !== 'connected' || quietMs >= limitMs;
     const lost = all.filter((node) => !reporting.includes(node)).map(({ node }) => `${node} does not reach the hub.`);
     const problems = [...contents.problems, ...lost, ...undelivered];
@@ -97,7 +112,7 @@ export class SiteDirectory {
       state: 'firing' as const,
       text: texts?.[units] ?? alert.text,
     }));
-    let health: SiteSummary['health'] = reporting.some(({ isWhole, about }) => isWhole && about) ? 'ok' : 'unknown';
+    let health: SiteSummary['health'] = reporting.some(isCurrent) ? 'ok' : 'unknown';
     if (problems.length > 0 || alerts.some(({ severity }) => severity !== 'info')) health = 'warning';
     if (alerts.some(({ severity, isSilenced }) => severity === 'critical' && !isSilenced)) health = 'alert';
     if (isStale) health = state === 'connected' ? 'silent' : state;

@@ -28,8 +28,8 @@ export interface NodeState {
   heardMs: number;
   about?: Item<'about'> | undefined;
   figures?: SiteFigures | undefined;
-  /** Whether all of its items have arrived at least once. */
-  isWhole?: boolean;
+  /** The time of its last section, once all of its items have arrived. */
+  wholeMs: number | undefined;
   /** Changes when an item does. */
   revision: number;
 }
@@ -87,8 +87,8 @@ export class NodeStates {
     for (const key of new Set([...before.keys(), ...after.keys()]))
       if (String(before.get(key)) !== String(after.get(key))) this.#write(site, node, ITEM + key, after.get(key));
     if (figures) this.#write(site, node, FIGURES, figures as StateValue);
-    if (range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, true);
-    const { nodes = [] } = this.#sites.get(site)?.get(node)?.about ?? {};
+    const { about: { nodes = [] } = {}, wholeMs, contactMs } = this.#sites.get(site)?.get(node) as NodeState;
+    if (wholeMs !== undefined || range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, contactMs);
     for (const other of nodes.includes(node) ? this.of(site) : []) if (!nodes.includes(other.node)) this.#remove(other);
     return digestOf([...after.values()].map(([hash]) => hash));
   }
@@ -129,7 +129,7 @@ export class NodeStates {
       heardMs: known?.contactMs === contactMs ? known.heardMs : heardMs,
       about,
       figures: read(FIGURES),
-      isWhole: read(WHOLE) === true,
+      wholeMs: read(WHOLE),
       revision: known && !changed.startsWith(ITEM) ? known.revision : ++this.#revision,
     });
   }

@@ -48,10 +48,14 @@ function ruleOptions(command: Command): Command {
     .option('--until <condition>', "recover only when this holds, as in 'temperature < 27'; in place of --hysteresis")
     .option(
       '--for <duration>',
-      'how long it must hold (default: 5m for silent, 30s for node down and store unreachable, 10s for automation fault, else 0)',
+      'how long it must hold (default: 5m for silent, 10m for site silent, 30s for node down and store unreachable, 10s for automation fault, else 0)',
       durationOf,
     )
-    .option('--device <pattern>', 'device, broker or gateway name, or * pattern; repeatable (default: all)', patterns)
+    .option(
+      '--device <pattern>',
+      'device, broker, gateway or site name, or * pattern; repeatable (default: all)',
+      patterns,
+    )
     .option('--exclude <pattern>', 'except these; repeatable', patterns)
     .option('--location <name>', 'only devices in this location (see `lattice device set`); repeatable', gather)
     .option(
@@ -92,6 +96,7 @@ Conditions:
   'readings dropped'    a broker or gateway has lost readings
   'store unreachable'   a gateway cannot write to a store
   'automation fault'    an automation is locked out, has a stale input or is not obeyed; --device matches its name
+  'site silent'         a site stops reporting to this hub; --device matches its name
 
 Firing and recovery each notify once, unless --repeat is given. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
 

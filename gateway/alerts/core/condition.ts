@@ -18,7 +18,14 @@ interface Token {
 
 const TOKEN = /"([^"]*)"|'([^']*)'|[<>=!]+|[^\s<>=!"']+|\S/g;
 const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
-const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable', 'automation fault'] as const;
+const PHRASES = [
+  'silent',
+  'node down',
+  'readings dropped',
+  'store unreachable',
+  'automation fault',
+  'site silent',
+] as const;
 const DISK_PERCENT = 90;
 
 const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
@@ -57,7 +64,7 @@ export function storedWhen(when: string): string {
 export function isUnknownTo030(condition: Condition): boolean {
   return condition.kind === 'threshold'
     ? condition.references.some(isBatteryLow)
-    : condition.kind === 'automation fault';
+    : condition.kind === 'automation fault' || condition.kind === 'site silent';
 }
 
 /**

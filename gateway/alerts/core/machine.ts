@@ -151,7 +151,9 @@ function isMissing(key: string): boolean {
   return subjectOf(key).isMissing === true;
 }
 
-function forMsOf({ forMs }: Rule, key: string): number {
+function forMsOf({ forMs, condition }: Rule, key: string): number {
+  // Its breach is only observed once it has lasted.
+  if (condition.kind === 'site silent') return 0;
   return isMissing(key) ? Math.max(forMs, MISSING_MS_MIN) : forMs;
 }
 
@@ -230,7 +232,7 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
   const groups = new Set(
     [...alerts].flatMap(([key, { group, isMuted }]) => (isMuted || isMissing(key) !== ofMissing ? [] : (group ?? []))),
   );
-  const slackMs = rule.condition.kind === 'silent' ? 0 : GROUP_WINDOW_MS;
+  const slackMs = ['silent', 'site silent'].includes(rule.condition.kind) ? 0 : GROUP_WINDOW_MS;
   const fresh: Member[] = [];
   for (const [device, alert] of due) {
     const isMuted = isSilenced(rule, device, nowMs);

@@ -29,6 +29,7 @@ type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'ha
 
 const FOR_MS: Partial<Record<Condition['kind'], number>> = {
   silent: 300_000,
+  'site silent': 600_000,
   'automation fault': 10_000,
   'node down': 30_000,
   'store unreachable': 30_000,
@@ -71,6 +72,7 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
   if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
   if (condition.kind === 'silent' && forMs < SILENT_MS_MIN) refuse('`silent` needs a duration of at least 1 s.');
   if (condition.kind === 'store unreachable' && device !== '*') refuse('`store unreachable` takes no device pattern.');
+  if (given.locations?.length && condition.kind === 'site silent') refuse('Sites have no location.');
   if (given.locations?.length && !isAboutDevices(condition))
     refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
   const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));

@@ -10,6 +10,7 @@ import { isOptional } from './quantity.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
 import { isSilenced } from './silences.ts';
+import { type SiteContacts, silentSites } from './silent-sites.ts';
 import { keyOf, subjectOf } from './subject.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
@@ -65,6 +66,7 @@ export interface SiteView {
     entryOf(device: string): DeviceEntry | undefined;
   };
   gateways: readonly string[];
+  sites?: (() => SiteContacts) | undefined;
   machines?: Machines | undefined;
   /** Reports from the gateways that are up. */
   reports: readonly Report[];
@@ -96,6 +98,7 @@ export function siteLevels(
   isSettled: boolean,
 ): Observation[] {
   if (!site.isWarm) return [];
+  if (rule.condition.kind === 'site silent') return silentSites(rule, alerts, site.sites?.(), nowMs);
   const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
   const isNodeDown = rule.condition.kind === 'node down';
   if (isNodeDown) {

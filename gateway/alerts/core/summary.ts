@@ -53,7 +53,7 @@ export function notificationOf(
     ? groupText(rule, transition, devices.map(titleOf), isMissing)
     : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
   const note = flapping === undefined ? '' : flapping.isOver ? FLAPPING.over : FLAPPING.begun;
-  const asOf = condition.kind === 'silent' || isGroup ? '' : ' (when the alert fired)';
+  const asOf = condition.kind.endsWith('silent') || isGroup ? '' : ' (when the alert fired)';
   const waiting = followUp === undefined ? '' : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
   const outcome = ack ? `acknowledged by ${ack.by}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : reason;
   return {
@@ -81,6 +81,7 @@ export function notificationOf(
 }
 
 function nounOf(condition: Rule['condition']): string {
+  if (condition.kind === 'site silent') return 'site';
   return isAboutDevices(condition) ? 'device' : condition.kind === 'automation fault' ? 'automation' : 'component';
 }
 
@@ -129,6 +130,8 @@ function singleText(
       return pick(`${name}: anomaly in ${detail} (${value})`, `${name}: the anomaly in ${detail} is over`);
     case 'silent':
       return pick(`${name} has been silent for ${duration(atMs - sinceMs)}`, `${name} is reporting again`);
+    case 'site silent':
+      return `The site ${name} ${pick(`has been silent for ${duration(atMs - sinceMs + Number(detail))}`, 'is reporting again')}`;
     case 'node down':
       if (name === 'site' && /^\S+ acknowledges with one copy/.test(detail ?? ''))
         return pick(`${detail}`, 'Messages are no longer acknowledged with one copy');
@@ -165,7 +168,7 @@ function groupText(
   if (state === 'resolved')
     return `${subject} recovered: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
   if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;
-  return condition.kind === 'silent' ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
+  return condition.kind.endsWith('silent') ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
 }
 
 /** `duration` would round 90 minutes to 2 h. */

@@ -17,7 +17,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { aborted, delay, StepLog, VirtualClock } from '../../../core/time/index.ts';
 import { changeLabel, LabelMirror } from '../../../gateway/admin/index.ts';
 import type { Report } from '../../../gateway/alerts/core/index.ts';
-import { AlertService } from '../../../gateway/alerts/index.ts';
+import { AlertService, type SiteContacts } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog, selfEnrolling } from '../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
@@ -64,6 +64,7 @@ export class Site {
   /** The content of each gateway's alerts.json. */
   readonly disks = new Map<string, string>();
   problems: GatewayStatus['problems'];
+  sites: (() => SiteContacts) | undefined;
   report: Partial<Report> = {};
   readonly #gateways = new Map<string, Gateway>();
   readonly #freshness = new Map<string, Freshness>();
@@ -262,6 +263,7 @@ export class Site {
       machines: this.#machines,
       storage: () => ({ stored: 0, fault: undefined }),
       automationProblems: () => (this.#first === gateway ? this.problems : []),
+      sites: () => this.sites?.(),
       seenLagMs: 1_000,
       clock: this.clock,
       random: seededRandom(`${name}-${++this.#boots}`),

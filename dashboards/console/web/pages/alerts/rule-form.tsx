@@ -25,6 +25,7 @@ export const KINDS: Record<Example, [label: string, hint: string]> = {
     'It is locked out, its sensor is silent, or its switch does not obey.',
   ],
   silent: ['A device goes silent', 'No readings arrive for the duration below.'],
+  'site silent': ['A site goes silent', 'Another site stops reporting to this hub.'],
   anomaly: ['A value is anomalous', 'For one metric, write: anomaly co2'],
   'node down': ['A node is down', 'Its broker or gateway stops reporting.'],
   'disk filling': ['A disk is filling', 'For another limit, write: disk > 80%'],
@@ -156,7 +157,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       </div>
       <div class="field-row">
         <TextField
-          label={kind === 'automation fault' ? 'Automations' : 'Devices'}
+          label={kind === 'automation fault' ? 'Automations' : kind === 'site silent' ? 'Sites' : 'Devices'}
           placeholder="all"
           hint={
             covered === rows
