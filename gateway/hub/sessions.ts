@@ -76,10 +76,7 @@ export class Sessions {
 
   async #greet(request: Buffer): Promise<Outcome> {
     const { keys, members } = this.#options;
-    const greeting = keys
-      .values()
-      .map((key) => readGreeting(key, request))
-      .find(Boolean);
+    const greeting = keys.map((key) => readGreeting(key, request)).find(Boolean);
     if (greeting === undefined) return 403;
     try {
       const { id, state } = members.check(greeting);

@@ -21,6 +21,7 @@ import { withoutLogins } from '../../../gateway/admin/index.ts';
 import { withoutAcks } from '../../../gateway/alerts/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
+import { withoutToken } from '../../../gateway/hub/restore.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Engine, openEngine } from '../../../store/engine/index.ts';
 import { Completeness } from '../../../store/group/completeness.ts';
@@ -58,7 +59,12 @@ export async function rebuildFolder(
       await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));
     if (record.type === 'retained') retained.push(decoded(record.data));
     if (record.type === 'state') state.push(decoded(record.data));
-    if (record.type === 'key') keys.push(...withoutLogins({ ...record, leaseId: '' }).map(withoutAcks));
+    if (record.type === 'key')
+      keys.push(
+        ...withoutLogins({ ...record, leaseId: '' })
+          .map(withoutAcks)
+          .map(withoutToken),
+      );
     if (record.type === 'revision') revision = record.revision;
   }
   await write('gateway-1/state/checkpoint', Buffer.concat(state));

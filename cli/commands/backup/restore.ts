@@ -48,7 +48,10 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';
-  const text = `Restored ${contents}.\n${expiry}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
+  const sites = summary.hubSites
+    ? 'Sites that were revoked or replaced since the backup can send again. Check `lattice hub sites`, and revoke them again.\n'
+    : '';
+  const text = `Restored ${contents}.\n${expiry}${sites}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
   return printResult(options.json, { ...summary, dataDir }, text);
 }
 

@@ -2,6 +2,7 @@ import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { alertRuleKey } from '../../../gateway/alerts/index.ts';
+import { memberIn } from '../../../gateway/hub/restore.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import type { BackupRecord } from './archive.ts';
 
@@ -18,6 +19,8 @@ export class Summary {
   keys = 0;
   alertRules = 0;
   retained = 0;
+  /** The sites that may send to this hub. Undefined if there are none. */
+  hubSites: number | undefined;
   readonly files: string[] = [];
   #defaultPolicy: { name: string; durationS: number } | undefined;
 
@@ -51,6 +54,7 @@ export class Summary {
     // The restored site also applies it to an external store, which may have been given a longer one since.
     if (record.type === 'key' && record.key === SETTING_KEYS.value('retentionDays') && this.externalStore)
       this.retentionDays = Number(record.value) || undefined;
+    if (record.type === 'key' && memberIn(record)?.state === 'connected') this.hubSites = (this.hubSites ?? 0) + 1;
     if (record.type === 'retained') this.retained++;
     if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault);
     // Counts only the default retention policy; the others hold rollups of the same readings.

@@ -11,6 +11,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
 import { hub as hubFeature } from '../../../gateway/features/hub.ts';
 import type { Receiver } from '../../../gateway/hub/receiver.ts';
+import { withoutToken } from '../../../gateway/hub/restore.ts';
 import { cleanup, SITE } from '../../broker/support/harness.ts';
 import { eventually } from '../../support/eventually.ts';
 import { startHub, startNode, type TestNode } from '../../support/hub.ts';
@@ -100,6 +101,9 @@ it('admits one site for a token, also after the KV store returns to an older sta
     );
   };
   await expect(clientOf(token, 'one', { secret: 'mistyped' }).enrol()).rejects.toThrow('does not know');
+  await kvOf(hub).put(key, withoutToken({ key, value: JSON.stringify(unused) }).value);
+  await expect(clientOf(token).enrol()).rejects.toThrow('expired');
+  await rollBack(0);
   const race = await Promise.allSettled(['one', 'two'].map((each) => clientOf(token, each).enrol()));
   expect(race.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
   const winner = clientOf(token, race[0]?.status === 'fulfilled' ? 'one' : 'two');
