@@ -845,6 +845,10 @@ export const ERROR_CODES = {
     what: 'The hub has revoked this site.',
     remedy: 'Connect with a new token, or run `lattice hub disconnect`.',
   },
+  HUB_LACKS_READINGS: {
+    what: "The hub lacks some of a site's readings. The site still has them.",
+    remedy: 'Missed readings follow by themselves. For rejected ones, fix the cause or raise the quota with `lattice hub quota`, then run `lattice hub backfill` on the site.',
+  },
   HUB_OVER_QUOTA: {
     what: 'The site has reached its quota at the hub.',
     remedy: 'Raise it on the hub with `lattice hub quota`.',

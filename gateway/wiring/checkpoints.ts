@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { repeat, type Timer } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { type GatewayProgress, ProgressSaver } from '../pipeline/checkpoint/index.ts';
+import { BufferHold, type GatewayProgress, ProgressSaver } from '../pipeline/checkpoint/index.ts';
 import { PACES } from './paces.ts';
 import type { Readings, ReadingsOptions } from './readings.ts';
 
@@ -13,6 +13,7 @@ export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataD
 
 /** Decides when to save the pipeline's progress, from which a restart resumes. */
 export class Checkpoints {
+  readonly hold: BufferHold;
   readonly #options: ReadingsOptions;
   readonly #readings: Readings;
   readonly #saver: ProgressSaver;
@@ -22,10 +23,13 @@ export class Checkpoints {
   constructor(options: ReadingsOptions, readings: Readings) {
     this.#options = options;
     this.#readings = readings;
+    const { config, buffer, deps } = options;
+    this.hold = new BufferHold(join(config.dataDir, 'uplink-progress.json'), buffer, config.buffer, deps.clock);
     this.#saver = new ProgressSaver({
       ...options.deps,
       path: progressFileOf(options.config),
       buffer: readings.buffer,
+      hold: this.hold,
       current: () => this.#currentProgress(),
       devices: () => readings.recovered.dedupIndex.serializeDevices(),
       isCheckpointAhead: options.recovered.isCheckpointAhead,
@@ -51,7 +55,7 @@ export class Checkpoints {
     const { promptMs, checkpointMs } = PACES[config.buffer.wear];
     const freesSegment =
       buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.#readings.replicator.position);
-    const isPrompt = freesSegment || recovered.delivery.version !== this.#last.version;
+    const isPrompt = (freesSegment && !this.hold.hasRoom) || recovered.delivery.version !== this.#last.version;
     const ageMs = deps.clock.monotonicMs() - this.#last.atMs;
     const { intake, replicator, fault } = this.#readings;
     const isQuiet =

@@ -47,7 +47,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
     usage,
     findings() {
       const found: Finding[] = [];
-      const note = (reason: string, code = 'STORE_REJECTED') => found.push({ code, reason });
+      const note = (reason: string, code = 'HUB_LACKS_READINGS') => found.push({ code, reason });
       if (writer.fault) note(`Connected sites are keeping their readings: ${writer.fault}`, 'STORE_UNREACHABLE');
       if (outputs.rejectedByCopies > 0)
         note(`Extra outputs rejected ${outputs.rejectedByCopies} readings of connected sites.`);

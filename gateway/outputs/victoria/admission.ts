@@ -33,7 +33,8 @@ export class Admission {
     const timeMs = Number(timeNs / NS_PER_MS);
     const fault = timeFault(timeMs, limits, nowMs) ?? labelFault(tags, limits);
     if (fault !== undefined) return fault;
-    const isReading = point instanceof ReadingPoint;
+    const quality = (TIME_QUALITIES as readonly unknown[]).indexOf(given['tq']) + 1;
+    const isReading = point instanceof ReadingPoint || (measurement === MEASUREMENTS.reading && quality > 0);
     const fields: Point['fields'] = {};
     const values: string[] = [];
     let texts = 0;
@@ -55,7 +56,7 @@ export class Admission {
     if (values.length === 0 && (texts > 0 || !isReading))
       return 'VictoriaMetrics stores no text, and the point has no number';
     // Sends `tq` as a nonzero number instead of dropping it as text, since readings are counted by this field.
-    if (isReading) fields['tq'] = TIME_QUALITIES.indexOf(point.reading.timeQuality) + 1;
+    if (isReading) fields['tq'] = quality;
     const admitted = { measurement, tags, fields, timeNs };
     const { dedupMs = 0 } = limits;
     if (dedupMs > 0 && !this.#claim(admitted, measuredFields(admitted), Math.ceil(timeMs / dedupMs))) {

@@ -4,6 +4,7 @@ import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import { type GatewayProgress, saveProgress } from './file.ts';
+import type { BufferHold } from './hold.ts';
 import { Reserve } from './reserve.ts';
 
 /** The largest fraction of time spent on checkpoints. Each one lists every device that numbers its readings. */
@@ -14,6 +15,7 @@ export class ProgressSaver {
   readonly #path: string;
   readonly #reserve: Reserve;
   readonly #buffer: RecordBuffer;
+  readonly #hold: BufferHold | undefined;
   readonly #current: () => GatewayProgress;
   readonly #devices: (() => Iterable<string>) | undefined;
   readonly #log: Logger;
@@ -28,6 +30,7 @@ export class ProgressSaver {
   constructor(options: {
     path: string;
     buffer: RecordBuffer;
+    hold?: BufferHold;
     current: () => GatewayProgress;
     /** The dedup index's devices as JSON, if `current` omits them. */
     devices?: () => Iterable<string>;
@@ -41,6 +44,7 @@ export class ProgressSaver {
     this.#path = options.path;
     this.#reserve = new Reserve(`${options.path}.reserve`);
     this.#buffer = options.buffer;
+    this.#hold = options.hold;
     this.#current = options.current;
     this.#devices = options.devices;
     this.#log = options.log;
@@ -68,8 +72,11 @@ export class ProgressSaver {
     const { takenPosition, replication, written, delivery } = progress;
     // Includes `written` (the stored and rejected counts) in the fingerprint, since replaying dead letters changes nothing else.
     const state = JSON.stringify([takenPosition, replication, written, delivery]);
-    if (state === this.#saved) return;
+    const floors = Object.values(replication.targets).map(({ floor }) => floor);
+    const donePosition = Math.min(takenPosition, replication.settled.floor, ...floors);
     try {
+      // A full disk stops all progress, and must still free what is only kept for the hub.
+      if (state === this.#saved) return await this.#hold?.makeRoom(donePosition);
       // Nothing may be awaited before the first slice, so that the devices match `progress`.
       const devices: string[] = [];
       for await (const slice of inSlices(this.#devices?.() ?? [])) devices.push(slice.join());
@@ -82,8 +89,7 @@ export class ProgressSaver {
       this.#buffer.refusal = undefined;
       const endMs = this.#clock.monotonicMs();
       this.#nextMs = endMs + (endMs - startMs) / COST_SHARE_MAX;
-      const floors = Object.values(replication.targets).map(({ floor }) => floor);
-      await this.#buffer.log.trim(Math.min(takenPosition, replication.settled.floor, ...floors));
+      await (this.#hold ?? this.#buffer.log).trim(donePosition);
       await this.#reserve.keep(bytes);
     } catch (error) {
       // Blocks appends while the old checkpoint is ahead of the buffer: after another crash it would skip the new records.
