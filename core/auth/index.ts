@@ -23,6 +23,7 @@ export {
 } from './accounts.ts';
 export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';
+export { BoundedSemaphore } from './bounded-semaphore.ts';
 export {
   accountKeysOf,
   type Credentials,

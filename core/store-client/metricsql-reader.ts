@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { MEASUREMENTS, type RollupLevel, type RollupPart, rollupField } from '../protocol/index.ts';
-import type { Clock } from '../time/index.ts';
+import type { Clock, Span } from '../time/index.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
 import {
   type Bucket,
@@ -72,7 +72,7 @@ export class MetricsQlReader implements EngineReader {
         ? `${rollupMeasurement(level)}_${rollupField(metric, part === 'avg' ? 'sum' : part)}`
         : `${measurement}_${metric}`;
       const rollup = level && (part === 'avg' || part === 'count') ? 'sum' : part;
-      return this.#perBucket(rollup, this.#selector([name], { site, device }), range, bucketMs);
+      return this.#perBucket(rollup, this.selector([name], { site, device }), range, bucketMs);
     };
     const [values, counts, ...others] = await Promise.all([of('avg'), of('count'), of('min'), of('max'), of('last')]);
     return [...values].map(([startMs, value]) => {
@@ -84,7 +84,7 @@ export class MetricsQlReader implements EngineReader {
   }
 
   async values({ measurement, metric, site, device, fromMs, toMs }: MetricRange): Promise<number[]> {
-    const series = await this.#export(this.#selector([`${measurement}_${metric}`], { site, device }), fromMs, toMs);
+    const series = await this.export(this.selector([`${measurement}_${metric}`], { site, device }), fromMs, toMs);
     return series.flatMap(({ values }) => values.filter((value) => value !== null));
   }
 
@@ -95,7 +95,7 @@ export class MetricsQlReader implements EngineReader {
     toMs: number,
   ): Promise<{ field: string; timeMs: number; value: number | null }[]> {
     const names = series.fields.map((field) => `${series.measurement}_${field}`);
-    const found = await this.#export(this.#selector(names, series.tags), fromMs, toMs);
+    const found = await this.export(this.selector(names, series.tags), fromMs, toMs);
     // Keep only the exact series, because a selector also matches series with additional labels.
     const own = found.filter(({ metric }) =>
       Object.keys(metric).every((label) => label === '__name__' || label === 'db' || Object.hasOwn(series.tags, label)),
@@ -116,7 +116,7 @@ export class MetricsQlReader implements EngineReader {
     const window = `[${endMs - startMs + 1}ms] offset ${atMs - endMs}ms`;
     const found: number[] = [];
     for (const field of series.fields) {
-      const query = `t${edge}_over_time(${this.#selector([`${series.measurement}_${field}`], series.tags)}${window})`;
+      const query = `t${edge}_over_time(${this.selector([`${series.measurement}_${field}`], series.tags)}${window})`;
       for (const { value } of await this.#query('/api/v1/query', { query, time: seconds(atMs) }))
         found.push(Math.round(Number(value?.[1]) * 1_000));
     }
@@ -126,7 +126,7 @@ export class MetricsQlReader implements EngineReader {
   /** The last sample up to `toMs` of each of a site's readings, by `DEVICE/FIELD`. The window is as in `edgeMs`. */
   async latest(site: string, toMs: number): Promise<Map<string, { timeMs: number; value: number }>> {
     const prefix = `${MEASUREMENTS.reading}_`;
-    const window = `${this.#selector([prefix], { site }, '.+')}[${toMs - 2 * DAY_MS}ms] offset -${HOUR_MS}ms`;
+    const window = `${this.selector([prefix], { site }, '.+')}[${toMs - 2 * DAY_MS}ms] offset -${HOUR_MS}ms`;
     const read = async (rollup: string): Promise<Map<string, number>> => {
       const query = `${rollup}_over_time(${window}) keep_metric_names`;
       const found = await this.#query('/api/v1/query', { query, time: seconds(toMs - HOUR_MS) });
@@ -143,21 +143,50 @@ export class MetricsQlReader implements EngineReader {
     );
   }
 
+  /** The count or sum of all selected samples in each UTC day of a half-open range. */
+  async totalsByDay(
+    rollup: 'count' | 'sum',
+    selector: string,
+    fromMs: number,
+    toMs: number,
+  ): Promise<Map<number, number>> {
+    const nowMs = Math.round(this.#clock.wallMs());
+    const [startMs, endMs] = [Math.max(fromMs, 7 * DAY_MS), Math.min(toMs, nowMs + 2 * DAY_MS)];
+    const [firstMs, lastMs] = [Math.ceil(startMs / DAY_MS) * DAY_MS, endMs - (endMs % DAY_MS)];
+    const whole = { fromMs: firstMs, toMs: lastMs - 1 };
+    // Series that differ only in their names must stay distinct.
+    const totals = await this.#perBucket(rollup, selector, whole, DAY_MS, ' keep_metric_names');
+    const edges: Span[] =
+      firstMs > lastMs
+        ? [[startMs, endMs]]
+        : [
+            [startMs, firstMs],
+            [lastMs, endMs],
+          ];
+    for (const [from, to] of edges.filter((edge) => edge[0] < edge[1])) {
+      const atMs = Math.min(to - 1, nowMs - HOUR_MS);
+      const query = `sum(${rollup}_over_time(${selector}[${to - from}ms] offset ${atMs - to + 1}ms) keep_metric_names)`;
+      const [series] = await this.#query('/api/v1/query', { query, time: seconds(atMs) });
+      if (series?.value) totals.set(from - (from % DAY_MS), Number(series.value[1]));
+    }
+    return totals;
+  }
+
   /** The values that a label has ever had in the series of a measurement with these tags. */
   labelValues(label: string, measurement: string, tags: Record<string, string>): Promise<string[]> {
-    return this.#list(`/api/v1/label/${label}/values`, this.#selector([`${measurement}_`], tags, '.+'), z.string());
+    return this.#list(`/api/v1/label/${label}/values`, this.selector([`${measurement}_`], tags, '.+'), z.string());
   }
 
   /** The labels of each series that a metric has ever had with these tags. */
   series(metric: string, tags: Record<string, string>): Promise<Record<string, string>[]> {
-    return this.#list('/api/v1/series', this.#selector([metric], tags), exportedSchema.shape.metric);
+    return this.#list('/api/v1/series', this.selector([metric], tags), exportedSchema.shape.metric);
   }
 
   async countReadings(): Promise<ReadingCount> {
     // End the query two days ahead, the latest timestamp that VictoriaMetrics accepts. Its window must not start before 1970, or
     // it matches nothing.
     const endMs = Math.round(this.#clock.wallMs()) + 2 * DAY_MS;
-    const [all, seq] = ['tq', 'seq'].map((field) => this.#selector([`${MEASUREMENTS.reading}_${field}`]));
+    const [all, seq] = ['tq', 'seq'].map((field) => this.selector([`${MEASUREMENTS.reading}_${field}`]));
     const overAll = async (aggregate: string, rollup: string, selector = ''): Promise<number | undefined> => {
       const query = `${aggregate}(${rollup}_over_time(${selector}[${endMs - DAY_MS}ms]))`;
       const [series] = await this.#query('/api/v1/query', { query, time: seconds(endMs) });
@@ -170,7 +199,7 @@ export class MetricsQlReader implements EngineReader {
       return { points, numbered, oldestMs, ...(!dedup && { mayCountTwice: true }) };
     }
     const distinct = async (selector = ''): Promise<number> => {
-      const lines = await this.#export(selector, 0, endMs);
+      const lines = await this.export(selector, 0, endMs);
       const series = [...Map.groupBy(lines, ({ metric }) => JSON.stringify(metric)).values()];
       return series.reduce((sum, parts) => sum + new Set(parts.flatMap(({ timestamps }) => timestamps)).size, 0);
     };
@@ -204,11 +233,17 @@ export class MetricsQlReader implements EngineReader {
    * A window at t covers (t - window, t], and points within -search.latencyOffset of now are replaced by older ones. So the query
    * runs earlier, with a negative offset that makes each window exactly one bucket.
    */
-  async #perBucket(rollup: string, selector: string, range: MetricRange, bucketMs: number) {
+  async #perBucket(
+    rollup: string,
+    selector: string,
+    range: Pick<MetricRange, 'fromMs' | 'toMs'>,
+    bucketMs: number,
+    modifier = '',
+  ) {
     const lastMs = range.toMs - (range.toMs % bucketMs);
     const shiftMs = Math.max(0, Math.ceil((lastMs - this.#clock.wallMs()) / HOUR_MS) * HOUR_MS) + HOUR_MS;
     const window = `${selector}[${bucketMs}ms] offset -${shiftMs + bucketMs - 1}ms`;
-    const query = `${{ count: 'sum', last: 'max' }[rollup] ?? rollup}(${rollup}_over_time(${window}))`;
+    const query = `${{ count: 'sum', last: 'max' }[rollup] ?? rollup}(${rollup}_over_time(${window})${modifier})`;
     const found = new Map<number, number>();
     const firstMs = Math.ceil(Math.max(range.fromMs - bucketMs + 1, DAY_MS) / bucketMs) * bucketMs;
     for (let startMs = firstMs; startMs <= lastMs; startMs += POINTS_PER_QUERY * bucketMs) {
@@ -221,13 +256,15 @@ export class MetricsQlReader implements EngineReader {
   }
 
   /** Builds a series selector with a dummy filter that changes every second, because a cached selector misses new series for 10 s. */
-  #selector(names: readonly string[], labels: Record<string, string> = {}, suffixPattern = ''): string {
-    const pattern = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
+  selector(names: readonly string[], labels: Record<string, string | string[]> = {}, suffixPattern = ''): string {
+    const anyOf = (all: readonly string[]) => all.map((one) => one.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
+    const test = (value: string | string[]): string =>
+      typeof value === 'string' ? `=${JSON.stringify(value)}` : `=~${JSON.stringify(anyOf(value))}`;
     const filters = Object.entries({ db: this.#database, ...labels }).map(
-      ([label, value]) => `${label.replace(/^\d|[^\p{L}\d_]/gu, '\\$&')}=${JSON.stringify(value)}`,
+      ([label, value]) => `${label.replace(/^\d|[^\p{L}\d_]/gu, '\\$&')}${test(value)}`,
     );
     const second = Math.floor(this.#clock.wallMs() / 1_000);
-    return `{__name__=~${JSON.stringify(pattern + suffixPattern)},${filters.join(',')},lattice_at!="${second}"}`;
+    return `{__name__=~${JSON.stringify(anyOf(names) + suffixPattern)},${filters.join(',')},lattice_at!="${second}"}`;
   }
 
   async #list<T>(path: string, selector: string, item: z.ZodType<T>): Promise<T[]> {
@@ -244,7 +281,7 @@ export class MetricsQlReader implements EngineReader {
     return result.data.result;
   }
 
-  async #export(selector: string, fromMs: number, toMs: number): Promise<z.output<typeof exportedSchema>[]> {
+  async export(selector: string, fromMs: number, toMs: number): Promise<z.output<typeof exportedSchema>[]> {
     // Widen the range to whole seconds, because VictoriaMetrics may round a fraction in a way that narrows it.
     const span = { start: String(Math.floor(fromMs / 1_000)), end: String(Math.ceil(toMs / 1_000)) };
     const lines = (await this.#post('/api/v1/export', { 'match[]': selector, ...span })).split('\n').filter(Boolean);

@@ -1,7 +1,7 @@
 export { deletedBy, type IsDeleted, replacements } from './latest.ts';
 export { type Deletion, type Edit, EditLog, type Move } from './log.ts';
 export { DeviceNames, type NameUse } from './names.ts';
-export { devicesIn, literal, sourceOf } from './queries.ts';
+export { devicesIn, levelsIn, literal, sourceOf } from './queries.ts';
 export { EditRunner } from './runner.ts';
 export { type Requester, SiteEdits } from './site-edits.ts';
 export { editedStores } from './stores.ts';

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type ClockEra, type FeedResult, previousEraTag, type StampedReading } from '../../../core/protocol/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { type Clock, delay, type Span } from '../../../core/time/index.ts';
 import type { Delivery } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import type { DeadLetterStore } from '../dead-letters/index.ts';
@@ -68,6 +68,7 @@ const RETRY_MS = 5_000;
 const SWEEP_AFTER_MS = 10_000;
 /** An edit records its time in this many of each broker's latest clock eras. */
 const ERAS_PER_EDIT = 8;
+const UNREPORTED_MAX = 256;
 const CAUSE = 'READINGS_MISTIMED';
 
 const isAt = (mark: Mark | undefined, { steps, below }: Mark): boolean => mark?.steps === steps && mark.below >= below;
@@ -75,6 +76,10 @@ const markOf = ({ era, end }: HeldEra): Mark => ({ steps: era.offsetsMs.length, 
 
 /** Moves readings to their true time when a broker's clock turns out to have been wrong. See docs/design/wrong-clocks.md. */
 export class Retimer {
+  /** Called at least once with the true time of moved readings, and how much later their old points were. */
+  onMoved: ((span: Span, shiftsMs: number[]) => Promise<void>) | undefined;
+  /** The latest moves from while there was no `onMoved`. */
+  readonly unreported: [span: Span, shiftsMs: number[]][] = [];
   readonly #options: RetimerOptions;
   /** The clock eras that brokers have reported, by broker and then by `eraKey`. */
   readonly #known = new Map<string, Map<string, ClockEra>>();
@@ -302,7 +307,7 @@ export class Retimer {
     held.settled = mark;
   }
 
-  #pass(
+  async #pass(
     held: HeldEra,
     pass: {
       since: Mark;
@@ -329,17 +334,29 @@ export class Retimer {
       const device = (isOutdated && names.get(reading.device)) || reading.device;
       return { ...reading, device, receipt: { after, device } };
     };
+    const { offsetMs, staleOffsetsMs } = correction;
+    let [fromMs, toMs] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
     async function* readings(): AsyncGenerator<StampedReading[]> {
       const from = since.steps === mark.steps ? since.below : 0;
       const batch: StampedReading[] = [];
       for await (const entries of provisional.entries(held, from, mark.below)) {
-        for (const reading of entries.map(received)) if (reading !== undefined) batch.push(reading);
+        for (const reading of entries.map(received)) {
+          if (reading === undefined) continue;
+          batch.push(reading);
+          [fromMs, toMs] = [Math.min(fromMs, reading.tsMs + offsetMs), Math.max(toMs, reading.tsMs + offsetMs + 1)];
+        }
         if (batch.length >= BATCH_READINGS_MIN) yield batch.splice(0);
       }
       yield batch;
     }
     const { signal } = this.#stopped;
-    return move(readings(), { ...correction, target, edits, era, writes, clock, onTouched, signal });
+    const result = await move(readings(), { ...correction, target, edits, era, writes, clock, onTouched, signal });
+    const shiftsMs = staleOffsetsMs.map((staleMs) => staleMs - offsetMs);
+    if (writes && fromMs < toMs) {
+      if (this.onMoved) await this.onMoved([fromMs, toMs], shiftsMs);
+      else if (this.unreported.push([[fromMs, toMs], shiftsMs]) > UNREPORTED_MAX) this.unreported.shift();
+    }
+    return result;
   }
 
   async #followers(held: HeldEra, { below }: Mark): Promise<Followers> {
