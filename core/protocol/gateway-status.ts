@@ -160,6 +160,8 @@ export const gatewayStatusSchema = z.object({
   state: stateStatusSchema.optional(),
   /** Absent while the site has never had an alert rule. */
   alerts: alertsStatusSchema.optional(),
+  /** On a connected site: its name at the hub, and this gateway's counts of readings for it. */
+  uplink: z.object({ name: z.string(), readings: z.record(z.string(), count) }).optional(),
   /** On a hub: its sites, in all and by health. */
   sites: z.object({ total: count, counts: z.record(z.string(), count) }).optional(),
 });

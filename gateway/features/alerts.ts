@@ -34,6 +34,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
     engine?.start();
     return {
       service,
+      alerting: engine,
       routes: (app) => alertRoutes(app, service),
       observe(batch, from, to) {
         engine?.excursions.note(batch, from, to);

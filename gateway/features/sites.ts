@@ -7,6 +7,7 @@ import type { SiteDirectory } from '../hub/directory.ts';
 import type { StateReceiver } from '../hub/state.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 import { hub } from './hub.ts';
+import { uplink } from './uplink.ts';
 
 /** Repeated here, so that a site without a hub imports none of its code. */
 const STATE: StateReceiver['kind'] = 1;
@@ -21,16 +22,21 @@ export const sites: Feature = { name: 'sites', start };
 
 function start(site: Site): Running {
   const all = (): SiteSummary[] | undefined => receiverOf(site)?.list(() => true);
+  /** A hub that is still loading must not pass for one without sites. A connected site answers even without a quorum. */
+  const loaded = async (): Promise<StateReceiver | undefined> => {
+    if (!receiverOf(site) && !site.features.get(uplink)?.current) await site.features.get(hub)?.refresh();
+    return receiverOf(site);
+  };
   return {
     routes(app) {
-      router(app)(SITES.list, ({ query: { query, offset, limit, units } }, { identity }) => {
+      router(app)(SITES.list, async ({ query: { query, offset, limit, units } }, { identity }) => {
         const isWanted = (name: string): boolean =>
           seesSite(identity?.scope, name, site.config.site) && name.toLowerCase().includes(query.toLowerCase());
-        const found = receiverOf(site)?.list(isWanted, units) ?? [];
+        const found = (await loaded())?.list(isWanted, units) ?? [];
         return { ...countsOf(found), sites: found.slice(offset).slice(0, limit) };
       });
-      router(app)(SITES.get, ({ params: { name }, query }, { identity }) => {
-        const [receiver, member] = [receiverOf(site), site.features.get(hub)?.current?.members.get(name)];
+      router(app)(SITES.get, async ({ params: { name }, query }, { identity }) => {
+        const [receiver, member] = [await loaded(), site.features.get(hub)?.current?.members.get(name)];
         if (receiver && member && seesSite(identity?.scope, name, site.config.site))
           return receiver.detail(member, query.units);
         throw new LatticeError('SITE_NOT_FOUND', `This hub has no site named ${name}.`);

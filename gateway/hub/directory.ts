@@ -16,8 +16,6 @@ const SILENT_HEARTBEATS = 1.5;
 export interface DirectoryOptions {
   nodes: NodeStates;
   members: ReceiverContext['members'];
-  /** What the hub itself knows about the delivery of a site's readings. */
-  delivery(site: string): SiteFigures & { problems?: string[] };
   clock: Clock;
 }
 
@@ -96,7 +94,6 @@ export class SiteDirectory {
   describe(member: HubMember, units: UnitSystem = 'metric'): Omit<SiteDetail, 'devices'> {
     const { name, state } = member;
     const [all, reporting, contents] = [this.#options.nodes.of(name), this.#reporting(name), this.#contentsOf(name)];
-    const { problems: undelivered = [], ...delivery } = this.#options.delivery(name);
     const figures: SiteFigures = {};
     for (const [key, value] of all.flatMap((node) => Object.entries(node.figures ?? {})) as [
       keyof SiteFigures,
@@ -106,7 +103,7 @@ export class SiteDirectory {
     const { quietMs, limitMs } = this.#silence(member);
     const isStale = state !== 'connected' || quietMs >= limitMs;
     const lost = all.filter((node) => !reporting.includes(node)).map(({ node }) => `${node} does not reach the hub.`);
-    const problems = [...contents.problems, ...lost, ...undelivered];
+    const problems = [...contents.problems, ...lost];
     const alerts = contents.alerts.map(({ texts, ...alert }) => ({
       ...alert,
       state: 'firing' as const,
@@ -119,15 +116,13 @@ export class SiteDirectory {
     const headline = health === 'alert' ? alerts[0]?.text : (problems[0] ?? alerts[0]?.text);
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
     return {
-      site: {
-        name,
+      site: {        name,
         health,
         isStale,
         lastContactMs: all.at(-1)?.contactMs,
         headline,
         ...counts,
         ...figures,
-        ...delivery,
       },
       timeZone: this.timeZone(name),
       nodes: all.map((each) => ({

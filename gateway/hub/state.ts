@@ -26,7 +26,7 @@ export class StateReceiver implements Receiver {
   constructor(site: Site, context: ReceiverContext) {
     const [{ clock }, { members }] = [site, context];
     [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
-    this.directory = new SiteDirectory({ nodes: this.#nodes, members, clock, delivery: () => ({}) });
+    this.directory = new SiteDirectory({ nodes: this.#nodes, members, clock });
   }
 
   onContact({ site, node }: Sender): void {

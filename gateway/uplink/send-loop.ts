@@ -11,7 +11,7 @@ import { BATCH_BYTES, Pace } from './pace.ts';
 import type { Outgoing, Source } from './source.ts';
 
 /** In intervals: an idle site's heartbeat, a revoked site's retry, and how long a source's last failure is reported. */
-const INTERVALS = { heartbeat: 4, revoked: 60, failure: 10 };
+export const INTERVALS = { heartbeat: 4, revoked: 60, failure: 10 };
 const GAP_MS_MIN = 100;
 const PROBE_TIMEOUT_MS = 40_000;
 const STOP_TIMEOUT_MS = 1_000;

@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
+import type { AlertService } from '../alerts/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { IsDeleted, Move } from '../edits/index.ts';
 import type { Job } from '../jobs/scheduler/index.ts';
@@ -47,6 +48,8 @@ export interface Running {
   onHistoryEdited?(devices: readonly string[]): void;
   /** Work that the site's leader runs on a schedule. */
   job?: Job;
+  /** The site's alerts, which a connected site sends to its hub. */
+  alerting?: AlertService['engine'] | undefined;
   findings?(): Finding[];
   /** `lattice status` names those that are nearly reached. */
   limits?(): NonNullable<GatewayStatus['limits']>;

@@ -7,4 +7,4 @@ export { listen } from './http.ts';
 export { type OnDemand, onDemand } from './on-demand.ts';
 export { Readings } from './readings.ts';
 export { Site } from './site.ts';
-export { localStatus } from './status.ts';
+export { localStatus, wholeStatus } from './status.ts';

@@ -33,6 +33,7 @@ import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
 import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
+import { hubLines } from '../../views/hub-lines.ts';
 import { intakeLines } from '../../views/intake-lines.ts';
 import { limitLines } from '../../views/limit-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
@@ -363,6 +364,7 @@ export function statusText(mesh: MeshStatus): string {
     ...(mesh.queriesQueued ? [`Store    ${count(mesh.queriesQueued)} queries waited for memory`] : []),
     ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
     ...(mesh.inputs ? unreadLines(mesh.inputs) : []),
+    ...hubLines(mesh.gateways),
     ...alertLines(mesh.gateways),
     ...verdictLines(mesh),
   ].join('\n');

@@ -28,7 +28,7 @@ export class TestHub {
     this.nodes?.stop();
     this.nodes = new NodeStates({ state, write: (place, value) => void state.write(place, value) }, clock);
     const members = { get: (name: string) => this.members.get(name), list: () => [...this.members.values()] };
-    this.directory = new SiteDirectory({ nodes: this.nodes, members, clock, delivery: () => ({}) });
+    this.directory = new SiteDirectory({ nodes: this.nodes, members, clock });
   }
 
   admit(name: string, state: HubMember['state'] = 'connected'): void {

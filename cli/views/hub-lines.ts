@@ -1,0 +1,14 @@
+import { count, oneLine } from '../../core/command/output.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
+
+/** A hub's sites, and each node's connection to its own hub. */
+export function hubLines(gateways: readonly GatewayStatus[]): string[] {
+  const counts = Object.entries(gateways.find(({ sites }) => sites)?.sites?.counts ?? {});
+  const listed = (all: [string, number][]): string => all.map(([word, total]) => `${count(total)} ${word}`).join(', ');
+  return [
+    ...(counts.length > 0 ? [`Sites    ${listed(counts)}; see \`lattice hub sites\``] : []),
+    ...gateways.flatMap(({ id, uplink }) =>
+      uplink ? `Hub      ${id} sends as ${oneLine(uplink.name)}: ${listed(Object.entries(uplink.readings))}` : [],
+    ),
+  ];
+}

@@ -1,0 +1,76 @@
+import { hash } from 'node:crypto';
+import { inSlices } from '../../../core/collections/index.ts';
+import { deviceAtHub } from '../../../core/hub/device-name.ts';
+import { isProbe } from '../../../core/protocol/index.ts';
+import { isHeldState, isInVolts } from '../../alerts/core/index.ts';
+import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
+import { factsOf } from '../../api/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { staleAfterMs } from '../../series/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import { ITEMS } from '../../../core/hub/state.ts';
+import { withoutUrls } from './problems.ts';
+
+const MINUTE_MS = 60_000;
+
+/** A key and its JSON, which is undefined if the item is invalid. */
+export type Encoded = [key: string, json: string | undefined];
+
+export function alertItems({ mirror, directory }: AlertService['engine'], { config, clock }: Site): Encoded[] {
+  const firing = activeAlerts(mirror, clock.wallMs()).filter(({ state }) => state === 'firing');
+  return firing.map((alert) => {
+    const { rule, device, metric, isMissing } = alert;
+    // A duration in the text would be out of date at the hub.
+    const [text, us] = (['metric', 'us'] as const).map((units) =>
+      withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)).replace(/has been silent for .*/, 'is silent'),
+    );
+    const item = { ...alert, device: deviceAtHub(config.site, config.site, device), text, ...(us !== text && { texts: { us } }) };
+    const id = hash('sha256', JSON.stringify([rule, device, metric, isMissing]), 'base64url').slice(0, 12);
+    return [`alert/${id}`, JSON.stringify(ITEMS.alert.safeParse(item).data)];
+  });
+}
+
+/** Sorted, so that a limit always omits the same devices. */
+export async function deviceItems(site: Site): Promise<Encoded[]> {
+  const items: Encoded[] = [];
+  for await (const slice of inSlices(site.devices.scan())) {
+    for (const entry of slice) {
+      if (entry === undefined || isProbe(entry.device)) continue;
+      if (entry.lastSeenMs === undefined && entry.availability !== 'offline') continue;
+      const key = `device/${deviceAtHub(site.config.site, entry.site, entry.device)}`;
+      items.push([key, JSON.stringify(ITEMS.device.safeParse(describe(site, entry)).data)]);
+    }
+  }
+  return items.sort(([one], [other]) => (one < other ? -1 : 1));
+}
+
+function describe({ config, clock, state, devices }: Site, entry: DeviceEntry): object {
+  const { site, device, meta, lastSeenMs = 0 } = entry;
+  const set = site === config.site ? devices.labels.labelOf(device) : undefined;
+  const [limitMs = staleAfterMs(0)] = state.devices.latest(site, device, undefined)?.freshness ?? [];
+  // Rounded up to a power of two, so that jitter does not change the item.
+  const staleMs = MINUTE_MS * 2 ** Math.max(2, Math.ceil(Math.log2(limitMs / MINUTE_MS)));
+  const isSilent = Math.abs(clock.wallMs() - lastSeenMs) > staleMs;
+  const metrics = Object.keys({ ...entry.metrics, ...entry.settings }).sort();
+  const each = (read: (metric: string, value: DeviceEntry['metrics'][string]) => unknown, base = {}): object | undefined => {
+    const found = metrics.map((metric) => [metric, read(metric, entry.metrics[metric] ?? null)]);
+    const all = [...Object.entries(base), ...found.filter(([, result]) => result)];
+    return all.length > 0 ? Object.fromEntries(all) : undefined;
+  };
+  const guessed = metrics.filter((metric) => factsOf(metric, entry, entry.settings?.[metric]).isGuess);
+  return {
+    ...entry,
+    state: entry.availability === 'offline' ? 'offline' : isSilent ? 'silent' : 'online',
+    staleAfterMs: staleMs,
+    label: set?.label ?? meta?.name,
+    location: set?.location ?? meta?.area,
+    types: each((metric, value) => metric in entry.metrics && (value === null ? 'unavailable' : typeof value)) ?? {},
+    units: each((metric, value) => isInVolts(metric, value, entry) && 'V', entry.units),
+    roles: each((metric, value) => typeof value === 'number' && isHeldState(metric, value, entry) && 'state', entry.roles),
+    guessed: guessed.length > 0 ? guessed : undefined,
+    calibrations: each((metric) => {
+      const versions = state.settings.calibrations(`${site}/${device}`, metric);
+      return versions.length > 0 && versions;
+    }),
+  };
+}
