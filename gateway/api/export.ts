@@ -51,7 +51,7 @@ export interface SiteView extends ExportApi {
   labelOf(device: string): DeviceLabel | undefined;
 }
 
-/** Finds the site that a request names. Throws USAGE if it is unknown or outside the scope. */
+/** Finds the site that a request names. Throws SITE_NOT_FOUND if it is unknown or outside the scope. */
 export type SiteLookup = (name: string | undefined, scope?: Scope, sees?: ExportApi['sees']) => Promise<ExportApi>;
 
 export function exportRoutes(app: FastifyInstance, lookUp: SiteLookup): void {
@@ -114,10 +114,10 @@ export async function isStoredNumber(access: StoreAccess, device: string, metric
   }
 }
 
-/** A metric's unit and kind, from its device's entry and the user's setting. */
+/** A metric's unit and kind, from its device's entry and the user's setting. A connected site sends `guessed` instead of `meta`. */
 export function factsOf(
   metric: string,
-  { units, roles, kinds, meta }: Partial<DeviceEntry> = {},
+  { units, roles, kinds, meta, guessed = [] }: Partial<DeviceEntry> & { guessed?: string[] } = {},
   setting?: MetricSetting,
 ): ReturnType<ExportSite['describe']> {
   const own = <T>(all: Record<string, T> = {}): T | undefined => (Object.hasOwn(all, metric) ? all[metric] : undefined);
@@ -125,7 +125,8 @@ export function factsOf(
   const kind = own(kinds) ?? statedKindOf(metric, setting, hasOtherRole ? 'measurement' : undefined);
   // A Modbus device declares nothing itself, and its map makes a counter of any energy unit.
   const isModbus = meta?.poll !== undefined && !/^https?:/i.test(meta.poll.source);
-  return { unit: own(units) ?? setting?.unit, kind, isGuess: isModbus && statedKindOf(metric, setting) === undefined };
+  const isGuess = guessed.includes(metric) || (isModbus && statedKindOf(metric, setting) === undefined);
+  return { unit: own(units) ?? setting?.unit, kind, isGuess };
 }
 
 async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {

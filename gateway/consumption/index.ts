@@ -1,2 +1,2 @@
-export { ConsumptionJob } from './job.ts';
-export { openTargets } from './targets.ts';
+export { ConsumptionJob, type ConsumptionJobOptions } from './job.ts';
+export { openTargets, type Target } from './targets.ts';

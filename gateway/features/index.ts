@@ -7,6 +7,7 @@ import { devices } from './devices.ts';
 import { edits } from './edits.ts';
 import { dataExport } from './export.ts';
 import { hub } from './hub.ts';
+import { hubGrafana } from './hub-grafana.ts';
 import { dataImport } from './import.ts';
 import { inputs } from './inputs.ts';
 import { metrics } from './metrics.ts';
@@ -46,6 +47,7 @@ export const FEATURES: readonly Feature[] = [
   report,
   reportMails,
   consumption,
+  hubGrafana,
   edits,
   dataImport,
   hub,

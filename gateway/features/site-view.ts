@@ -1,14 +1,26 @@
-import type { Scope, Sees } from '../../core/auth/index.ts';
+import { type Scope, type Sees, seesSite } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { deviceKey } from '../../core/protocol/index.ts';
 import type { SiteView } from '../api/index.ts';
 import { readPrices } from '../settings/index.ts';
 import type { Site } from '../wiring/index.ts';
+import { hub } from './hub.ts';
+import { connectedSites } from './sites.ts';
 
-/** The own site, or a site that is connected to this hub. Throws USAGE, alike for an unknown site and a hidden one. */
-export async function siteViewOf(site: Site, name = site.config.site, _scope?: Scope, sees?: Sees): Promise<SiteView> {
+/** The own site, or a site that is connected to this hub. Throws SITE_NOT_FOUND, alike for an unknown site and a hidden one. */
+export async function siteViewOf(site: Site, name = site.config.site, scope?: Scope, sees?: Sees): Promise<SiteView> {
   if (name === site.config.site) return { ...ownView(site), sees };
-  throw new LatticeError('USAGE', `No connected site is named ${JSON.stringify(name)}.`);
+  const [directory, member] = [connectedSites(site), site.features.get(hub)?.current?.members.get(name)];
+  if (!directory || !member || !seesSite(scope, name, site.config.site))
+    throw new LatticeError('SITE_NOT_FOUND', `No connected site is named ${JSON.stringify(name)}.`);
+  const { describeDevices, shortfallsOf } = await import('../hub/site-view.ts');
+  const { site: summary, timeZone } = directory.describe(member);
+  if (timeZone === undefined || summary.health === 'unknown')
+    throw new LatticeError('SETTINGS_NOT_LOADED', `${name} has not sent its time zone and units yet.`, {
+      remedy: '`lattice hub sites` shows whether the site is in contact.',
+    });
+  const [{ clock, config }, warnings] = [site, shortfallsOf(summary, timeZone)];
+  return { ...describeDevices(name, directory.devices(name)), timeZone, warnings, clock, store: config.store };
 }
 
 function ownView({ config: { site, store }, clock, decoding, devices, settings, state }: Site): SiteView {

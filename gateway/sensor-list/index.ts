@@ -1,1 +1,3 @@
-export { SensorListWriter } from './writer.ts';
+export { sensorPoints } from './points.ts';
+export { sensorsOf } from './sensors.ts';
+export { type SensorListOptions, SensorListWriter } from './writer.ts';

@@ -82,3 +82,11 @@ it('sends a month again that a fast clock sent early, and nothing for a clock in
   await run('2030-01-01T00', '2000-01-01T00', '2026-11-16T00', '2026-12-01T06', '2026-12-01T07');
   expect(months()).toBe('2026-10 2026-11 2026-11');
 });
+
+it("keeps a connected site's e-mail apart from that of the hub's device with the same name", async () => {
+  const { mails } = await open();
+  await mails.add('office', { site: 'shop', device: 'room' }, {});
+  await mails.moveDevice('room', 'store');
+  await mails.moveDevice('room', 'dairy', 'shop');
+  expect(await mails.list()).toMatchObject([{ subject: { device: 'store' } }, { subject: { device: 'dairy' } }]);
+});
