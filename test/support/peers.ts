@@ -27,6 +27,7 @@ const PEERS = {
   openssl: 'openssl',
   tcpdump: 'tcpdump',
   keepalived: 'keepalived',
+  nft: 'nftables',
   nginx: 'nginx',
   chromium: 'chromium-headless-shell',
   '/usr/lib/libreoffice/program/libsclo.so': 'libreoffice-calc-nogui',

@@ -34,7 +34,8 @@ export class SiteList implements SiteTask {
     if (isRecent && revision === last.revision) return;
     const sensors = this.#sensorsIn(devices()).slice(0, seriesMax);
     const rows = sensors.map((sensor) => hash('sha1', JSON.stringify(sensor), 'buffer').readUIntBE(0, 6));
-    const changed = new Set(rows).difference(new Set(last.rows)).size;
+    const known = new Set(last.rows);
+    const changed = rows.filter((row) => !known.has(row)).length;
     if (changed === 0 && rows.length === last.rows.length && (isRecent || rows.length === 0)) {
       last.revision = revision;
       return;
