@@ -1,5 +1,6 @@
 import { text } from 'node:stream/consumers';
 import { printResult } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { HUB, type HubQuota } from '../../../core/operations/hub.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
@@ -9,6 +10,9 @@ const quotaOf = ({ seriesMax, valuesPerDayMax }: Options): HubQuota => ({ series
 
 export async function invite(options: Options, name: string): Promise<number> {
   const body = { name, urls: options.url, validMs: options.ttl, replace: options.replace, quota: quotaOf(options) };
+  const [issue] = HUB.invite.body.safeParse(body).error?.issues ?? [];
+  if (issue?.path[0] === 'validMs') throw new LatticeError('USAGE', '--ttl must be such as 10m or 2d, up to 90d.');
+  if (issue) throw new LatticeError('USAGE', `${issue.path[0] === 'urls' ? '--url' : 'The name'} ${issue.message}.`);
   return printResult(options.json, await callSite(options, HUB.invite, { body }), (made) =>
     [
       `On ${name}, run:\n\n  lattice hub connect ${made.token}\n`,
