@@ -1,5 +1,5 @@
 import { ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
-import { bucketStart, inBuckets, type Span, union, without } from '../../core/time/index.ts';
+import { bucketStart, inBuckets, minus, type Span, union, without } from '../../core/time/index.ts';
 import type { SiteTime } from './site-time.ts';
 
 const MINUTE_MS = ROLLUP_BUCKET_MS['1m'];
@@ -18,6 +18,15 @@ export interface StoredBacklog {
   hold?: { fromMs: number; leftMs: number } | undefined;
 }
 
+/** The work of one run. */
+export interface TakenBacklog {
+  spans: Span[];
+  /** The part of `spans` that concerns every series. */
+  shared: Span[];
+  /** The rest concerns only these raw series, by id, each from its oldest late minute on. */
+  lateFromMs: ReadonlyMap<number, number>;
+}
+
 /**
  * The minutes of a database whose rollups may be stale; their points do not expire. The backlog initially covers all time, so
  * that data from older versions gets rolled up.
@@ -30,6 +39,9 @@ export class RollupBacklog {
   isWriting = false;
   #spans: Span[] = [ALL_TIME];
   #taken: Span[] = [];
+  /** See TakenBacklog. These are not stored, so the first run after a start covers every series. */
+  #shared: Span[] | undefined;
+  #lateFromMs = new Map<number, number>();
   readonly #noted = new Set<number>();
   #lastNoted = Number.NaN;
   #stored: string | undefined;
@@ -42,31 +54,39 @@ export class RollupBacklog {
 
   /** Writes with timestamps from this time on need not be tracked, since the backlog already covers them. */
   get watchedUntilMs(): number {
-    const [fromMs, toMs] = this.#spans.at(-1) ?? [0, 0];
-    return toMs >= ALL_TIME[1] ? fromMs : ALL_TIME[1];
+    const ends = [this.#spans, this.#shared ?? this.#spans].map((spans): Span => spans.at(-1) ?? [0, 0]);
+    return Math.max(...ends.map(([fromMs, toMs]) => (toMs >= ALL_TIME[1] ? fromMs : ALL_TIME[1])));
   }
 
   /** Records a written point. This is a hot path, so repeats within a minute return early. */
-  note(atMs: number): void {
+  note(atMs: number, rawSeries?: number): void {
     const startMs = bucketStart(atMs, MINUTE_MS);
-    if (startMs === this.#lastNoted || this.isWriting) return;
+    if (this.isWriting) return;
+    if (rawSeries === undefined) this.#shared = undefined;
+    else if (startMs < (this.#lateFromMs.get(rawSeries) ?? ALL_TIME[1])) this.#lateFromMs.set(rawSeries, startMs);
+    if (startMs === this.#lastNoted) return;
     this.#lastNoted = startMs;
     if (this.#noted.add(startMs).size >= NOTED_MAX) this.#fold();
   }
 
   add(spans: readonly Span[]): void {
     this.#spans = union(this.#spans, inBuckets(spans, MINUTE_MS));
+    this.#shared &&= union(this.#shared, inBuckets(spans, MINUTE_MS));
   }
 
   /**
    * Returns the backlog's spans before `untilMs`, a minute boundary. They stay in the backlog until `finish`, and minutes written
    * in the meantime stay after it too.
    */
-  take(untilMs: number): Span[] {
+  take(untilMs: number): TakenBacklog {
     this.#fold();
     this.#taken = without(this.#spans, [untilMs, Number.POSITIVE_INFINITY]);
     this.#spans = without(this.#spans, [Number.NEGATIVE_INFINITY, untilMs]);
-    return this.#taken;
+    const shared = without(this.#shared ?? this.#taken, [untilMs, Number.POSITIVE_INFINITY]);
+    const taken = { spans: this.#taken, shared, lateFromMs: this.#lateFromMs };
+    this.#shared = this.#spans;
+    this.#lateFromMs = new Map();
+    return taken;
   }
 
   finish(undone: readonly Span[]): void {
@@ -93,6 +113,7 @@ export class RollupBacklog {
 
   restore({ spans, time, hold, expiredBeforeMs = ALL_TIME[0] }: StoredBacklog): void {
     this.#fold();
+    this.#shared &&= union(this.#shared, minus(spans, this.#spans));
     this.#spans = spans;
     this.time = time;
     this.hold = hold;

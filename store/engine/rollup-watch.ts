@@ -24,11 +24,11 @@ export function watch(table: HeadTable, measurement: MeasurementRecord): void {
   const states = rollup === undefined ? rollupsOf(measurement) : [];
   const watchers = backlog === undefined ? states : [...states, backlog];
   const untilMs = rollup ? Number.POSITIVE_INFINITY : Math.max(...watchers.map((one) => one.watchedUntilMs));
-  table.watch((untilMs - startMs) * NS_PER_MS, (offsetNs) => {
+  table.watch((untilMs - startMs) * NS_PER_MS, (offsetNs, series) => {
     // Rounding must not move the last nanosecond of a minute into the next one.
     const atMs = startMs + (offsetNs - (offsetNs % NS_PER_MS)) / NS_PER_MS;
     rollup?.noteRolledUp(atMs);
-    backlog?.note(atMs);
+    backlog?.note(atMs, rollup ? undefined : series);
     for (const state of states) state.noteMeasured(atMs);
   });
 }

@@ -83,7 +83,7 @@ export class HeadTable implements HeadRows {
 
   /** Appending a row before this timestamp calls #onWatched. */
   #watchedNs = Number.NEGATIVE_INFINITY;
-  #onWatched: (offsetNs: number) => void = () => {};
+  #onWatched: (offsetNs: number, series: number) => void = () => {};
 
   readonly #memory: HeadMemory;
 
@@ -102,7 +102,7 @@ export class HeadTable implements HeadRows {
     this.timesNs[row] = offsetNs;
     if (offsetNs < this.firstNs) this.firstNs = offsetNs;
     if (offsetNs > this.lastNs) this.lastNs = offsetNs;
-    if (offsetNs < this.#watchedNs) this.#onWatched(offsetNs);
+    if (offsetNs < this.#watchedNs) this.#onWatched(offsetNs, series);
     this.previous[row] = this.last[series] as number;
     this.last[series] = row + 1;
     this.rows = row + 1;
@@ -110,7 +110,7 @@ export class HeadTable implements HeadRows {
   }
 
   /** Calls back for each row appended from now on whose timestamp is before `untilNs`. Replaces the previous callback. */
-  watch(untilNs: number, onWatched: (offsetNs: number) => void): void {
+  watch(untilNs: number, onWatched: (offsetNs: number, series: number) => void): void {
     this.#watchedNs = untilNs;
     this.#onWatched = onWatched;
   }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../../core/store-client/index.ts';
@@ -99,19 +100,27 @@ export class Roller {
     // Caps the expiry cutoff at the current time, in case an earlier clock was ahead.
     backlog.expiredBeforeMs = Math.min(backlog.expiredBeforeMs, backlog.time.nowMs ?? untilMs);
     const partialBeforeMs = { '1m': backlog.expiredBeforeMs, '1h': dueMs(view.policy('1m')) };
-    const taken = backlog.take(untilMs);
+    const { spans: taken, shared, lateFromMs } = backlog.take(untilMs);
     if (taken.length === 0) return undefined;
     let undone = taken;
     try {
       watchAll(record);
-      // Where minute rollups have expired, the whole hour must be recomputed.
-      const old = inBuckets(without(taken, [partialBeforeMs['1h'] + HOUR_MS, ALL_TIME[1]]), HOUR_MS);
-      const spans = without(union(taken, old), [untilMs, ALL_TIME[1]]);
+      const byStart = new Map<number, Span[]>();
+      // One device's late readings must not make the store read that time again for all others.
+      const spansOf = (series: readonly number[]): Span[] => {
+        const fromMs = series.reduce((ms, id) => Math.min(ms, lateFromMs.get(id) ?? ms), untilMs);
+        return getOrCreate(byStart, fromMs, () => {
+          const own = union(shared, without(taken, [Number.NEGATIVE_INFINITY, fromMs]));
+          // Where minute rollups have expired, the whole hour must be recomputed.
+          const old = inBuckets(without(own, [partialBeforeMs['1h'] + HOUR_MS, ALL_TIME[1]]), HOUR_MS);
+          return without(union(own, old), [untilMs, ALL_TIME[1]]);
+        });
+      };
       // The unfinished hour stays in the backlog until its last minute.
       let later: Span[] = [[untilMs, -bucketStart(-untilMs, HOUR_MS)]];
       let refusal: string | undefined;
       await pause();
-      for (const updates of inTurns(new DeviceRollups(view, { untilMs, partialBeforeMs }).updates(spans), clock)) {
+      for (const updates of inTurns(new DeviceRollups(view, { untilMs, partialBeforeMs }).updates(spansOf), clock)) {
         const reason = await this.#write(updates, outcome);
         refusal ??= reason;
         if (reason !== undefined)

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { pino } from 'pino';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { DeviceRollups } from '../../../../store/engine/rollups/device-rollups.ts';
 import { RollupChecker } from '../../../../store/rollups/checker.ts';
 import { chunkFiles, spoilFirstChunk } from '../../damage-support.ts';
 import { course, DAY, expectedRollups, HOUR, keyOf, MINUTE, type Reading, SiteStore, START_MS } from './site-store.ts';
@@ -48,6 +49,24 @@ it('recomputes rollups whose loss was accepted, and does not answer queries from
   expect(isVerified()).toBe(false);
   await store.rollUp();
   expectRollups(old);
+});
+
+it('recomputes a late stretch only for the devices that sent it', async () => {
+  const late = course('fan', START_MS - 2 * DAY, START_MS - DAY, 17 * MINUTE);
+  await store.write(old);
+  await store.rollUp();
+  await store.write(late);
+  const { updates } = DeviceRollups.prototype;
+  const starts: (number | undefined)[] = [];
+  const spy = vi.spyOn(DeviceRollups.prototype, 'updates').mockImplementation(function (this: DeviceRollups, spansOf) {
+    return updates.call(this, (series) => {
+      starts.push(spansOf(series)[0]?.[0]);
+      return spansOf(series);
+    });
+  });
+  await store.rollUp().finally(() => spy.mockRestore());
+  expect(starts.map((ms = START_MS) => ms < START_MS - DAY).sort()).toEqual([false, true]);
+  expectRollups([...old, ...late]);
 });
 
 describe('retention', () => {
