@@ -36,7 +36,8 @@ export type Entry = { position: number; reading: StampedReading };
 
 const READ_BYTES = 64 * 1024;
 
-const hull = (one: Span | undefined, other: Span): Span => one ? [Math.min(one[0], other[0]), Math.max(one[1], other[1])] : other;
+const hull = (one: Span | undefined, other: Span): Span =>
+  one ? [Math.min(one[0], other[0]), Math.max(one[1], other[1])] : other;
 const readingsIn = (runs: readonly Run[]): number => runs.reduce((sum, { readings }) => sum + readings, 0);
 
 /** Calls of its asynchronous methods must not overlap. */
@@ -125,7 +126,11 @@ export class Backlog {
         run.to = rest.from;
       }
       // If it is sent again, `peek` finds the deleted readings again, so they stay in the count until the acknowledgement.
-      return Object.assign(run, { readings: own.length, deleted: own.length - own.filter(isSent).length, state: 'sending' as const });
+      return Object.assign(run, {
+        readings: own.length,
+        deleted: own.length - own.filter(isSent).length,
+        state: 'sending' as const,
+      });
     });
   }
 

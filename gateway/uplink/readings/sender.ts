@@ -51,7 +51,11 @@ export class ReadingsSender {
     }
     if (newest.length === 0) return undefined;
     // Half of the request is left, so that the backlog always advances.
-    const { body, items } = this.#fit(encoder, newest.map((reading) => ({ reading })), bytesMax / 2);
+    const { body, items } = this.#fit(
+      encoder,
+      newest.map((reading) => ({ reading })),
+      bytesMax / 2,
+    );
     return this.#outgoing(encoder, body, [], newest.slice(0, items.length));
   }
 

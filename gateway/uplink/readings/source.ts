@@ -51,7 +51,11 @@ export class ReadingsSource implements Source {
     this.#site = site;
     this.#context = context;
     this.#backlog = backlog;
-    this.#sender = new ReadingsSender(backlog, (reading) => this.#pointOf(reading), () => context.wake());
+    this.#sender = new ReadingsSender(
+      backlog,
+      (reading) => this.#pointOf(reading),
+      () => context.wake(),
+    );
     this.#rejected = { count: backlog.progress.rejected, shownUntilMs: Number.NEGATIVE_INFINITY };
   }
 
@@ -106,7 +110,8 @@ export class ReadingsSource implements Source {
     const nowMs = this.#site.clock.monotonicMs();
     if (rejected > this.#rejected.count) this.#rejected = { count: rejected, shownUntilMs: nowMs + REJECTION_SHOWN_MS };
     return [
-      missed > 0 && `${missed} readings left the buffer before the hub had them, and have yet to be sent from the store.`,
+      missed > 0 &&
+        `${missed} readings left the buffer before the hub had them, and have yet to be sent from the store.`,
       nowMs < this.#rejected.shownUntilMs && `The hub has rejected ${rejected} readings, the last because ${reason}.`,
     ].flatMap((text) => (text ? { code: 'HUB_LACKS_READINGS', reason: text } : []));
   }

@@ -74,13 +74,13 @@ export class DeviceRollups {
   /** Yields the rollup updates lazily, for the spans of each device's raw series. Each must be written before anything else changes the store. */
   *updates(spansOf: (series: number[]) => readonly Span[]): Generator<Update> {
     for (const device of this.#devices.keys()) {
-    // Joins spans that touch the same hour, since an hourly rollup is computed at once from its stored and new minutes.
-    const joined: Span[] = [];
-    for (const [fromMs, toMs] of spansOf(this.#series('raw', device).map(([, { id }]) => id))) {
-      const last = joined.at(-1);
-      if (last !== undefined && last[1] > bucketStart(fromMs, HOUR_MS)) last[1] = toMs;
-      else joined.push([fromMs, toMs]);
-    }
+      // Joins spans that touch the same hour, since an hourly rollup is computed at once from its stored and new minutes.
+      const joined: Span[] = [];
+      for (const [fromMs, toMs] of spansOf(this.#series('raw', device).map(([, { id }]) => id))) {
+        const last = joined.at(-1);
+        if (last !== undefined && last[1] > bucketStart(fromMs, HOUR_MS)) last[1] = toMs;
+        else joined.push([fromMs, toMs]);
+      }
       for (const [fromMs, toMs] of joined) {
         let piece = this.#nextPiece(device, [fromMs, toMs]);
         for (; piece !== undefined; piece = this.#nextPiece(device, [piece[1], toMs]))

@@ -43,5 +43,10 @@ export function hubOn(store = new ModelStore(), copies: ModelStore[] = [], epoch
   const usage = new Usage({ devicesMax: 100, namesMax: 1_000 });
   const outputs = new HubOutputs([store, ...copies], clock, epoch);
   const { signal } = new AbortController();
-  return { store, clock, usage, writer: new HubWriter({ outputs, usage, clock, latestMs: () => clock.wallMs(), signal }) };
+  return {
+    store,
+    clock,
+    usage,
+    writer: new HubWriter({ outputs, usage, clock, latestMs: () => clock.wallMs(), signal }),
+  };
 }

@@ -23,9 +23,21 @@ it('forces the measurement, the site and the types', async () => {
 
 it('rejects and counts invalid readings, and stores the others', async () => {
   const { writer, usage, clock } = hubOn();
-  const fields = [{ a: 'x' }, { a_text: 1 }, { a: Number.NaN }, { site: 1 }, { 'a\n': 1 }, { seq: 0.5 }, { tq: 'x' }, {}];
+  const fields = [
+    { a: 'x' },
+    { a_text: 1 },
+    { a: Number.NaN },
+    { site: 1 },
+    { 'a\n': 1 },
+    { seq: 0.5 },
+    { tq: 'x' },
+    {},
+  ];
   const others = [point({ a: 1 }, 'a,b'), point({ a: 1 }, 'a', -1), point({ a: 1 }, 'a', 1e12), point({ a: 1 })];
-  const receipt = await writer.write(from('shop'), [...fields.map((each) => point(each as Point['fields'])), ...others]);
+  const receipt = await writer.write(from('shop'), [
+    ...fields.map((each) => point(each as Point['fields'])),
+    ...others,
+  ]);
   expect(receipt).toEqual({ stored: 1, rejected: 11, reason: 'pump has an invalid value for a' });
   expect(usage.today('shop', clock.wallMs())).toMatchObject({ rejected: 11, reason: receipt.reason });
 });
@@ -52,7 +64,11 @@ it('does not acknowledge a write that the store lost from memory', async () => {
 });
 
 it('keeps quotas across a restart, and reserves a part for live readings', async () => {
-  const [folder, log, shop] = [await scratchFolder(), pino({ level: 'silent' }), from('shop', { seriesMax: 2, valuesPerDayMax: 220 })];
+  const [folder, log, shop] = [
+    await scratchFolder(),
+    pino({ level: 'silent' }),
+    from('shop', { seriesMax: 2, valuesPerDayMax: 220 }),
+  ];
   const [before, { writer, usage, clock }] = [hubOn(), hubOn()];
   const save = await openUsageFiles(before.usage, folder, log);
   await before.writer.write(shop, [point({ a_text: 'x'.repeat(1_600) }), point({ a: 1 }, 'pump', DAY_MS)]);
@@ -67,7 +83,11 @@ it('keeps quotas across a restart, and reserves a part for live readings', async
 
 it('leaves metric names and devices for other sites', async () => {
   const { writer } = hubOn();
-  const many = (make: (at: number) => Point) => writer.write(from('shop'), Array.from({ length: 300 }, (_, at) => make(at)));
+  const many = (make: (at: number) => Point) =>
+    writer.write(
+      from('shop'),
+      Array.from({ length: 300 }, (_, at) => make(at)),
+    );
   expect(await many((at) => point({ [`m${at}`]: 1 }))).toMatchObject({ stored: 250 });
   expect(await many((at) => point({ m0: 1 }, `d${at}`))).toMatchObject({ stored: 99 });
   expect(await writer.write(from('farm'), [point({ other: 1 })])).toMatchObject({ stored: 1 });

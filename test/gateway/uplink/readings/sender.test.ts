@@ -22,13 +22,26 @@ const BYTES_MAX = 64 * 1024;
 /** A site whose readings count up in `n`, and its hub. */
 async function pair(store: ModelStore, isDeleted = (_n: number) => false) {
   const directory = await scratchFolder();
-  const log = await openLog({ directory, bytesMax: 1e7, segmentBytes: 4_096, atBound: 'reject' }, { clock: systemClock });
+  const log = await openLog(
+    { directory, bytesMax: 1e7, segmentBytes: 4_096, atBound: 'reject' },
+    { clock: systemClock },
+  );
   onTestFinished(() => log.close());
   const limits = { bytesMax: BYTES_MAX, freeBytesMin: 0 };
   const hold = new BufferHold(join(directory, 'progress'), log, limits, store.clock);
-  let saved: unknown = { id: '', start: 0, scanned: log.firstPosition, scannedMs: 0, runs: [], stored: 0, rejected: 0, missed: 0 };
+  let saved: unknown = {
+    id: '',
+    start: 0,
+    scanned: log.firstPosition,
+    scannedMs: 0,
+    runs: [],
+    stored: 0,
+    rejected: 0,
+    missed: 0,
+  };
   let epoch = 0;
-  const pointOf = (reading: StampedReading) => isDeleted(reading.tsMs - START_MS) ? undefined : pointForHub('home', new ReadingPoint(reading));
+  const pointOf = (reading: StampedReading) =>
+    isDeleted(reading.tsMs - START_MS) ? undefined : pointForHub('home', new ReadingPoint(reading));
   const startSite = () => {
     const backlog = new Backlog(log, progressSchema.parse(saved), 0);
     return { backlog, sender: new ReadingsSender(backlog, pointOf, () => {}) };
@@ -47,7 +60,10 @@ async function pair(store: ModelStore, isDeleted = (_n: number) => false) {
   async function add(length: number): Promise<void> {
     const records = Array.from({ length }, () => now.count++).map((n) => {
       const stamp = { tsMs: START_MS + n, seq: n + 1, boot: 'a', timeQuality: 'sync' } as const;
-      return encodeRecord({ type: 'reading', reading: { site: 'home', device: `d${n % 3}`, ...stamp, metrics: { n } } });
+      return encodeRecord({
+        type: 'reading',
+        reading: { site: 'home', device: `d${n % 3}`, ...stamp, metrics: { n } },
+      });
     });
     await Promise.all([...records, Buffer.from('{}')].map((record) => log.append(record)));
   }
@@ -56,7 +72,8 @@ async function pair(store: ModelStore, isDeleted = (_n: number) => false) {
     const sections = { live: await now.sender.live(300), backlog: await now.sender.backlog(300) };
     for (const kind of ['live', 'backlog'] as const) {
       const outgoing = sections[kind];
-      const response = outgoing && lost !== 'request' ? now.hub[kind].receive(from('shop'), outgoing.body).catch(() => {}) : undefined;
+      const response =
+        outgoing && lost !== 'request' ? now.hub[kind].receive(from('shop'), outgoing.body).catch(() => {}) : undefined;
       if ((await Promise.race([response, setImmediate('held')])) === 'held') store.clock.advance(FLUSH_MS);
       const ack = await response;
       if (ack && !lost) outgoing?.onAck(ack);
