@@ -10,6 +10,7 @@ export const FACTS_ACCOUNT = '$scope-facts';
 
 export interface ScopeView {
   sees: Sees;
+  hasSites: boolean;
   seesSite(site: string, ownSite: string): boolean;
   /** The present name for the name in a device's topics. */
   nameOf(own: string): string;
@@ -39,6 +40,7 @@ function buildView(record: AccountRecord, scope: Scope): ScopeView | undefined {
     if (sees(device) && !sees(device, metric)) hidden.set(device, [...(hidden.get(device) ?? []), metric]);
   return {
     sees,
+    hasSites: scope.sites !== undefined,
     seesSite: (site, ownSite) => seesSite(scope, site, ownSite),
     nameOf: (own) => names.get(own) ?? own,
     hiddenMetrics: (device) => hidden.get(device) ?? [],

@@ -16,7 +16,7 @@ const patternOf = (what: string) =>
 export const scopeSchema = z.strictObject({
   locations: listOf(deviceLabelSchema.shape.location.unwrap().min(1, 'must not be empty')).default([]),
   devices: listOf(patternOf('device')).default([]),
-  sites: listOf(patternOf('site')).optional(),
+  sites: listOf(patternOf('site')).exactOptional(),
 });
 export type Scope = z.infer<typeof scopeSchema>;
 

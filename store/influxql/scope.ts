@@ -20,7 +20,9 @@ export function scopeFilter(
   view: ScopeView | undefined,
 ): (measurement: Measurement) => Measurement[] {
   if (view === undefined) refuse('no gateway has reported yet which these are');
-  const names = new Set(namesIn(statement));
+  // Grafana's sensor list is one series for each site.
+  const allowed = view.hasSites ? [...BY_DEVICE, MEASUREMENTS.sensors] : BY_DEVICE;
+  const names = new Set(namesIn(statement, allowed));
   const isRead = (metric: string): boolean =>
     [metric, rawFieldOf(metric)].some(
       (field) => names.has(field) || ROLLUP_PARTS.some((part) => names.has(rollupField(field, part))),
@@ -39,7 +41,7 @@ export function scopeFilter(
   };
   // The planner tells measurements apart by identity.
   const narrowed = new Map<Measurement, Measurement>();
-  return (each) => (BY_DEVICE.includes(each.name) ? [getOrCreate(narrowed, each, () => narrow(each))] : []);
+  return (each) => (allowed.includes(each.name) ? [getOrCreate(narrowed, each, () => narrow(each))] : []);
 }
 
 /** A query reaches points only through `series()`, on this store and on the others of a group. */
@@ -56,15 +58,15 @@ function withSeries(measurement: Measurement, series: readonly Series[], notes: 
 }
 
 /** Every field or tag that the statement reads. All devices share one list of fields, so it must name them. */
-function namesIn(statement: Statement): string[] {
+function namesIn(statement: Statement, allowed: string[]): string[] {
   if (!STATEMENTS.test(statement.type)) refuse('this statement covers all of them');
   if (!('sources' in statement)) return [];
   const selected = statement.type === 'select' ? statement.fields.map(({ expr }) => expr) : [];
   if (selected.some(hasWildcard)) refuse('a wildcard would list the fields of all; name the fields');
   const inner = statement.sources.flatMap((source) => {
-    if (source.type === 'subquery') return namesIn(source.statement);
-    if (typeof source.match !== 'string' || BY_DEVICE.includes(source.match)) return [];
-    return refuse(`only these measurements can be filtered by device: ${BY_DEVICE.join(', ')}`);
+    if (source.type === 'subquery') return namesIn(source.statement, allowed);
+    if (typeof source.match !== 'string' || allowed.includes(source.match)) return [];
+    return refuse(`only these measurements can be filtered by device: ${allowed.join(', ')}`);
   });
   return [...selected, statement.where].flatMap((expr) => refsOf(expr).map(({ name }) => name)).concat(inner);
 }

@@ -50,7 +50,7 @@ it('shows no trace of a hidden device on any route of a broker or a store', asyn
   cleanup(group.stop);
   const url = group.urls[0] as string;
   const { setFacts, setScope } = await scopeWriter(port);
-  await setScope(GREENHOUSE);
+  await setScope({ ...GREENHOUSE, sites: ['*ho*'] });
   await eventually(async () => expect(await query(url, 'SHOW SERIES')).toContain('no gateway has reported'));
   await setFacts(FACTS);
 
@@ -62,8 +62,10 @@ it('shows no trace of a hidden device on any route of a broker or a store', asyn
   const visible = ['bench', 'pump_1', 'pump_2', 'hub.soil'].flatMap((name, at) =>
     lines(`site=home,device=${name}`, at),
   );
-  visible.push('reading,site=home,device=mixed temperature=5 70');
+  visible.push('reading,site=home,device=mixed temperature=5 70', ...lines('site=shop,device=till', 9));
+  visible.push('lattice_sensors,site=shop list_device="till" 60');
   const hidden = [
+    ...['home', 'barn'].map((site) => `lattice_sensors,site=${site} list_device="vault" 60`),
     ...['site=home,device=vault,vault=1', 'site=home,device=vault2', 'site=vault,device=bench', 'site=home'].flatMap(
       (tags) => lines(tags, 50),
     ),
@@ -87,6 +89,7 @@ it('shows no trace of a hidden device on any route of a broker or a store', asyn
   ];
   const clauses = ['', 'GROUP BY *', "WHERE device = 'vault'", "WHERE device = 'bench' OR gain > 1"];
   const statements = [
+    'SELECT list_device FROM lattice_sensors',
     ...fields.flatMap((field) => clauses.map((clause) => `SELECT ${field} FROM /./ ${clause}`)),
     'SELECT mean(temperature) FROM reading WHERE time >= 0 AND time < 5m GROUP BY time(1m), device',
     'SELECT max(x) FROM (SELECT gain * 2 AS x FROM reading GROUP BY device)',
@@ -110,7 +113,7 @@ it('shows no trace of a hidden device on any route of a broker or a store', asyn
   expect(await query(url, 'SELECT gain FROM reading')).toContain('mixed is omitted');
   for (const q of [
     ...['*', 'mean(/a/)'].map((field) => `SELECT gain FROM (SELECT ${field} FROM reading)`),
-    ...['SHOW FIELD KEYS', 'SHOW SERIES CARDINALITY', 'SELECT list_device FROM lattice_sensors'],
+    ...['SHOW FIELD KEYS', 'SHOW SERIES CARDINALITY', 'SELECT value FROM alert'],
   ])
     expect(await query(url, q), q).toContain('limited to some devices');
   expect(await query(url, 'SELECT gain INTO gap FROM reading')).toContain('read-only');

@@ -7,6 +7,8 @@ import {
   changedRecord,
   hashPassword,
   type ScopeFacts,
+  scopeSchema,
+  seesSite,
   signDelegation,
   verifyDelegation,
   visibility,
@@ -89,4 +91,13 @@ it('delegates a scope without the fields that a 0.3.0 gateway requires', () => {
   const header = signDelegation(keys, user, request);
   expect(JSON.parse(Buffer.from(header.split('.')[0]!, 'base64url').toString())).not.toHaveProperty('role');
   expect(verifyDelegation(keys, header, request)).toEqual(user);
+});
+
+it('keeps the own site and connected sites apart', () => {
+  const [ofDevices, ofSites] = [scopeSchema.parse({ devices: ['*'] }), scopeSchema.parse({ sites: ['*o*'] })];
+  expect(['shop', 'barn', 'home'].filter((site) => seesSite(ofSites, site, 'home'))).toEqual(['shop']);
+  expect([seesSite(ofDevices, 'shop', 'home'), seesSite(undefined, 'shop', 'home')]).toEqual([false, true]);
+  expect(visibility(ofSites, { locations: [['shop', 'shop']], formulas: [], renamed: [] })('shop')).toBe(false);
+  // An older node rejects a scope with this key.
+  expect(ofDevices).not.toHaveProperty('sites');
 });

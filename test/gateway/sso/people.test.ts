@@ -77,3 +77,14 @@ it('gives each subject exactly the access of their groups, and leaves local acco
   });
   await fc.assert(property, { seed: 1 });
 });
+
+it("joins the sites of a person's groups", async () => {
+  const groups = ['shop', 'barn'].map((group) => ({
+    group,
+    role: 'reader' as const,
+    scope: { ...within(), sites: [group] },
+  }));
+  const person = { issuer, subject: 'a', name: 'a', groups: ['shop', 'barn'] };
+  const { scope } = await admit(new MemoryAccounts('home', systemClock), { provider, groups }, person);
+  expect(scope).toEqual({ ...within(), sites: ['barn', 'shop'] });
+});
