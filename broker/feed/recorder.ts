@@ -1,6 +1,6 @@
 import { generate } from 'mqtt-packet';
 import { type InputRouter, isAnnounceable } from '../../core/inputs/index.ts';
-import { deviceId, filterMatches, MESH_ROOT, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
+import { deviceId, filterMatches, MESH_ROOT, plainAccount, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { IngestedTopic } from '../config/ingest.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
@@ -106,7 +106,7 @@ export class FeedRecorder {
 
   /** The message's shard, receive time and account; undefined for a topic that gateways do not ingest. */
   receiptOf(topic: string, account: string): Receipt | undefined {
-    const own = this.announcerShardOf(account);
+    const own = this.announcerShardOf(plainAccount(account));
     const shard = own !== NO_SHARD && this.isAnnounceable(topic) ? own : this.shardOf(topic);
     return shard === NO_SHARD ? undefined : { shard, ...this.contextIn(shard, this.contextOf(account)) };
   }

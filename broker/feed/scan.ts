@@ -1,6 +1,6 @@
 import { type ByteEntry, ByteTable, isKey, keyOf } from '../../core/bytes/index.ts';
 import { DEVICES_MAX } from '../../core/process/index.ts';
-import { type FeedAdvance, FeedMessages } from '../../core/protocol/index.ts';
+import { type FeedAdvance, FeedMessages, plainAccount } from '../../core/protocol/index.ts';
 import {
   BATCH_MESSAGES_MAX,
   type FeedMark,
@@ -18,6 +18,8 @@ export interface ReadOptions {
   allows?: ((topic: string) => boolean) | undefined;
   /** The consumer is the gateway in this process, for which the latest records are kept in memory. */
   isInProcess?: boolean;
+  /** An older gateway would name devices after a marked account. */
+  knowsBridges?: boolean | undefined;
 }
 
 /** Limits the work for one request when few messages are wanted. */
@@ -138,7 +140,8 @@ export class Scan {
     messages.payloadStart[index] = base + cursor.payloadStart;
     messages.payloadEnd[index] = base + cursor.payloadEnd;
     const { accounts } = messages;
-    const account = this.#names.of(cursor);
+    const marked = this.#names.of(cursor);
+    const account = this.#options.knowsBridges !== false ? marked : plainAccount(marked);
     if (index === 0 || accounts[accounts.length - 1] !== account) accounts.push(account);
     messages.account[index] = accounts.length - 1;
     this.#bytes += cursor.topicEnd - cursor.topicStart + cursor.payloadEnd - cursor.payloadStart;

@@ -1,5 +1,7 @@
 import { createHmac } from 'node:crypto';
+import type { AccountDirectory } from '../../core/auth/index.ts';
 import { BRIDGE_SESSION_PREFIX, type BridgePort } from '../bridge/index.ts';
+import { separatedTopic } from '../mqtt/auth/index.ts';
 import type { BridgedMessage, Ingress, MessageRouter, SessionConsumer } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { DeliveryId, Session, StoredSubscription } from '../persistence/state/index.ts';
@@ -11,6 +13,8 @@ export interface BrokerBridgePortOptions {
   store: BrokerStore;
   messageRouter: MessageRouter;
   ingress: Ingress;
+  site: string;
+  directory: AccountDirectory;
 }
 
 export class BrokerBridgePort implements BridgePort {
@@ -66,7 +70,8 @@ export class BrokerBridgePort implements BridgePort {
   }
 
   publish(clientId: string, message: BridgedMessage): Promise<void> {
-    return this.#options.ingress.takeBridged(clientId, message);
+    const topic = separatedTopic(this.#options, clientId, message.topic);
+    return this.#options.ingress.takeBridged(clientId, { ...message, topic });
   }
 
   acknowledged(clientId: string, id: DeliveryId): void {

@@ -38,6 +38,8 @@ export const recordSchema = z.looseObject({
   httpKind: z.string().optional(),
   /** The settings of a polled device, which may hold secrets; see core/polling. */
   poll: z.unknown().optional(),
+  /** Set for the login of a remote broker's bridge: since when its messages are marked as bridged. */
+  bridgeSinceMs: z.int().optional(),
   /** Whether the account was imported from Mosquitto. */
   isImported: z.boolean().optional(),
   /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */

@@ -299,6 +299,10 @@ export const ERROR_CODES = {
     what: 'A bridge is disconnected from the remote broker; outgoing messages are queued.',
     remedy: 'Check the remote broker, its address and the network; the bridge reconnects automatically.',
   },
+  DEVICE_NAME_SHARED: {
+    what: 'A device behind a bridge has the name of another device, so the later one is stored under a separate name.',
+    remedy: 'Name it with `lattice device rename`, or join the two with `lattice device merge` if they are one device.',
+  },
   BRIDGE_REFUSED: {
     what: "The remote broker refused the bridge's connection or subscription.",
     remedy: "Check the bridge's username, password and protocolVersion, and the remote broker's ACL.",
@@ -847,7 +851,8 @@ export const ERROR_CODES = {
   },
   HUB_LACKS_READINGS: {
     what: "The hub lacks some of a site's readings. The site still has them.",
-    remedy: 'Missed readings follow by themselves. For rejected ones, fix the cause or raise the quota with `lattice hub quota`, then run `lattice hub backfill` on the site.',
+    remedy:
+      'Missed readings follow by themselves. For rejected ones, fix the cause or raise the quota with `lattice hub quota`, then run `lattice hub backfill` on the site.',
   },
   HUB_OVER_QUOTA: {
     what: 'The site has reached its quota at the hub.',

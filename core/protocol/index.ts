@@ -24,6 +24,16 @@ export {
   alertsViewSchema,
   alertTestResultSchema,
 } from './alert-rules.ts';
+export {
+  BRIDGED_NAMES_ACCOUNT,
+  type BridgedName,
+  LOCAL_SOURCE,
+  plainAccount,
+  REMOTE_BRIDGE,
+  separateName,
+  sourceName,
+  sourceOfAccount,
+} from './bridged.ts';
 export { type BrokerCommand, type BrokerReply, brokerCommandSchema, brokerReplySchema } from './broker-command.ts';
 export {
   BROKER_URLS_MAX,

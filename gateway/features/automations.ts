@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
-import { decodeMessage, filterMatches, MESH_ROOT, valuesOf } from '../../core/protocol/index.ts';
+import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../core/protocol/index.ts';
 import { automationRoutes } from '../api/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from '../automations/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
@@ -26,6 +26,8 @@ async function start(site: Site): Promise<Automations> {
     const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()), isTrial: true };
     try {
       for (const { device, reading } of decodeMessage(message, { ...decoding, inputs: site.inputs.decode })) {
+        // The message's source is unknown here.
+        if (site.claims.of(deviceKey(config.site, device)).length > 1) continue;
         for (const { target } of engine.table.outputs.values()) {
           const value = reading && target?.ownName === device ? valuesOf(reading)[target.output] : undefined;
           if (target && value !== undefined)

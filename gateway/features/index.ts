@@ -2,6 +2,7 @@ import type { Feature } from '../wiring/index.ts';
 import { alerts } from './alerts.ts';
 import { automations } from './automations.ts';
 import { boards } from './boards.ts';
+import { bridgedNames } from './bridged-names.ts';
 import { consumption } from './consumption.ts';
 import { devices } from './devices.ts';
 import { edits } from './edits.ts';
@@ -31,6 +32,7 @@ export const FEATURES: readonly Feature[] = [
   siteSettings,
   metrics,
   devices,
+  bridgedNames,
   sensorList,
   inputs,
   updates,

@@ -7,6 +7,7 @@ import {
   isCorrecting,
   issuesWithRanges,
   type NormalReading,
+  plainAccount,
   SIMULATOR,
   valuesOf,
 } from '../../core/protocol/index.ts';
@@ -86,8 +87,9 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
     },
     noteUpdate: (
       { site, device, ownName, input, address, label, meta, availability, reading },
-      { shard, receivedMs, account = '' },
+      { shard, receivedMs, account: marked = '' },
     ) => {
+      const account = plainAccount(marked);
       if ((input ?? reading) && account !== device && parts.isHub?.(account) && !registry.find(site, device))
         devices.state?.budget.admitDevice(deviceKey(site, device), account);
       if (input ?? ownName) registry.noteInput(site, device, input, shard);

@@ -12,7 +12,7 @@ import { RecordBuffer, syncOptionsOf } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
 import { type DeadLetterStore, DeadLetters } from '../pipeline/dead-letters/index.ts';
 import { type FeedClient, FeedConsumer } from '../pipeline/feed/index.ts';
-import { CrashGuard, Intake } from '../pipeline/ingest/index.ts';
+import { CrashGuard, Intake, type NameClaims } from '../pipeline/ingest/index.ts';
 import type { BehindNoticesOptions, Replicator } from '../pipeline/replication/index.ts';
 import type { Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
@@ -64,6 +64,7 @@ export interface ReadingsOptions {
   inputs?: InputDecoder;
   /** Holds what devices have declared, such as discovery messages, for `inputs` to decode with. */
   declarations?: SharedStore;
+  claims?: NameClaims;
   feedClient: FeedClient;
   owns: (shard: number) => boolean;
   beforeCommit: () => void;
@@ -158,6 +159,7 @@ export class Readings {
         tally,
         registry: this.live.sink,
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs, timeZoneAt: options.timeZoneAt },
+        claims: options.claims,
         declarations: options.declarations,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
         stages: features?.stages ?? [],

@@ -10,9 +10,11 @@ import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from '../outputs/index.ts';
+import { NameClaims } from '../pipeline/ingest/index.ts';
 import { SiteInspector } from '../pipeline/trace/index.ts';
 import type { LiveSettings } from '../settings/index.ts';
 import { BrokerSession } from './broker-session.ts';
+import { claimEvidence, noteMarkedSince } from './claim-evidence.ts';
 import { ClusterParts } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
 import { decodeOptionsOf } from './device-notes.ts';
@@ -47,6 +49,7 @@ export class Site {
   readonly broker: BrokerSession;
   /** What devices have declared about their messages, such as Home Assistant discovery. */
   readonly declarations: SharedStore;
+  readonly claims: NameClaims;
   readonly inputs: InputParts;
   readonly readings: Readings;
   readonly devices: DeviceDirectory;
@@ -106,6 +109,7 @@ export class Site {
     });
     this.broker = new BrokerSession(this);
     this.declarations = new SharedStore(this.clock);
+    this.claims = new NameClaims(this.declarations, claimEvidence(this));
     this.inputs = createInputParts(config.inputs, this.declarations, this.clock, () => this.readings.intake.addedRules);
     this.readings = new Readings({
       ...files,
@@ -124,6 +128,7 @@ export class Site {
       devices: this.fleet,
       features: this.features,
       inputs: this.inputs.decode,
+      claims: this.claims,
       declarations: this.declarations,
       feedClient: this.broker.feed,
       owns: this.owns,
@@ -171,6 +176,7 @@ export class Site {
       await checkpoints.save();
     }
     this.declarations.open(this.state.shared);
+    noteMarkedSince(this);
     fleet.followClockSteps(readings.live.registry);
     this.shards = await ShardParts.open({
       config,

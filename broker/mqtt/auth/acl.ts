@@ -132,7 +132,7 @@ export function buildAcl(sources: AclSources): Acl {
   };
 }
 
-function isAdmin({ username, role }: Identity): boolean {
+export function isAdmin({ username, role }: Identity): boolean {
   return role === 'operator' && username === ADMIN_USERNAME;
 }
 

@@ -1,5 +1,6 @@
 export { isReserved } from './acl.ts';
 export { announcerTest } from './announcers.ts';
+export { looksLikeBridge, separatedTopic } from './bridged-topics.ts';
 export { ClientAuthenticator, connackCodeOf } from './client-authenticator.ts';
 export { type ClientCertificate, clientCertificateReader } from './client-certificate.ts';
 export { mayPublish, maySubscribe, Permissions, permissionsOf } from './permissions.ts';

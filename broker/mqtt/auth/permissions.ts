@@ -13,12 +13,14 @@ import {
   isVia,
   originalTopic,
   parseShareFilter,
+  REMOTE_BRIDGE,
   streamSources,
 } from '../../../core/protocol/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
 import { isOfflineFilter } from '../shared-subscriptions/index.ts';
-import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
+import { type AccessList, type Acl, buildAcl, isAdmin, isReserved, MESH_FILTERS } from './acl.ts';
+import { separatedTopic } from './bridged-topics.ts';
 import { ScopedTopics } from './scoped-topics.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
@@ -44,10 +46,12 @@ export class Permissions {
   readonly #clientId: string;
   /** For a console connection: the logged-in user, whose ACL also applies. */
   readonly #viewer: Permissions | undefined;
+  readonly #isBridge: boolean;
   #builds = 0;
   #built: { acl: ScopedAcl; version: number } | undefined;
 
-  constructor(policy: AccessPolicy, identity: Identity, clientId: string) {
+  constructor(policy: AccessPolicy, identity: Identity, clientId: string, isBridge = false) {
+    this.#isBridge = isBridge;
     this.#policy = policy;
     // Staff switch through a gateway, which checks and audits it. Here they are readers, also for the configured rules.
     this.#identity = identity.role === 'staff' ? { ...identity, role: 'reader' } : identity;
@@ -59,6 +63,20 @@ export class Permissions {
   /** Changes whenever a cached decision may be stale. */
   get version(): number {
     return this.#policy.directory.version;
+  }
+
+  /** The account that the client's messages are journalled with. */
+  get account(): string {
+    const { username } = this.#identity;
+    const isBridge = this.#isBridge || this.#policy.directory.records.get(username)?.bridgeSinceMs !== undefined;
+    return isBridge ? REMOTE_BRIDGE + username : username;
+  }
+
+  /** The topic on which a permitted message is published; see separatedTopic. */
+  topicFor(topic: string): string {
+    const { role } = this.#identity;
+    const isOwn = role === 'gateway' || isAdmin(this.#identity) || (role === 'device' && !this.#isBridge);
+    return isOwn ? topic : separatedTopic(this.#policy, this.account, topic);
   }
 
   /** Whether ACL violations are dropped without disconnecting the client. Devices imported from Mosquitto rely on that. */

@@ -38,6 +38,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   hasPublished = false;
   /** Set after a failed journal write: reading stops, and the client is disconnected shortly. */
   isHeld = false;
+  #account = '';
   #receiptContext: ReceiptContext | undefined;
 
   constructor(fastPath: FastPath, connection: Connection, stream: StrictStream) {
@@ -48,7 +49,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
 
   /** The receive time and account to record with a message. Packets from one socket read normally share them. */
   receiptContext(shard: number): ReceiptContext {
-    this.#receiptContext ??= this.#fastPath.recorder.contextOf(this.connection.identity?.username ?? '');
+    this.#receiptContext ??= this.#fastPath.recorder.contextOf(this.#account);
     return this.#fastPath.recorder.contextIn(shard, this.#receiptContext);
   }
 
@@ -169,6 +170,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     const version = permissions && permissions.version + this.#fastPath.routes.generation;
     if (version !== this.#version) {
       this.#version = version;
+      this.#account = permissions?.account ?? '';
       this.#isDevice = permissions?.isDevice === true;
       this.#lastRoute = undefined;
       this.#grant = grants++;
@@ -207,6 +209,6 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #mayPublish(topic: string): boolean {
     const { permissions, sender } = this.connection;
     if (permissions === undefined || sender === undefined || topic === this.#fastPath.commandTopic) return false;
-    return permissions.mayPublish(topic);
+    return permissions.mayPublish(topic) && permissions.topicFor(topic) === topic;
   }
 }

@@ -6,7 +6,7 @@ import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { BrokerRecord, Session } from '../../persistence/state/index.ts';
 import { clientIdOf, sessionKey } from '../../session-migration/index.ts';
-import { ClientAuthenticator, connackCodeOf, Permissions, topicFault } from '../auth/index.ts';
+import { ClientAuthenticator, connackCodeOf, looksLikeBridge, Permissions, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
@@ -58,7 +58,13 @@ export class ConnectHandler {
     const identity = await this.#clientAuthenticator.identify({ address, certificate, ...credentials });
     connection.identity = identity;
     const { directory } = this.#options.authenticator;
-    const permissions = new Permissions({ site: config.site, acl: config.acl, directory }, identity, clientId);
+    const isBridge = connection.hasBridgeBit || looksLikeBridge(clientId, client._will?.topic);
+    const permissions = new Permissions(
+      { site: config.site, acl: config.acl, directory },
+      identity,
+      clientId,
+      isBridge,
+    );
     connection.permissions = permissions;
     const connections = counters.quotas.of('connections', config.limits.connectionsMax);
     if (connection.socket !== undefined && !connections.takeUntilClosed(connection.stream, identity.username))

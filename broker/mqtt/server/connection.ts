@@ -37,6 +37,8 @@ export interface Connection {
   /** Whether CONNECT found a session, here or on another broker. */
   isResumed: boolean;
   refusal: LatticeError | undefined;
+  /** Whether CONNECT had Mosquitto's bridge bit, for which the parser sets No Local and Retain As Published. */
+  hasBridgeBit: boolean;
   isIdGenerated: boolean;
   hasStoredWill: boolean;
   /** The client still receives messages, but its own are neither stored nor acknowledged. See SwitchConnections. */
@@ -73,6 +75,7 @@ export class Connections {
       aliases: undefined,
       expiryS: undefined,
       isResumed: false,
+      hasBridgeBit: false,
       refusal: undefined,
       isIdGenerated: false,
       hasStoredWill: false,

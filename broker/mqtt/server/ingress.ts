@@ -161,6 +161,7 @@ export class Ingress {
   }
 
   #admit(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
+    packet.topic = connection.permissions?.topicFor(packet.topic) ?? packet.topic;
     if (packet.qos === 0 && !packet.retain && !this.#mustFollow(connection, packet)) {
       this.#takeVolatile(connection, packet, done);
       return;
@@ -297,8 +298,7 @@ export class Ingress {
     };
     // Append this client's earlier, still batched messages to the journal first, to keep their order.
     if (connection.pendingPublishes > 0) this.#options.store.beforeAppend();
-    const account = connection.identity?.username ?? '';
-    const receipt = this.#options.recorder.record(message, account);
+    const receipt = this.#options.recorder.record(message, connection.permissions?.account ?? '');
     charge(connection, packet, receipt);
     this.#received(connection, packet, receipt);
     if (connection.pendingPublishes === 0) {
@@ -317,7 +317,7 @@ export class Ingress {
     const { store, counters, observer, clock, sharedSync, isWantedElsewhere } = this.#options;
     const account = connection.identity?.username ?? '';
     const record: PublishRecord = {
-      ...this.#recordOf(packet, account),
+      ...this.#recordOf(packet, connection.permissions?.account ?? account),
       clientId: connection.client.id,
     };
     if (packet.qos === 2 && !isWill && packet.messageId !== undefined) record.messageId = packet.messageId;

@@ -28,8 +28,6 @@ export class PacketPump {
   #unfinishedBytes = 0;
   #intercepted = 0;
   #isPumping = false;
-  /** Whether CONNECT had Mosquitto's bridge bit, for which the parser sets No Local and Retain As Published. */
-  #isBridge = false;
   #isWaiting = false;
   #isHeld = false;
 
@@ -131,12 +129,12 @@ export class PacketPump {
     }
     this.#unfinished += 1;
     this.#unfinishedBytes += resolved.length;
-    const parsed = parse(resolved, { protocolVersion: client.version, bridgeMode: this.#isBridge });
+    const parsed = parse(resolved, { protocolVersion: client.version, bridgeMode: this.#connection.hasBridgeBit });
     if (parsed instanceof Error) {
       client.emit('error', parsed);
       return;
     }
-    if (parsed.cmd === 'connect') this.#isBridge = 'bridgeMode' in parsed && parsed.bridgeMode === true;
+    if (parsed.cmd === 'connect') this.#connection.hasBridgeBit = 'bridgeMode' in parsed && parsed.bridgeMode === true;
     const handling = this.#intercept(this.#connection, parsed, resolved);
     if (handling === undefined) client.handle(parsed);
     else this.#await(handling);

@@ -5,6 +5,7 @@ import type { Command } from '../../arguments/lattice-command.ts';
 import type { Audited } from '../device/lock-out.ts';
 
 const ROLES = ['reader', 'staff', 'operator', 'client'];
+const BRIDGE = "another broker's bridge uses this login: keep its devices apart from local ones of the same name";
 
 function withPassword(command: Command): Command {
   return command
@@ -30,7 +31,9 @@ Examples:
   $ lattice user add grower --role staff --location Greenhouse --device 'weather-*'
   $ lattice user add shopkeeper --site shop
   $ lattice user add node-red --role operator --password-stdin < password.txt
+  $ lattice user add old-broker --role client --bridge --publish 'mesh/v1/#'
   $ lattice user add display --subscribe 'tele/+/SENSOR'`)
+    .option('--bridge', BRIDGE)
     .addOption(new Option('--role <role>', 'reader by default, or client with --subscribe').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited));
   withScope(meshOptions(user.command('set <name>')))
@@ -43,6 +46,8 @@ Examples:
   $ lattice user set grower --location Greenhouse --location 'Cold room'
   $ lattice user set grower --all-devices`)
     .addOption(new Option('--all-devices', 'remove the limit').conflicts(['location', 'device', 'site']))
+    .option('--bridge', BRIDGE)
+    .option('--no-bridge', 'undo --bridge')
     .addOption(new Option('--role <role>', 'the new role').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userSet(name, options, audited));
   withScope(meshOptions(user.command('invite <name>')))

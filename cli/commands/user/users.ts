@@ -32,7 +32,7 @@ type User = Pick<Account, 'username' | 'role' | 'scope'>;
 
 export function userAdd(
   username: string,
-  options: PasswordOptions & ScopeOptions & Partial<Pick<User, 'role'> & Grants>,
+  options: PasswordOptions & ScopeOptions & Partial<Pick<User, 'role'> & Grants> & { bridge?: boolean },
   audited: Audited,
 ): Promise<number> {
   const acl = validGrants(options);
@@ -50,12 +50,12 @@ export function userAdd(
 
 export function userSet(
   username: string,
-  options: AccountOptions & ScopeOptions & Partial<Pick<User, 'role'>> & { allDevices?: boolean },
+  options: AccountOptions & ScopeOptions & Partial<Pick<User, 'role'>> & { allDevices?: boolean; bridge?: boolean },
   audited: Audited,
 ): Promise<number> {
-  const given = scopeOf(options);
-  if (!(given || options.role || options.allDevices))
-    throw new LatticeError('USAGE', 'Give --role, --location, --device, --site or --all-devices.');
+  const [given, { bridge }] = [scopeOf(options), options];
+  if (!(given || options.role || options.allDevices || bridge !== undefined))
+    throw new LatticeError('USAGE', 'Give --role, --location, --device, --site, --all-devices or --bridge.');
   return AccountAdmin.run(options, async (admin) => {
     const before = admin.directory.users.get(userOf(admin, username).username) as Account;
     const [role, passwordHash] = [options.role ?? before.role, before.passwordHash];
@@ -67,8 +67,11 @@ export function userSet(
     if (scope && !given && role !== 'staff' && role !== 'reader')
       throw new LatticeError('USAGE', `The role ${role} cannot be limited to ${scopeText(scope)}. Add --all-devices.`);
     await warnOfLocations(admin.endpoints, given);
-    await audited(options.data, { act: 'user.set', details: { username, role, scope: scopeText(scope) } }, () =>
-      admin.write(username, { role, scope, passwordHash, isRemoved: false }),
+    const sinceMs = admin.directory.records.get(username)?.bridgeSinceMs;
+    const bridgeSinceMs = bridge === false ? undefined : (sinceMs ?? (bridge && Math.round(admin.clock.wallMs())));
+    const details = { username, role, scope: scopeText(scope), ...(bridge !== undefined && { bridge: String(bridge) }) };
+    await audited(options.data, { act: 'user.set', details }, () =>
+      admin.write(username, { role, scope, passwordHash, bridgeSinceMs, isRemoved: false }),
     );
     return { json: { username, role, scope }, text: `Changed the user ${username} (${accessText({ role, scope })}).` };
   });
@@ -125,7 +128,7 @@ async function setPassword(
   admin: AccountAdmin,
   act: 'user.add' | 'user.passwd',
   { acl, ...user }: User & { acl?: Grants },
-  options: PasswordOptions,
+  options: PasswordOptions & { bridge?: boolean },
   audited: Audited,
 ): Promise<{ json: unknown; text: string }> {
   const { username, role, scope } = user;
@@ -135,7 +138,8 @@ async function setPassword(
   const password = validPassword(chosen ?? generatePassword());
   const passwordHash = await hashPassword(password);
   const details = { username, role, ...(scope && { scope: scopeText(scope) }), ...(acl && auditedGrants(acl)) };
-  const change = { role, passwordHash, isRemoved: false, ...(acl && { acl }), ...(scope && { scope }) };
+  const added = acl && { acl, bridgeSinceMs: options.bridge ? 0 : undefined };
+  const change = { role, passwordHash, isRemoved: false, ...added, ...(scope && { scope }) };
   await audited(options.data, { act, details }, async () => {
     const { updatedMs } = await admin.write(username, change);
     await updateSavedPasswords(resolve(options.data), username, { password, passwordHash, updatedMs });

@@ -1,4 +1,5 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
+import { plainAccount } from '../bridged.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
 import { withBudget } from './budget.ts';
 import { removeMarkers } from './markers.ts';
@@ -19,6 +20,8 @@ export interface DecodeOptions {
   inputs?: InputDecoder | undefined;
   /** Accounts whose messages may name any device. Default: all. */
   trustedAccounts?: readonly string[] | undefined;
+  /** The name that a device gets instead, if its name belongs to another source. It saves nothing. */
+  placeOf?: (named: { site: string; device: string }, message: InputMessage) => string;
   /** Whether the user's settings decide what a marker, such as -127 °C, means in this field. Default: never. */
   keepsMarker?: (update: DeviceUpdate, field: string, message: InputMessage) => boolean;
 }
@@ -51,9 +54,13 @@ function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpd
       if (!account || topic !== offDelayTopic(options.site, account)) return decodeFreeTopic(message, context);
       return decodeUpdates({ ...message, account, isOffDelay: true }, options);
     }
-    const observations = options.inputs?.(message, (named) => sourceOf(named, message.account, options));
+    const account = plainAccount(message.account);
+    const observations = options.inputs?.(account === message.account ? message : { ...message, account }, (named) => {
+      const source = sourceOf(named, account, options);
+      return { site: source.site, device: options.placeOf?.(source, message) ?? source.device };
+    });
     if (observations === undefined) throw new LatticeError('TOPIC_INVALID', `No input decodes the topic ${topic}.`);
-    return observations.map((observation) => updateOf(observation, message.account, options, context));
+    return observations.map((observation) => updateOf(observation, account, options, context));
   } catch (cause) {
     throw cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
   }

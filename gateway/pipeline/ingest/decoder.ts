@@ -17,13 +17,16 @@ import {
   healthSchema,
   type InputMessage,
   identityOf,
+  LOCAL_SOURCE,
   linkGapSchema,
   type MeshTopic,
   meshTopic,
   type NormalReading,
+  offDelayTopic,
   parseMeshTopic,
   type StampedReading,
   shardOf,
+  sourceOfAccount,
   storedMetrics,
 } from '../../../core/protocol/index.ts';
 import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
@@ -37,6 +40,7 @@ import type { Appendable } from './appender.ts';
 import { Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
 import type { CrashGuard } from './crash-guard.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
+import type { NameClaims } from './name-claims.ts';
 import { Plans, Scanner } from './plans/index.ts';
 import { sourceFlags } from './source-flags.ts';
 
@@ -128,6 +132,7 @@ export interface DecoderOptions {
         distinct(name: string): string;
       }
     | undefined;
+  claims?: NameClaims | undefined;
   filter?: EditFilter | undefined;
   /** Default: only Lattice's own topics, in UTC. */
   decoding?: DecodeOptions;
@@ -165,6 +170,7 @@ export class Decoder {
   /** The rules for which the cached plans were built. */
   #planRules = NO_RULES;
   #planNames: number | undefined;
+  #planClaims = 0;
   readonly #options: DecoderOptions;
   readonly #classifier: Classifier;
   readonly #plans: Plans;
@@ -190,6 +196,7 @@ export class Decoder {
       const atMs = receivedMs + (era?.offsetsMs.at(-1) ?? 0);
       return options.stages?.some((stage) => stage.keepsMarker?.(key, field, atMs)) === true;
     };
+    this.#decoding.placeOf = (named, message) => options.claims?.place(named, message, false) ?? named.device;
     this.#classifier = new Classifier(options.dedupIndex, options.table);
     this.#plans = new Plans(this.#decoding);
   }
@@ -224,6 +231,7 @@ export class Decoder {
     const { names } = this.#options;
     if (names?.revision !== this.#planNames) this.#plans.clear();
     this.#planNames = names?.revision;
+    this.#followClaims();
     const hasEdits = this.#edits.latestId !== '';
     const orders: ReturnType<EditFilter['orderIn']>[] = [];
     for (const era of (hasEdits && eras) || [])
@@ -283,6 +291,7 @@ export class Decoder {
       }
       arrival.slice = { resumed: at === from ? resumed : undefined };
       const update = this.#decodeOne(arrival);
+      this.#followClaims();
       if (arrival.slice.rest !== undefined) {
         decoded.next = { from: at, resumed: arrival.slice.rest };
         break;
@@ -293,6 +302,27 @@ export class Decoder {
     this.#options.guard?.close();
     this.#noteLive();
     return decoded;
+  }
+
+  #followClaims(): void {
+    const revision = this.#options.claims?.revision ?? 0;
+    if (revision !== this.#planClaims) this.#plans.clear();
+    this.#planClaims = revision;
+  }
+
+  /** Gives the update a separate name if its own belongs to another source. */
+  #place(update: DeviceUpdate, arrival: Arrival): void {
+    const { topic, payload, account } = arrival;
+    const timersOf = payload.length === 0 && topic.split('/')[3];
+    const isOffDelay = timersOf && topic === offDelayTopic(update.site, timersOf);
+    const message = isOffDelay ? { ...arrival, account: timersOf, isOffDelay } : arrival;
+    const device = this.#options.claims?.place(update, message) ?? update.device;
+    if (device === update.device) return;
+    if (update.input === undefined) this.#options.claims?.onSeparated({ site: update.site, device: update.device });
+    // A command to a bridged device's address would switch the device that has the name, unless the two were merged.
+    const isMerged = this.#nameOf({ site: update.site, device }) === update.device;
+    if (sourceOfAccount(account) !== LOCAL_SOURCE && !isMerged) update.address = undefined;
+    Object.assign(update, { device, input: update.input ?? 'lattice' });
   }
 
   /** A message from before a rename or merge goes where its device's history of that time went. */
@@ -383,6 +413,7 @@ export class Decoder {
     this.#decoded.refusals.push({ ...message, source, error, isCounted });
     const identity = parseMeshTopic(topic)?.kind === 'state' ? identityOf(payload) : undefined;
     if (source === undefined || identity === undefined) return;
+    if (this.#decoding.placeOf?.(source, arrival) !== source.device) return;
     const { site, device } = source;
     const { boot, seq } = identity;
     const isRenamed = this.#nameOf(source) !== undefined;
@@ -393,7 +424,9 @@ export class Decoder {
     this.#decoded.records.push({ type: 'gap', site, device, atMs: receivedMs, gap });
   }
 
-  #decodeOther(topic: MeshTopic, arrival: Arrival): void {
+  #decodeOther(given: MeshTopic, arrival: Arrival): void {
+    const own = given.kind === 'linkgap' ? undefined : this.#decoding.placeOf?.(given, arrival);
+    const topic = { ...given, device: own ?? given.device };
     const { payload, receivedMs } = arrival;
     const name = this.#nameOf(topic, arrival.afterEdit);
     const [site, device] = [topic.site, name ?? topic.device];
@@ -415,6 +448,7 @@ export class Decoder {
         if (this.#removedMs.size >= REMOVALS_MAX) this.#removedMs.clear();
         this.#removedMs.set(deviceKey(site, device), receivedMs);
         registry.remove(site, device);
+        this.#options.claims?.release(topic);
         return;
       default: {
         const record = reportOf(topic, arrival);
@@ -425,7 +459,10 @@ export class Decoder {
             { ...topic, boot: record.gap.boot, seq: record.gap.fromSeq },
             record.gap.toSeq,
           );
-        if (record !== undefined) this.#decoded.records.push(name === undefined ? record : unnumbered(record, name));
+        if (record !== undefined)
+          this.#decoded.records.push(
+            name === undefined && device === given.device ? record : unnumbered(record, device),
+          );
       }
     }
   }
@@ -447,6 +484,7 @@ export class Decoder {
       const isOlder = tsMs < (newestMs?.get(update.device) ?? 0);
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);
       try {
+        this.#place(update, arrival);
         const name = this.#nameOf(update, arrival.afterEdit);
         const named = name === undefined ? update : { ...update, device: name, ownName: update.device };
         if (update.isRepeat) this.#noteRepeat(named, arrival);

@@ -5,4 +5,5 @@ export type { Arrival, DecodedMessage, IntakeObserver, Refusal } from './decoder
 export type { ShardProgress } from './fetched.ts';
 export { Intake, type IntakeOptions } from './intake.ts';
 export { MeshClient } from './mesh-client.ts';
+export { CLAIMS, type ClaimEvidence, NameClaims } from './name-claims.ts';
 export { watchOffDelays } from './off-delays.ts';

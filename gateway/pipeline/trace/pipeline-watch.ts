@@ -2,6 +2,7 @@ import { ERROR_CODES } from '../../../core/errors/index.ts';
 import {
   deviceKey,
   type Inquiry,
+  plainAccount,
   type Rejection,
   type StampedReading,
   TRACE_LIMITS,
@@ -54,7 +55,8 @@ export class PipelineWatch implements IntakeObserver {
 
   decoded(arrival: Arrival, message: DecodedMessage): void {
     const { gateway, clock, matcher, storesOf } = this.#options;
-    const { origin: broker, topic, account, receivedMs, shard } = arrival;
+    const { origin: broker, topic, receivedMs, shard } = arrival;
+    const account = plainAccount(arrival.account);
     if (broker === undefined) return;
     for (const trace of this.#traces.open) {
       if (receivedMs < trace.startedMs - CLOCK_SLACK_MS) continue;
@@ -81,7 +83,8 @@ export class PipelineWatch implements IntakeObserver {
     }
   }
 
-  invalid({ source, topic, account, error }: Refusal): void {
+  invalid({ source, topic, account: marked, error }: Refusal): void {
+    const account = plainAccount(marked);
     const subject = source === undefined ? `${account} ${clip(topic)}` : deviceKey(source.site, source.device);
     this.#reject(subject, { stage: 'decoder', code: error.code, reason: error.message, topic, account });
   }

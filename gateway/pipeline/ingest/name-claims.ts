@@ -1,0 +1,126 @@
+import { ADMIN_USERNAME } from '../../../core/auth/index.ts';
+import type { DeclarationStore } from '../../../core/inputs/index.ts';
+import {
+  deviceKey,
+  type InputMessage,
+  isProbe,
+  LOCAL_SOURCE,
+  plainAccount,
+  separateName,
+  sourceOfAccount,
+} from '../../../core/protocol/index.ts';
+
+/*
+ * A device name belongs to one source: the local clients together, or one bridge. The first source holds it, and each later one
+ * gets a separate name. Claims are saved like declarations, so they reach the disk and the other gateways before the message is
+ * acknowledged. Only a name that a bridge has used has any; a known device without claims is therefore local.
+ */
+
+export interface Claim {
+  source: string;
+  sinceMs: number;
+  isSeparate?: true;
+  /** The device was known before sources were told apart, so it may be a local one. */
+  isGuess?: true;
+  /** When this source lost the name, under which its earlier readings remain. */
+  heldUntilMs?: number;
+}
+
+/** What the site knows about a name without claims. */
+export interface ClaimEvidence {
+  originOf(site: string, device: string, login: string): 'new' | 'local' | 'unknown';
+  /** Before this time, a broker may not have marked this login's messages as bridged. */
+  markedSinceMs(login: string): number;
+}
+
+type Named = { site: string; device: string };
+type Message = Pick<InputMessage, 'account' | 'receivedMs' | 'isOffDelay'>;
+
+export const CLAIMS = 'claims';
+const SCOPE = 'claims/$bridges/';
+/** A local device that reports within this time corrects a guess. */
+const GUESS_MS = 86_400_000;
+
+export class NameClaims {
+  /** Changes whenever a claim does. */
+  revision = 0;
+  /** The keys (`site/device`) that have claims. */
+  readonly keys = new Set<string>();
+  /** The decoder calls it for a message that got a separate name, but is on the holder's Lattice topic. */
+  onSeparated: (wanted: Named) => void = () => {};
+  readonly #store: DeclarationStore;
+  readonly #evidence: ClaimEvidence;
+
+  constructor(store: DeclarationStore, evidence: ClaimEvidence) {
+    [this.#store, this.#evidence] = [store, evidence];
+  }
+
+  /** Call for each scope whose claims were loaded, or changed by another gateway. */
+  noteChanged(scope: string): void {
+    if (!scope.startsWith(SCOPE)) return;
+    this.keys[this.#store.get(scope, CLAIMS) ? 'add' : 'delete'](scope.slice(SCOPE.length));
+    this.revision++;
+  }
+
+  of(key: string): readonly Claim[] {
+    return this.keys.has(key) ? (this.#store.get(SCOPE + key, CLAIMS) as Claim[]) : [];
+  }
+
+  /** The own name under which a message's device is stored. Throws STATE_FULL rather than let two sources share one. */
+  place({ site, device }: Named, message: Message, saves = true): string {
+    if (this.keys.size === 0 && sourceOfAccount(message.account) === LOCAL_SOURCE) return device;
+    if (message.account === '' || message.account === ADMIN_USERNAME || isProbe(device)) return device;
+    const key = deviceKey(site, device);
+    const before = this.of(key);
+    const source = this.#sourceOf(message, before);
+    const claims = this.#claim({ site, device }, source, message, before);
+    if (claims !== before && saves) this.#save(key, claims);
+    if (!claims.some((each) => each.source === source && each.isSeparate)) return device;
+    return this.place({ site, device: separateName(source, device) }, message, saves);
+  }
+
+  /** Frees the name of a removed device. Other sources keep their separate names. */
+  release({ site, device }: Named): void {
+    for (const key of this.keys) {
+      if (!key.startsWith(`${site}/`)) continue;
+      const [claims, wanted] = [this.of(key), key.slice(site.length + 1)];
+      const kept = claims.filter((each) => (each.isSeparate ? separateName(each.source, wanted) : wanted) !== device);
+      if (kept.length < claims.length) this.#save(key, kept);
+    }
+  }
+
+  #sourceOf({ account, receivedMs, isOffDelay }: Message, claims: readonly Claim[]): string {
+    const unmarked = claims.find(({ source }) => source !== account && plainAccount(source) === account);
+    const isUnmarked =
+      unmarked && (isOffDelay || (!unmarked.isSeparate && receivedMs < this.#evidence.markedSinceMs(account)));
+    return isUnmarked ? unmarked.source : sourceOfAccount(account);
+  }
+
+  #claim({ site, device }: Named, source: string, message: Message, claims: readonly Claim[]): readonly Claim[] {
+    const { account, receivedMs: sinceMs } = message;
+    const holder = claims.find(({ isSeparate }) => !isSeparate);
+    const local = { source: LOCAL_SOURCE, sinceMs };
+    // A device's own login always gets its name, since its commands and updates go by that name.
+    const isOwner =
+      source === LOCAL_SOURCE && (account === device || (holder?.isGuess && sinceMs < holder.sinceMs + GUESS_MS));
+    if (isOwner && claims.length > 0 && holder?.source !== LOCAL_SOURCE) {
+      const others = claims.filter((each) => each.source !== LOCAL_SOURCE);
+      return [
+        local,
+        ...others.map((each): Claim => (each === holder ? { ...each, isSeparate: true, heldUntilMs: sinceMs } : each)),
+      ];
+    }
+    if (claims.some((each) => each.source === source)) return claims;
+    const separate: Claim = { source, sinceMs, isSeparate: true };
+    if (holder !== undefined) return [...claims, separate];
+    if (source === LOCAL_SOURCE) return claims;
+    const origin = this.#evidence.originOf(site, device, plainAccount(account));
+    if (origin === 'local') return [...claims, local, separate];
+    return [...claims, { source, sinceMs, ...(origin === 'unknown' && { isGuess: true }) }];
+  }
+
+  #save(key: string, claims: readonly Claim[]): void {
+    this.#store.set(SCOPE + key, CLAIMS, claims.some(({ source }) => source !== LOCAL_SOURCE) ? claims : undefined);
+    this.noteChanged(SCOPE + key);
+  }
+}
