@@ -1,3 +1,4 @@
+import type { Registry } from 'prom-client';
 import { seesSite } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { addGauge } from '../../core/net/http/index.ts';
@@ -46,20 +47,17 @@ function start(site: Site): Running {
       const found = all();
       return found ? { sites: countsOf(found) } : {};
     },
-    fillMetrics(registry) {
-      const found = all();
-      if (found === undefined) return;
-      const [gauge, { counts }] = [
-        addGauge(registry, 'lattice_hub_sites', 'Sites of this hub', ['health']),
-        countsOf(found),
-      ];
-      for (const health of SITE_HEALTHS) gauge.set({ health }, counts[health] ?? 0);
-      const backlog = found.reduce((sum, each) => sum + (each.isStale ? 0 : (each.backlog ?? 0)), 0);
-      addGauge(registry, 'lattice_hub_backlog_readings', 'Readings that the sites in contact have yet to send').set(
-        backlog,
-      );
-    },
+    fillMetrics: (registry) => fillSiteMetrics(registry, all()),
   };
+}
+
+export function fillSiteMetrics(registry: Registry, found: SiteSummary[] | undefined): void {
+  if (found === undefined) return;
+  const { counts } = countsOf(found);
+  const byHealth = addGauge(registry, 'lattice_hub_sites', 'Sites of this hub', ['health']);
+  for (const health of SITE_HEALTHS) byHealth.set({ health }, counts[health] ?? 0);
+  const backlog = addGauge(registry, 'lattice_hub_backlog_readings', 'Readings that sites in contact have yet to send');
+  backlog.set(found.reduce((sum, each) => sum + (each.isStale ? 0 : (each.backlog ?? 0)), 0));
 }
 
 function countsOf(found: SiteSummary[]): { total: number; counts: Record<string, number> } {

@@ -93,7 +93,7 @@ export class SiteDirectory {
 
   describe(member: HubMember, units: UnitSystem = 'metric'): Omit<SiteDetail, 'devices'> {
     const { name, state } = member;
-    const [all, reporting, contents] = [this.#options.nodes.of(name), this.#reporting(name), this.#contentsOf(name)];
+    const [all, reporting, contents] = [this.#options.nodes.of(name), this.#reporting(name), this.contentsOf(name)];
     const figures: SiteFigures = {};
     for (const [key, value] of all.flatMap((node) => Object.entries(node.figures ?? {})) as [
       keyof SiteFigures,
@@ -142,7 +142,8 @@ export class SiteDirectory {
     return all.filter((node) => node.heardMs + silentMsOf(node) >= (all.at(-1) as NodeState).heardMs);
   }
 
-  #contentsOf(site: string): Contents {
+  /** Call it when a site reports, so that the next list of all sites finds the result cached. */
+  contentsOf(site: string): Contents {
     const [revisions, known] = [this.revision(site), this.#contents.get(site)];
     if (known?.revisions === revisions) return known;
     const [{ nodes }, reporting, devices] = [this.#options, this.#reporting(site), this.devices(site)];

@@ -31,10 +31,12 @@ export class StateReceiver implements Receiver {
 
   onContact({ site, node }: Sender): void {
     this.#nodes.noteContact(site, node);
+    this.directory.contentsOf(site);
   }
 
   async receive({ site, node }: Sender, body: Uint8Array): Promise<Uint8Array> {
     const digest = this.#nodes.apply(site, node, stateSectionSchema.parse(decodeJson(body)));
+    this.directory.contentsOf(site);
     await this.#site.state.shared.flushed(SYNC_TIMEOUT_MS);
     return digest;
   }

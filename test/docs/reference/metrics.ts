@@ -8,6 +8,7 @@ import { anomaliesConfigSchema } from '../../../gateway/analytics/anomalies/conf
 import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
 import { fillFieldMetrics, fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
 import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.ts';
+import { fillSiteMetrics } from '../../../gateway/features/sites.ts';
 import { fillJobMetrics } from '../../../gateway/jobs/scheduler/metrics.ts';
 import { fillMetrics as fillStoreMetrics } from '../../../store/http/metrics.ts';
 import { code, page, requireNone, table } from './page.ts';
@@ -26,6 +27,7 @@ const SOURCES: Record<string, Fill[]> = {
     fillArtifactMetrics,
     fillJobMetrics,
     fillAlertMetrics,
+    fillSiteMetrics,
     (registry) => alerts.fillMetrics(registry),
   ],
   store: [fillStoreMetrics],
