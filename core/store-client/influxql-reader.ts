@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
-import { MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { isMeshName, MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField } from '../protocol/index.ts';
 import { quoteIdentifier } from './escape.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
 import { responseSchema, type Series } from './query.ts';
@@ -81,11 +81,21 @@ export class InfluxQlReader implements EngineReader {
   }
 
   /** Counts the field `tq`, which every reading has, and `seq`, which only numbered ones have. */
-  async countReadings(): Promise<ReadingCount> {
-    const [series] = await this.query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`);
+  async countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount> {
+    const where = omitsSite ? await this.#whereOtherSites(omitsSite) : '';
+    const [series] = await this.query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"${where}`);
     const counts = { numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) };
-    const [, numbered, points] = (hasPolicies(this.#target) && (await this.#numbers(COUNT_DELETED))[0]) || [];
+    const [, numbered, points] = (hasPolicies(this.#target) && (await this.#numbers(COUNT_DELETED + where))[0]) || [];
     return points === undefined ? counts : { ...counts, deleted: { points, numbered: numbered ?? 0 } };
+  }
+
+  async #whereOtherSites(omitsSite: (site: string) => boolean): Promise<string> {
+    const from = `"${MEASUREMENTS.reading}", "${MEASUREMENTS.deletion}"`;
+    // Without a time condition, InfluxDB 3 lists only the last day's values.
+    const found = await this.query(`SHOW TAG VALUES FROM ${from} WITH KEY = "site" WHERE time > 0`);
+    const sites = new Set(found.flatMap(({ values }) => values.map(([, site]) => String(site))));
+    const others = ['', ...[...sites].filter((site) => isMeshName(site) && !omitsSite(site))];
+    return ` WHERE ${others.map((site) => `"site" = '${site}'`).join(' OR ')}`;
   }
 
   async retentionMs(): Promise<number | undefined> {

@@ -182,11 +182,25 @@ export class MetricsQlReader implements EngineReader {
     return this.#list('/api/v1/series', this.selector([metric], tags), exportedSchema.shape.metric);
   }
 
-  async countReadings(): Promise<ReadingCount> {
+  async countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount> {
+    if (omitsSite === undefined) return this.#countReadings({});
+    const sum: ReadingCount = { points: 0, numbered: 0 };
+    for (const site of await this.labelValues('site', MEASUREMENTS.reading, {})) {
+      if (omitsSite(site)) continue;
+      const { points, numbered, oldestMs, mayCountTwice } = await this.#countReadings({ site });
+      sum.points += points;
+      sum.numbered += numbered;
+      if (oldestMs !== undefined) sum.oldestMs = Math.min(oldestMs, sum.oldestMs ?? oldestMs);
+      if (mayCountTwice) sum.mayCountTwice = true;
+    }
+    return sum;
+  }
+
+  async #countReadings(tags: Record<string, string>): Promise<ReadingCount> {
     // End the query two days ahead, the latest timestamp that VictoriaMetrics accepts. Its window must not start before 1970, or
     // it matches nothing.
     const endMs = Math.round(this.#clock.wallMs()) + 2 * DAY_MS;
-    const [all, seq] = ['tq', 'seq'].map((field) => this.selector([`${MEASUREMENTS.reading}_${field}`]));
+    const [all, seq] = ['tq', 'seq'].map((field) => this.selector([`${MEASUREMENTS.reading}_${field}`], tags));
     const overAll = async (aggregate: string, rollup: string, selector = ''): Promise<number | undefined> => {
       const query = `${aggregate}(${rollup}_over_time(${selector}[${endMs - DAY_MS}ms]))`;
       const [series] = await this.#query('/api/v1/query', { query, time: seconds(endMs) });

@@ -50,7 +50,8 @@ export interface EngineReader {
   buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]>;
   /** The raw values, for a short range. */
   values(range: MetricRange): Promise<number[]>;
-  countReadings(): Promise<ReadingCount>;
+  /** A hub omits its connected sites, whose readings would hide a loss of its own. */
+  countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount>;
   /** The retention of raw readings: Infinity if unlimited, undefined if unknown. */
   retentionMs(): Promise<number | undefined>;
   /** Runs InfluxQL, with times in epoch ms; absent if the engine has another language. */

@@ -20,6 +20,7 @@ export function storeRoutes(
   app: FastifyInstance,
   { site, store, dataDir }: { site: string; store: StoreConfig; dataDir: string },
   clock: Clock,
+  remoteSites?: () => ((site: string) => boolean) | undefined,
 ): void {
   const withReader = async <T>(ask: (reader: EngineReader) => Promise<T>): Promise<T> => {
     const reader = createReader(store, { clock });
@@ -28,7 +29,7 @@ export function storeRoutes(
   const count = async (reader: EngineReader): Promise<StoreCount> => {
     // An unknown retention counts as unlimited, so that it never excuses a loss.
     const [{ oldestMs = Number.POSITIVE_INFINITY, ...counts }, retentionMs = Number.POSITIVE_INFINITY] =
-      await Promise.all([reader.countReadings(), reader.retentionMs()]);
+      await Promise.all([reader.countReadings(remoteSites?.()), reader.retentionMs()]);
     if (hasPolicies(store)) return { ...counts, mayHaveExpired: Number.isFinite(retentionMs) };
     // Readings may have expired only if the site, or its oldest reading, is nearly as old as the retention period.
     const sinceMs = Math.min(oldestMs, statSync(dataDir).birthtimeMs);

@@ -15,7 +15,10 @@ export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDeman
       HUB_KEYS.enabled,
       async () => new (await import('../hub/hub.ts')).Hub(site, receivers),
     );
-    return Object.assign(loaded, { routes: (app: FastifyInstance) => serve(app, site, loaded) });
+    // The shared state knows the connected sites before the hub has loaded.
+    const isRemoteSite = (name: string): boolean =>
+      (loaded.current?.members.get(name) ?? site.state.shared.state.doc('hub-member', name)) !== undefined;
+    return Object.assign(loaded, { isRemoteSite, routes: (app: FastifyInstance) => serve(app, site, loaded) });
   },
 });
 

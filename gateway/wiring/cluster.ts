@@ -14,7 +14,7 @@ import { LiveSettings } from '../settings/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
 
-type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed' | 'edits'>;
+type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed' | 'lateFromMs' | 'edits'>;
 
 /** Wires what the gateways of a site do together: consensus, the audit log, membership, mesh time and the leader's tasks. */
 export class ClusterParts {

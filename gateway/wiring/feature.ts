@@ -46,6 +46,8 @@ export interface Running {
   onDeleted?(entry: DeviceEntry, isDeleted: IsDeleted): void;
   /** Called on every gateway after an edit was applied to the stores, with the names or patterns of its devices. */
   onHistoryEdited?(devices: readonly string[]): void;
+  /** Whether a `site` tag belongs to a connected site, so that local devices may not use it. */
+  isRemoteSite?(name: string): boolean;
   /** Work that the site's leader runs on a schedule. */
   job?: Job;
   /** The site's alerts, which a connected site sends to its hub. */

@@ -13,6 +13,7 @@ export class Features {
   // Cached, since they are called for every batch or reading.
   #observers: With<'observe'>[] = [];
   #newestObservers: With<'observeNewest'>[] = [];
+  #hubs: With<'isRemoteSite'>[] = [];
   #isStarted = false;
 
   async start(features: readonly Feature[], site: Site): Promise<void> {
@@ -24,6 +25,7 @@ export class Features {
     }
     this.#observers = this.with('observe');
     this.#newestObservers = this.with('observeNewest');
+    this.#hubs = this.with('isRemoteSite');
     this.#isStarted = true;
   }
 
@@ -36,6 +38,8 @@ export class Features {
   with<Hook extends keyof Running>(hook: Hook): With<Hook>[] {
     return [...this.#running.values()].filter((running) => running[hook] !== undefined) as With<Hook>[];
   }
+
+  readonly isRemoteSite = (name: string): boolean => this.#hubs.some((each) => each.isRemoteSite(name));
 
   observe(batch: ReadingBatch, from: number, to: number): void {
     for (const running of this.#observers) running.observe(batch, from, to);

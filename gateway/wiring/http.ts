@@ -65,7 +65,8 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     backups: cluster.leaderTasks?.backups,
     timeZone: () => site.decoding.timeZone,
   });
-  storeRoutes(app, config, admin.clock);
+  const isHub = (): boolean => features.with('status').some((each) => each.status().sites !== undefined);
+  storeRoutes(app, config, admin.clock, () => (isHub() ? features.isRemoteSite : undefined));
   for (const each of features.with('routes')) each.routes(app);
   secureApp(app, tls, site.log);
   try {

@@ -4,6 +4,7 @@ export type { GatewayDeps } from './deps.ts';
 export type { Feature, Finding, Running } from './feature.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { listen } from './http.ts';
+export { noteLateWrite } from './late-writes.ts';
 export { type OnDemand, onDemand } from './on-demand.ts';
 export { Readings } from './readings.ts';
 export { Site } from './site.ts';

@@ -43,6 +43,7 @@ export interface LeaderTasksOptions extends GatewayDeps {
   touched: TouchedMinutes;
   /** The number of records dropped while a store was down. */
   missed: () => number;
+  lateFromMs?: (sinceMs: number) => number;
   edits: EditLog;
   settings: LiveSettings;
   meshClock: Clock;
@@ -85,13 +86,13 @@ export class LeaderTasks {
     this.#rollupMembers = rollupMembers(config.store, { clock });
     this.#clients = [...sides, ...this.#rollupMembers, ...(influx ? [influx] : [])];
     const schedule = config.jobs.repair;
-    const { missed, edits } = options;
+    const { missed, lateFromMs, edits } = options;
     // Marks the minute of each repaired reading, so that its rollups are recomputed.
     const onRepaired = (atMs: number): void => touched.note(atMs);
     this.#repairs =
       pairs.length === 0
         ? undefined
-        : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, edits, onRepaired });
+        : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, lateFromMs, edits, onRepaired });
     this.#runner = new JobRunner({
       ...shared,
       coordinator,

@@ -162,6 +162,7 @@ export class Readings {
         claims: options.claims,
         declarations: options.declarations,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
+        isRemoteSite: features?.isRemoteSite,
         stages: features?.stages ?? [],
         assertRoom: () => this.#maintenance.bounds.assertRoom(),
         // Syncs at once if the store is down (the broker may drop its copy) or the buffer is half full (a later write may be

@@ -22,6 +22,7 @@ import { type DeviceDirectory, deviceDirectory } from './directory.ts';
 import { Features } from './features.ts';
 import { FleetParts } from './fleet.ts';
 import { createInputParts, type InputParts } from './inputs.ts';
+import { lateFromMs } from './late-writes.ts';
 import { Readings, type ReadingsOptions } from './readings.ts';
 import { Scopes } from './scopes.ts';
 import { ShardParts } from './shards.ts';
@@ -168,7 +169,12 @@ export class Site {
     await checkpoints.save();
     await readings.retimer.open();
     const missed = (): number => replicator.status().reduce((sum, store) => sum + store.missed, 0);
-    await cluster.open(this.store, broker.topics, { touched: recovered.touched, missed, edits: fleet.edits });
+    await cluster.open(this.store, broker.topics, {
+      touched: recovered.touched,
+      missed,
+      lateFromMs: (sinceMs) => lateFromMs(this, sinceMs),
+      edits: fleet.edits,
+    });
     await fleet.open();
     if (fleet.edits.edits.length > 0) {
       // The buffer may still hold readings that were deleted or renamed in the stores.

@@ -136,7 +136,7 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const deadlineMs = systemClock.monotonicMs() + (acksFromMemory ? SEARCHABLE_AFTER_MS : 0);
   for (;;) {
     // Queries the store after the gateways, so that it holds at least the readings that they count as stored.
-    const answer = await (isEmbedded ? askStore(endpoints) : askExternalStore(endpoints, parts));
+    const answer = await (isEmbedded ? askEmbeddedStore : askExternalStore)(endpoints, parts);
     // Checks for damage after the count, since the count's scan may have discovered some.
     const [problems, { refused, queued, series, requestsRefused: byStore }] = await Promise.all([
       storeDamage(endpoints),
@@ -255,6 +255,13 @@ async function countReadings(endpoints: Endpoints): Promise<StoreAnswer> {
     ([all]) => ({ storeCount: Number(all?.values[0]?.[1] ?? 0), storePoints: Number(all?.values[0]?.[2] ?? 0) }),
     (error: unknown) => (large ? indexed : Promise.reject(error)),
   );
+}
+
+/** On a hub, only a gateway knows which readings are its own. If those are too many to scan, the count is marked as inexact. */
+async function askEmbeddedStore(endpoints: Endpoints, parts: MeshStatus): Promise<StoreAnswer> {
+  if (parts.gateways.every(({ sites }) => sites === undefined)) return askStore(endpoints);
+  const own = await askExternalStore(endpoints, parts);
+  return own.storeError && (await largeStore(endpoints))?.canScan === false ? askStore(endpoints) : own;
 }
 
 async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {

@@ -7,7 +7,7 @@ import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { READING_LIMITS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { repeat } from '../../../core/time/index.ts';
-import type { Finding, Site } from '../../wiring/index.ts';
+import { type Finding, noteLateWrite, type Site } from '../../wiring/index.ts';
 import type { Receiver } from '../receiver.ts';
 import { HubOutputs } from './outputs.ts';
 import { Usage } from './usage.ts';
@@ -39,7 +39,9 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
     cluster.knowsTime && !cluster.mayBeBehind ? clock.wallMs() + READING_LIMITS.futureMsMax : LATEST_MS;
   const writer = new HubWriter({ outputs, usage, clock, latestMs, signal: stopping.signal });
   writer.onStored((_from, points) => {
-    for (const point of points) site.readings.recovered.touched.note(msOf(point));
+    const times = points.map(msOf);
+    for (const atMs of times) site.readings.recovered.touched.note(atMs);
+    noteLateWrite(site, Math.min(...times));
   });
   const live: ReadingsReceiver = {
     ...sectionReceiver(SECTION.live, writer),

@@ -42,7 +42,7 @@ export class HubWriter {
     this.#options = options;
   }
 
-  /** The listener sees the points that the store accepted, in any order and perhaps repeatedly. It must not throw. */
+  /** The listener sees the points that the store accepted, in any order and perhaps repeatedly. An error fails the write. */
   onStored(listener: StoredListener): void {
     this.#listeners.push(listener);
   }

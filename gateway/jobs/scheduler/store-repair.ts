@@ -10,6 +10,8 @@ export interface StoreRepairsOptions {
   clock: Clock;
   /** Total records that this gateway dropped because a TSDB was offline too long. */
   missed: () => number;
+  /** The oldest timestamp that was written past the buffers since a time. */
+  lateFromMs?: ((sinceMs: number) => number) | undefined;
   /** A device with an unfinished deletion or move is not repaired, since a replica may still have its old points. */
   edits?: { unfinished: readonly { id: string }[]; removing(device: string): unknown };
   /** Called with the time of each reading copied to a TSDB that has already served queries without it. */
@@ -115,7 +117,7 @@ export class StoreRepairs {
       signal,
       isDefaultOnly,
       isWanted: (device, measurement) => isWanted(device, measurement) && edits?.removing(device) === undefined,
-      span: [isAll ? 0 : last.toMs - OVERLAP_MS, toMs],
+      span: [isAll ? 0 : Math.min(last.toMs - OVERLAP_MS, this.#options.lateFromMs?.(last.toMs) ?? toMs), toMs],
       ...(wasAsked ? { onCopied: onRepaired } : {}),
       onProgress: (now) => this.#note(pair, { ...added(before, now), atMs: now.atMs }),
     });

@@ -120,6 +120,8 @@ export interface DecoderOptions {
   observer?: IntakeObserver;
   guard?: CrashGuard | undefined;
   onBrokerHealth?: (site: string, health: BrokerHealth) => void;
+  /** Messages under such a site's name are rejected. */
+  isRemoteSite?: ((site: string) => boolean) | undefined;
   table: SeriesTable;
   dedupIndex: DedupIndex;
   /** The present names of renamed devices; `nameOf` is undefined for any other. `revision` changes with them. */
@@ -254,7 +256,9 @@ export class Decoder {
       const afterEdit = hasEdits ? orders[messages.eraTag[at] as number]?.(receivedMs) : undefined;
       // A message from before a merge may have another name than the device's later ones, so it has no plan.
       const mayPlan = usesPlans && observer === undefined && afterEdit === undefined;
-      if (mayPlan && this.#plans.read(scanner, messages, at, batch, nowMs)) {
+      const isPlanned = mayPlan && this.#plans.read(scanner, messages, at, batch, nowMs);
+      if (isPlanned && this.#isRemote((batch.shapes[index] as Shape).device)) batch.pop();
+      else if (isPlanned) {
         this.counters.received++;
         if (batch.tieBreak[index] !== NONE) batch.tieBreak[index] = tieBreak % TIE_BREAKS;
         batch.flags[index] =
@@ -392,6 +396,7 @@ export class Decoder {
     try {
       guard?.enter(`${arrival.receivedMs} ${arrival.tieBreak}`);
       if (topic === undefined || topic.kind === 'state' || isBackfill) return this.#decodeUpdates(arrival, isBackfill);
+      this.#assertLocal(topic);
       this.#decodeOther(topic, arrival);
     } catch (error) {
       this.#refuse(topic, arrival, error);
@@ -485,6 +490,7 @@ export class Decoder {
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);
       try {
         this.#place(update, arrival);
+        this.#assertLocal(update);
         const name = this.#nameOf(update, arrival.afterEdit);
         const named = name === undefined ? update : { ...update, device: name, ownName: update.device };
         if (update.isRepeat) this.#noteRepeat(named, arrival);
@@ -495,6 +501,15 @@ export class Decoder {
       if (updates.length > 1) arrival = { ...arrival, tieBreak: arrival.tieBreak + READING_STRIDE };
     }
     return updates.length === 1 ? updates[0] : undefined;
+  }
+
+  #isRemote({ site }: Source): boolean {
+    return site !== this.#decoding.site && this.#options.isRemoteSite?.(site) === true;
+  }
+
+  #assertLocal(source: Source): void {
+    if (this.#isRemote(source))
+      throw new LatticeError('TOPIC_INVALID', `${source.site} is a site of this hub, and only it can use that name.`);
   }
 
   #noteRepeat(source: Source, { counts }: Counting): void {

@@ -90,6 +90,8 @@ for (const [driver, peers, start, retentionMs] of ENGINES) {
           [nowMs, 7],
         ]);
       await expect.poll(() => reader.countReadings()).toMatchObject({ points: 3, numbered: 2 });
+      await expect.poll(() => reader.countReadings(() => false)).toMatchObject({ points: 3, numbered: 2 });
+      expect(await reader.countReadings(() => true)).toMatchObject({ points: 0, numbered: 0 });
     });
 
     it('fills the time before the raw readings from minute rollups, then from hour rollups', async () => {

@@ -1,0 +1,32 @@
+import { bucketStart } from '../../core/time/index.ts';
+import type { Site } from './site.ts';
+
+/*
+ * Repair between stores normally compares only the last hours. A hub writes old readings without a buffer for each store, so every
+ * node notes in the shared state how far back it has written lately.
+ */
+
+type Note = { fromMs: number; untilMs: number };
+
+const COLLECTION = 'late-writes';
+const HOUR_MS = 3_600_000;
+
+export function noteLateWrite({ config, state: { shared }, clock }: Site, oldestMs: number): void {
+  const nowMs = clock.wallMs();
+  if (config.store.group === undefined || oldestMs > nowMs - HOUR_MS) return;
+  const place = { collection: COLLECTION, key: config.site, leaf: `=${config.id}` };
+  const last = shared.state.leaf(place)?.value as Note | undefined;
+  // The earlier note is kept until repair, which runs at least hourly, has seen it.
+  const keptMs = last && last.untilMs > nowMs - 2 * HOUR_MS ? last.fromMs : oldestMs;
+  const fromMs = bucketStart(Math.min(oldestMs, keptMs), 24 * HOUR_MS);
+  const untilMs = bucketStart(nowMs, HOUR_MS) + HOUR_MS;
+  if (last?.fromMs !== fromMs || last.untilMs !== untilMs) shared.write(place, { fromMs, untilMs });
+}
+
+/** The oldest timestamp that any node may have written late since `sinceMs`; Infinity if there is none. */
+export function lateFromMs({ config, state }: Site, sinceMs: number): number {
+  const notes = [...(state.shared.state.doc(COLLECTION, config.site)?.leaves() ?? [])].map(
+    ({ value }) => value as Note | undefined,
+  );
+  return Math.min(...notes.flatMap((note) => (note && note.untilMs > sinceMs ? note.fromMs : [])));
+}
