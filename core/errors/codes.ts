@@ -854,6 +854,10 @@ export const ERROR_CODES = {
     remedy:
       'Missed readings follow by themselves. For rejected ones, fix the cause or raise the quota with `lattice hub quota`, then run `lattice hub backfill` on the site.',
   },
+  HUB_DIFFERS: {
+    what: "The hub's copy of a site's history differs from the site's own.",
+    remedy: 'On the site, `lattice hub backfill` tries again. If the hub rightly has more, as after restoring the site, add --accept.',
+  },
   HUB_OVER_QUOTA: {
     what: 'The site has reached its quota at the hub.',
     remedy: 'Raise it on the hub with `lattice hub quota`.',

@@ -10,6 +10,7 @@ import { DEVICES } from './devices.ts';
 import { EDITS } from './edits.ts';
 import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
+import { HUB_HISTORY } from './hub-history.ts';
 import { HUB } from './hub.ts';
 import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
@@ -51,6 +52,7 @@ const AREAS = [
   SITES,
   SSO,
   HUB,
+  HUB_HISTORY,
 ];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
 

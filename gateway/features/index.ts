@@ -7,6 +7,7 @@ import { consumption } from './consumption.ts';
 import { devices } from './devices.ts';
 import { edits } from './edits.ts';
 import { dataExport } from './export.ts';
+import { hubHistory } from './hub-history.ts';
 import { hub } from './hub.ts';
 import { hubGrafana } from './hub-grafana.ts';
 import { dataImport } from './import.ts';
@@ -54,6 +55,7 @@ export const FEATURES: readonly Feature[] = [
   dataImport,
   hub,
   uplink,
+  hubHistory,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.
   automations,

@@ -36,7 +36,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['pipeline'],
     ['admin', 'analytics', 'sso'],
     ['edits', 'imports'],
-    ['alerts'],
+    ['alerts', 'archive'],
     ['automations', 'consumption', 'reports', 'sensor-list'],
     ['api', 'polling'],
     ['wiring'],

@@ -20,8 +20,16 @@ export function addLinkCommands(hub: Command): void {
   meshOptions(hub.command('connect'))
     .description('on a site: start sending to a hub')
     .argument('<token>', 'from `lattice hub invite`, or - to read it from stdin')
+    .option('--history', 'also send the readings that the site already has')
     .details('\nExamples:\n  $ lattice hub connect TOKEN')
     .run(async (options, token) => (await load()).connect(options, token));
+  meshOptions(hub.command('backfill'))
+    .description('on a site: send the stored readings that the hub lacks')
+    .option('--from <time>', 'a date, or an age such as 30d (default: all history)')
+    .option('--no-wait', 'return at once instead of showing the progress')
+    .option('--accept', 'send nothing, and stop reporting the present differences')
+    .details('\nExamples:\n  $ lattice hub backfill\n  $ lattice hub backfill --from 30d --no-wait')
+    .run(async (options) => (await import('./backfill.ts')).backfill(options));
   meshOptions(hub.command('disconnect'))
     .description('on a site: stop sending, and delete the credential')
     .details('\nExamples:\n  $ lattice hub disconnect')

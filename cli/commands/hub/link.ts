@@ -2,9 +2,10 @@ import { text } from 'node:stream/consumers';
 import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { HUB, type HubQuota } from '../../../core/operations/hub.ts';
+import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
-type Options = { data: string; json: boolean; url?: string[]; ttl?: number; replace?: boolean } & HubQuota;
+type Options = { data: string; json: boolean; url?: string[]; ttl?: number; replace?: boolean; history?: boolean } & HubQuota;
 
 const quotaOf = ({ seriesMax, valuesPerDayMax }: Options): HubQuota => ({ seriesMax, valuesPerDayMax });
 
@@ -26,7 +27,9 @@ export async function invite(options: Options, name: string): Promise<number> {
 export async function connect(options: Options, given: string): Promise<number> {
   const token = given === '-' ? await text(process.stdin) : given;
   const status = await callSite(options, HUB.connect, { body: { token } });
-  return printResult(options.json, status, `Connected to the hub as ${status.name}.`);
+  if (options.history) await callSite(options, HUB_HISTORY.backfill, { body: {} });
+  const next = options.history ? 'Earlier readings follow in the background. To watch' : 'To send earlier readings too';
+  return printResult(options.json, status, `Connected to the hub as ${status.name}.\n${next}: lattice hub backfill`);
 }
 
 export async function disconnect(options: Options): Promise<number> {

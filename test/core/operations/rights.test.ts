@@ -47,6 +47,8 @@ POST /hub/sites/:name/quota admin console hub.quota
 POST /hub/uplink admin console hub.connect
 DELETE /hub/uplink admin console hub.disconnect
 GET /hub/uplink reader console
+GET /hub/uplink/history reader console
+POST /hub/uplink/history admin console hub.backfill
 GET /jobs reader console
 POST /jobs/:name/run operator console job.run
 GET /devices reader console

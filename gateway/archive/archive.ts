@@ -1,0 +1,149 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+import { msOf } from '../../core/history/index.ts';
+import { DAY_MS } from '../../core/hub/history.ts';
+import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
+import {
+  createReader,
+  type EngineReader,
+  MetricsQlReader,
+  type StoreConfig,
+  type StoreDeps,
+} from '../../core/store-client/index.ts';
+import type { Span } from '../../core/time/index.ts';
+import { literal, sourceOf } from '../edits/index.ts';
+import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
+
+export const PAGE_VALUES = 50_000;
+
+export interface Series {
+  /** The allowed values of each tag; at least one. */
+  tags: { site: string[]; device?: string[] };
+  measurement?: string;
+  policy?: string | undefined;
+}
+
+export function clauseOf({ tags, measurement, policy }: Series, [fromMs, toMs]: Span): string {
+  const anyOf = Object.entries(tags).map(([tag, all]) => all.map((one) => `"${tag}" = ${literal(one)}`).join(' OR '));
+  return `FROM ${sourceOf(policy, measurement)} WHERE (${anyOf.join(') AND (')}) AND time >= ${fromMs}ms AND time < ${toMs}ms`;
+}
+
+/** Reads whole points from any engine that can be queried. Methods reject with the store's errors. */
+export class Archive {
+  readonly victoria: MetricsQlReader | undefined;
+  /** One for each member of a group, any of which responds for all. */
+  readonly #members: { client: EmbeddedStoreClient; reader: EngineReader }[];
+
+  /** With `member`, it reads only what that member of a group holds. */
+  constructor(config: StoreConfig, deps: StoreDeps, member?: string) {
+    const all = config.group?.members.filter(({ name }) => name === (member ?? name)) ?? [config];
+    this.#members = all.map(({ url }) => {
+      const target = { ...config, url, database: config.bucket ?? config.database, timeoutMs: 60_000 };
+      return { client: new EmbeddedStoreClient(target, deps, member), reader: createReader(target, deps) };
+    });
+    this.victoria = this.#members.map(({ reader }) => reader).find((reader) => reader instanceof MetricsQlReader);
+  }
+
+  /** Earlier readings have expired, or will within minutes. */
+  async floorMs(nowMs: number): Promise<number> {
+    const keptMs = (await this.#any(({ reader }) => reader.retentionMs())) ?? Number.POSITIVE_INFINITY;
+    return Math.max(0, Math.ceil(nowMs - keptMs) + 600_000);
+  }
+
+  /** The number or sum of the values of each UTC day that has any. */
+  async days(series: Series, span: Span, call: 'count' | 'sum' = 'count'): Promise<Map<number, number>> {
+    if (span[0] >= span[1]) return new Map();
+    if (this.victoria) return this.victoria.totalsByDay(call, this.selector(series), ...span);
+    const statement = `SELECT ${call}(*) ${clauseOf(series, span)} GROUP BY time(1d) fill(none)`;
+    const rows = (await this.#any(({ client }) => client.query(statement)))[0]?.values ?? [];
+    return new Map(rows.map(([ms, ...each]) => [Number(ms), total(each.map(Number))]));
+  }
+
+  async count(series: Series, span: Span): Promise<number> {
+    return total((await this.days(series, span)).values());
+  }
+
+  /** Splits a range into parts of at most a day and PAGE_VALUES, newest first, and skips empty ones. */
+  async *pages(series: Series, [fromMs, toMs]: Span): AsyncGenerator<Span> {
+    for (const [dayMs, count] of [...(await this.days(series, [fromMs, toMs]))].sort(([a], [b]) => b - a)) {
+      const [startMs, endMs] = [Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)];
+      const middleMs = Math.floor((startMs + endMs) / 2);
+      if (count <= PAGE_VALUES || middleMs === startMs) yield [startMs, endMs];
+      else
+        for (const half of [
+          [middleMs, endMs],
+          [startMs, middleMs],
+        ])
+          yield* this.pages(series, half as Span);
+    }
+  }
+
+  async read(series: Series, span: Span): Promise<Point[]> {
+    const { measurement = MEASUREMENTS.reading, policy } = series;
+    if (this.victoria) return this.#export(this.victoria, series, span);
+    return this.#any(async ({ client }) => {
+      const found = await client.readExact(`SELECT *::field ${clauseOf(series, span)} GROUP BY "site", "device"`);
+      const [keys] =
+        found.length === 0 ? [] : await client.query(`SHOW FIELD KEYS FROM ${sourceOf(policy, measurement)}`);
+      const fields = (keys?.values ?? []).map(([name, type]) => ({ name: String(name), type: type as 'float' }));
+      return found.flatMap((each) => pointsOf({ policy: '', measurement, fields }, each));
+    });
+  }
+
+  async has(series: Series, span: Span, field: string, value: number): Promise<boolean> {
+    if (this.victoria) return (await this.read(series, span)).some(({ fields }) => fields[field] === value);
+    const statement = `SELECT "${field}" ${clauseOf(series, span)} AND "${field}" = ${value} ORDER BY time DESC LIMIT 1`;
+    return (await this.#any(({ client }) => client.query(statement))).length > 0;
+  }
+
+  selector({ tags, measurement = MEASUREMENTS.reading }: Series): string {
+    return (this.victoria as MetricsQlReader).selector([`${measurement}_`], tags, '.+');
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#members.flatMap(({ client, reader }) => [client.close(), reader.close()]));
+  }
+
+  async #export(reader: MetricsQlReader, series: Series, [fromMs, toMs]: Span): Promise<Point[]> {
+    const { measurement = MEASUREMENTS.reading } = series;
+    const points = new Map<string, Point[]>();
+    for (const { metric, timestamps, values } of await reader.export(
+      this.selector(series),
+      Math.max(0, fromMs),
+      toMs,
+    )) {
+      const { __name__: name = '', site = '', device = '' } = metric;
+      const field = name.slice(measurement.length + 1);
+      for (const [at, value] of values.entries()) {
+        if (value === null) continue;
+        const timeNs = BigInt(timestamps[at] as number) * 1_000_000n;
+        const same = getOrCreate(points, `${site} ${device} ${timeNs}`, () => []);
+        // Without deduplication, a millisecond can have several values.
+        const point = same.find(({ fields }) => (fields[field] ?? value) === value);
+        if (point) point.fields[field] = value;
+        else
+          same.push({
+            measurement,
+            tags: { site, device },
+            fields: { [field]: value },
+            timeNs: timeNs + BigInt(same.length),
+          });
+      }
+    }
+    return [...points.values()].flat().filter((point) => msOf(point) >= fromMs && msOf(point) < toMs);
+  }
+
+  async #any<T>(call: (member: { client: EmbeddedStoreClient; reader: EngineReader }) => Promise<T>): Promise<T> {
+    let failure: unknown;
+    for (const member of [...this.#members]) {
+      try {
+        return await call(member);
+      } catch (error) {
+        failure = error;
+        this.#members.push(...this.#members.splice(this.#members.indexOf(member), 1));
+      }
+    }
+    throw failure;
+  }
+}
+
+const total = (numbers: Iterable<number>): number => [...numbers].reduce((sum, each) => sum + each, 0);

@@ -1,0 +1,194 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { matchesPattern, type PointEdit } from '../../../core/history/index.ts';
+import {
+  byKey,
+  DAY_MS,
+  digestOf,
+  fingerprintOf,
+  type HistoryRequest,
+  hashOf,
+  type Task,
+  VERDICT,
+  valuesOf,
+} from '../../../core/hub/history.ts';
+import { isMeshName, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts';
+import { type Clock, delay, type Span } from '../../../core/time/index.ts';
+import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
+import { devicesIn } from '../../edits/index.ts';
+import type { TimeSeriesStore } from '../../outputs/index.ts';
+import { ALWAYS, type Editor, STAGED } from './editor.ts';
+import { editorsOf } from './editors.ts';
+
+/** Holds the tokens of requests and applied edits. They are in the store, so that they are restored or lost with its readings. */
+const TOKENS = 'lattice_hub_sync';
+/** The tolerance of a digest's sum. */
+const ROUNDING = 1e-8;
+const POLL_MS = 1_000;
+
+/** The hub's services for one site's request. */
+export interface Caller {
+  site: string;
+  write(points: Point[]): Promise<unknown>;
+  /** Charges the site for values that the hub reads. */
+  charge(values: number): void;
+  /** Runs work while no other node edits this site. */
+  exclusively(work: (signal: AbortSignal) => Promise<void>): Promise<void>;
+  onChanged(span: Span): void;
+}
+
+/** Runs sites' requests against the hub's stores. Only an edit or a list of readings deletes anything; a difference never does. */
+export class HistoryTasks {
+  readonly #store: TimeSeriesStore;
+  readonly #clock: Clock;
+  readonly #archive: Archive;
+  readonly #editors: Editor[];
+  readonly #canDelete: boolean;
+  readonly #stopped = new AbortController();
+  #tokens = 0;
+
+  constructor(config: { store: StoreConfig; copies: readonly StoreConfig[] }, store: TimeSeriesStore, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+    this.#archive = new Archive(config.store, { clock });
+    this.#editors = editorsOf(config, { clock });
+    this.#canDelete = Boolean(outputOf(config.store).deletes ?? this.#archive.victoria);
+  }
+
+  /** Resolves with the acknowledgement. Rejects with the stores' errors. */
+  async run(caller: Caller, { task, token, after, isNumeric }: HistoryRequest, points: Point[]): Promise<number[]> {
+    if (this.#archive.victoria && !isNumeric) return [VERDICT.numeric];
+    if (after !== undefined && !(await this.#awaitToken(caller, 'request', after))) return [VERDICT.lost];
+    if (!this.#canDelete && (task.type === 'edit' || task.type === 'prune')) return [VERDICT.unsupported];
+    const floorMs = await this.#archive.floorMs(this.#clock.wallMs());
+    const ack: number[] = [VERDICT.done];
+    if (task.type === 'compare') {
+      if ((await this.#archive.count({ tags: { site: [caller.site] }, measurement: STAGED }, ALWAYS)) > 0)
+        await this.#change(caller, async () => {});
+      for (const [span, hash, sum] of task.windows) {
+        const own = span[0] < floorMs ? [hash, sum] : digestOf((await this.#read(caller, span)) ?? [], isNumeric);
+        ack.push(Number(own[0] !== hash || Math.abs((own[1] as number) - sum) > ROUNDING));
+      }
+    } else if (task.type === 'prune') {
+      const held = byKey((await this.#read(caller, task.span)) ?? [], isNumeric);
+      const prints = new Map([...held].map(([key, same]) => [key, fingerprintOf(same, isNumeric)]));
+      const stale = task.suspects.filter(
+        ([key, hash, isAtSite]) => hash === 0 || (prints.get(key) === hash) !== isAtSite,
+      );
+      await this.#remove(
+        caller,
+        task.span,
+        [...new Set(stale.map(([key]) => key))].flatMap((key) => held.get(key) ?? []),
+      );
+    } else if (task.type === 'write')
+      await caller.write(isNumeric ? await this.#missing(caller, task.span, points) : points);
+    // The token of an edit that old may have expired.
+    else if (!task.isRepeated || task.edit.atMs >= floorMs) await this.#edit(caller, task);
+    await this.#putToken(caller, 'request', token);
+    return ack;
+  }
+
+  async close(): Promise<void> {
+    this.#stopped.abort();
+    await Promise.all([this.#archive, ...this.#editors].map((each) => each.close()));
+  }
+
+  #edit(caller: Caller, { id, edit: given }: Extract<Task, { type: 'edit' }>): Promise<void> {
+    const { site } = caller;
+    // VictoriaMetrics keeps 12 digits.
+    const token = hashOf(id) % 1e12;
+    return this.#change(caller, async (signal) => {
+      if (await this.#hasToken(caller, 'edit', token)) return;
+      const known = await (this.#archive.victoria?.labelValues('device', MEASUREMENTS.reading, { site }) ??
+        devicesIn(this.#store, site));
+      // A site's patterns do not select the devices that it has from bridges.
+      const selects = (name: string) => (one: string) => !name.includes('..') && matchesPattern(one, name);
+      const patterns = given.kind === 'delete' ? given.devices : [given.from];
+      const devices = [
+        ...new Set([...patterns.filter(isMeshName), ...known.filter((name) => patterns.some(selects(name)))]),
+      ];
+      const edit: PointEdit = given.kind === 'delete' ? { ...given, devices } : given;
+      if (devices.length > 0) {
+        const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
+        for (const count of days.values()) caller.charge(count);
+        await this.#inEach((editor) => editor.apply(site, edit, signal));
+        const [fromMs, toMs] = edit.kind === 'delete' ? [edit.fromMs, edit.toMs] : [0, edit.atMs + 1];
+        for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
+      }
+      await this.#putToken(caller, 'edit', token);
+    });
+  }
+
+  /** Skips stored readings, which would be doubled, and deletes those whose values are all replaced. */
+  async #missing(caller: Caller, span: Span, points: Point[]): Promise<Point[]> {
+    const held = byKey((await this.#read(caller, span)) ?? [], true);
+    const [missing, replaced]: [Point[], Point[]] = [[], []];
+    for (const [key, sent] of byKey(points, true)) {
+      const own = held.get(key) ?? [];
+      if (own.length > 0 && fingerprintOf(own, true) === fingerprintOf(sent, true)) continue;
+      const [has, gets] = [valuesOf(own, true), valuesOf(sent, true)];
+      const fields = new Set([...gets.values()].map(([field]) => field));
+      const isReplaced = [...has.values()].every(([field]) => fields.has(field));
+      if (isReplaced && [...has.keys()].some((value) => !gets.has(value))) replaced.push(...own);
+      if (isReplaced || [...gets.keys()].some((value) => !has.has(value))) missing.push(...sent);
+    }
+    await this.#remove(caller, span, replaced);
+    return missing;
+  }
+
+  async #remove(caller: Caller, span: Span, points: Point[]): Promise<void> {
+    if (points.length === 0) return;
+    const tags = { site: [caller.site], device: [...new Set(points.map((one) => one.tags['device'] as string))] };
+    if (this.#archive.victoria) caller.charge(await this.#archive.count({ tags }, ALWAYS));
+    await this.#change(caller, (signal) => this.#inEach((editor) => editor.remove(caller.site, points, signal)));
+    caller.onChanged(span);
+  }
+
+  #change(caller: Caller, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    return caller.exclusively(async (lost) => {
+      const signal = AbortSignal.any([lost, this.#stopped.signal]);
+      // Queries must see every acknowledged write.
+      if (this.#store.volatility) await delay(this.#clock, (await this.#store.volatility.current()).flushMs, signal);
+      for (const editor of this.#editors) await editor.recover(caller.site, signal);
+      await work(signal);
+    });
+  }
+
+  /** Changes each store that is reachable, and rejects unless all were. A second pass removes what a repair copied during the first. */
+  async #inEach(change: (editor: Editor) => Promise<void>): Promise<void> {
+    const errors: unknown[] = [];
+    for (let pass = 0; pass < Math.min(2, this.#editors.length); pass++) {
+      for (const editor of this.#editors) await change(editor).catch((error) => errors.push(error));
+      if (errors.length > 0) throw errors[0];
+    }
+  }
+
+  /** Undefined if the range holds far more than a site compares at once. */
+  async #read({ site, charge }: Caller, span: Span): Promise<Point[] | undefined> {
+    const series = { tags: { site: [site] } };
+    const count = await this.#archive.count(series, span);
+    charge(count);
+    return count > 8 * PAGE_VALUES ? undefined : this.#archive.read(series, span);
+  }
+
+  #hasToken({ site }: Caller, field: string, token: number): Promise<boolean> {
+    return this.#archive.has({ tags: { site: [site] }, measurement: TOKENS }, ALWAYS, field, token);
+  }
+
+  async #awaitToken(caller: Caller, field: string, token: number): Promise<boolean> {
+    let leftMs = (await this.#store.volatility?.current())?.flushMs ?? 0;
+    for (; !(await this.#hasToken(caller, field, token)); leftMs -= POLL_MS) {
+      if (leftMs <= 0) return false;
+      await delay(this.#clock, POLL_MS, this.#stopped.signal);
+    }
+    return true;
+  }
+
+  async #putToken({ site }: Caller, field: string, token: number): Promise<void> {
+    const timeNs = BigInt(Math.floor(this.#clock.wallMs())) * 1_000_000n + BigInt(this.#tokens++ % 1_000_000);
+    const [refusal] = (
+      await this.#store.write([{ measurement: TOKENS, tags: { site }, fields: { [field]: token }, timeNs }])
+    ).rejected;
+    if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
+  }
+}

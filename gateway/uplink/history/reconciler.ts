@@ -1,0 +1,295 @@
+import { ALL_TIME } from '../../../core/history/index.ts';
+import { deviceAtHub } from '../../../core/hub/device-name.ts';
+import { byKey, DAY_MS, digestOf, HOUR_MS, SUSPECTS_MAX, type Task, VERDICT } from '../../../core/hub/history.ts';
+import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { bucketStart, minus, type Span, union } from '../../../core/time/index.ts';
+import type { Archive } from '../../archive/archive.ts';
+import type { Edit, EditLog } from '../../edits/index.ts';
+import type { Outbox } from './outbox.ts';
+import { type Evidence, overlap, type Retiming, readingsIn, suspectsIn } from './window.ts';
+
+/** How often a window that differs is sent before it is reported. */
+const ATTEMPTS = 3;
+/** Each round also compares this much of the older history. */
+const SWEEP_MS = 2 * HOUR_MS;
+const DAYS_WATCHED = 2_000;
+const BYTES = { value: 4, suspect: 56 };
+
+/** The leader's progress. An older copy only repeats work. */
+export interface Plan {
+  /** The enrolment. */
+  id: string;
+  fromMs: number;
+  comparedMs: number;
+  sweptMs: number;
+  /** The last edit before the site connected, the last that the hub has, and the last that it ever had. */
+  edits: { before: string; sent: string; everSent: string };
+  /** Sent edits that were still waiting for a node. */
+  unfinished: string[];
+  token?: number | undefined;
+  /** The ranges to compare now, and in the next round. */
+  due: Span[];
+  again: Span[];
+  differing: Span[];
+  accepted: Span[];
+  /** A checksum for each day before `comparedMs`, which shows direct writes to the store. */
+  days: [day: number, checksum: number][];
+  tags: string[];
+  resent: number;
+}
+
+export function newPlan(id: string, fromMs: number, site: string, log: EditLog): Plan {
+  const before = log.edits.findLast(({ atMs }) => atMs < fromMs)?.id ?? '';
+  const empty = {
+    unfinished: [],
+    due: [],
+    again: [],
+    differing: [],
+    accepted: [],
+    days: [],
+    resent: 0,
+    sweptMs: 0,
+    token: undefined,
+  };
+  return { ...empty, id, fromMs, comparedMs: fromMs, edits: { before, sent: before, everSent: before }, tags: [site] };
+}
+
+export const spanOf = (edit: Edit): Span => (edit.kind === 'delete' ? [edit.fromMs, edit.toMs] : [0, ALL_TIME.toMs]);
+export const wrongSpanOf = ([fromMs, toMs, shiftMs]: Retiming): Span => [fromMs + shiftMs, toMs + shiftMs];
+
+export interface ReconcilerOptions {
+  site: string;
+  archive: Archive;
+  log: EditLog;
+  random: Random;
+  nowMs(): number;
+  retimings(): Retiming[];
+  send: Outbox['send'];
+  /** Waits until a write at the hub shows in its queries. */
+  settle(): Promise<void>;
+  onProgress(): void;
+}
+
+/** Ends a step whose premises no longer hold. */
+class Outdated extends Error {}
+
+/** Sends the site's edits in order, and then compares and repairs the ranges that are due. */
+export class Reconciler {
+  readonly plan: Plan;
+  readonly #options: ReconcilerOptions;
+  #isNumeric: boolean;
+
+  constructor(plan: Plan, options: ReconcilerOptions) {
+    this.plan = plan;
+    this.#options = options;
+    this.#isNumeric = options.archive.victoria !== undefined;
+  }
+
+  /** Compares twice, since a batch may still be in flight the first time. */
+  recheck(spans: Span[]): void {
+    this.plan.due = union(this.plan.due, spans);
+    this.plan.again = union(this.plan.again, spans);
+  }
+
+  /** Resolves with whether the hub still has everything that it has acknowledged. If not, all is due again. */
+  async probe(): Promise<boolean> {
+    await this.#ask(() => [{ type: 'compare', windows: [] }]).catch(ignoreOutdated);
+    return this.plan.token !== undefined;
+  }
+
+  /** Makes the time up to `toMs` due, with the days that have changed and a part of the older history. */
+  async beginRound(toMs: number): Promise<void> {
+    const { plan } = this;
+    const [startMs] = await this.#wanted();
+    const checksums = await this.#checksums([plan.fromMs, plan.comparedMs]);
+    const known = new Map(plan.days);
+    const changed = [...checksums]
+      .slice(-DAYS_WATCHED)
+      .filter(([day, sum]) => Math.abs(sum - (known.get(day) ?? 0)) > 1e-13 * Math.abs(sum))
+      .map(([day]): Span => [day * DAY_MS, (day + 1) * DAY_MS])
+      // The day that is expiring changes all the time.
+      .filter(([dayMs]) => dayMs >= startMs || startMs === plan.fromMs);
+    const added: Span = [Math.max(plan.fromMs, plan.comparedMs), toMs];
+    for (const [day, sum] of await this.#checksums(added)) checksums.set(day, (checksums.get(day) ?? 0) + sum);
+    const days = [...checksums].sort(([a], [b]) => a - b);
+    const older = days.findLast(([day]) => Math.max(startMs, day * DAY_MS) < plan.sweptMs)?.[0];
+    const sweptMs = older === undefined ? toMs : Math.min(plan.sweptMs, (older + 1) * DAY_MS);
+    const swept = minus([[sweptMs - SWEEP_MS, sweptMs]], [...plan.differing, ...plan.accepted]);
+    plan.due = union(plan.due, [added, ...changed, ...swept, ...plan.again]);
+    plan.again = union(
+      plan.again.map((span) => overlap(span, added)),
+      [],
+    );
+    Object.assign(plan, { comparedMs: toMs, sweptMs: sweptMs - SWEEP_MS, days: days.slice(-DAYS_WATCHED) });
+  }
+
+  /** Sends one edit, or compares a day. Resolves with false if nothing can be done now. */
+  async step(): Promise<boolean> {
+    const edit = this.#nextEdit;
+    const status = edit && this.#options.log.statusOf(edit.id);
+    // An edit that waits for a lost node has been applied to the other stores.
+    const isReady = status
+      ? status.state === 'done' || (status.state === 'waiting' && status.passes > 0)
+      : this.plan.due.length > 0;
+    if (isReady) await (edit ? this.#sendEdit(edit) : this.#compareNewest()).catch(ignoreOutdated);
+    return isReady;
+  }
+
+  get #nextEdit(): Edit | undefined {
+    return this.#options.log.edits.find(({ id }) => id > this.plan.edits.sent);
+  }
+
+  get #evidence(): Evidence {
+    const { archive, site, log, retimings } = this.#options;
+    const edits = log.edits.filter(({ id }) => id > this.plan.edits.before);
+    return { archive, site, tags: this.plan.tags, edits, retimings: retimings(), isNumeric: this.#isNumeric };
+  }
+
+  async #wanted(): Promise<Span> {
+    const { archive, nowMs } = this.#options;
+    return [Math.max(this.plan.fromMs, await archive.floorMs(nowMs())), this.plan.comparedMs];
+  }
+
+  async #checksums(span: Span): Promise<Map<number, number>> {
+    const [{ archive }, series] = [this.#options, { tags: { site: this.plan.tags } }];
+    // A sum can overflow.
+    const sums = await archive.days(series, span, 'sum').catch(() => undefined);
+    const counts = [...(await archive.days(series, span))];
+    return new Map(counts.map(([ms, count]) => [ms / DAY_MS, count * Math.PI + (sums?.get(ms) ?? 0)]));
+  }
+
+  async #sendEdit(given: Edit): Promise<void> {
+    const [{ plan }, { site }] = [this, this.#options];
+    const named = (name: string): string => (name.includes('*') ? name : deviceAtHub(site, site, name));
+    const { id, summary: _, eras: __, ...rest } = given;
+    const edit =
+      rest.kind === 'delete'
+        ? { ...rest, devices: rest.devices.map(named) }
+        : {
+            kind: rest.kind,
+            from: named(rest.from),
+            to: named(rest.to),
+            atMs: Math.floor(Math.min(rest.atMs, (rest.untilMs ?? ALL_TIME.toMs) - 1)),
+          };
+    const wasDone = this.#options.log.statusOf(id).state === 'done';
+    const isRepeated = id <= plan.edits.everSent;
+    const [verdict] = await this.#ask(() => [{ type: 'edit', id, edit, isRepeated }]);
+    if (verdict === VERDICT.unsupported)
+      plan.differing = union(plan.differing, [overlap(spanOf(given), [plan.fromMs, given.atMs])]);
+    else this.recheck([spanOf(given)]);
+    if (!wasDone) plan.unfinished.push(id);
+    plan.edits = { ...plan.edits, sent: id, everSent: isRepeated ? plan.edits.everSent : id };
+  }
+
+  /** Only time in which the site has readings, marks or retimed readings is compared: elsewhere, the hub may rightly have more. */
+  async #compareNewest(): Promise<void> {
+    const [{ plan }, { archive, tags, retimings }] = [this, this.#evidence];
+    const [due, wanted] = [plan.due.at(-1) as Span, await this.#wanted()];
+    const sources = [[...wanted, 0] as Retiming, ...retimings].flatMap(([fromMs, toMs, shiftMs]) =>
+      [MEASUREMENTS.reading, MEASUREMENTS.deletion].map(async (measurement): Promise<Span[]> => {
+        const span = overlap([fromMs, toMs], [due[0] - shiftMs, due[1] - shiftMs]);
+        // Looks at the last day first, to avoid counting all history for each page.
+        for (const part of [overlap(span, [span[1] - DAY_MS, span[1]]), span])
+          for await (const page of archive.pages({ tags: { site: tags }, measurement }, part))
+            return [wrongSpanOf([...page, shiftMs])];
+        return [];
+      }),
+    );
+    const pages = (await Promise.all(sources)).flat();
+    const fromMs = Math.max(due[0], ...pages.map(([ms]) => ms));
+    const windows: Span[] = [];
+    for (let toMs = Math.max(fromMs, ...pages.map(([, ms]) => ms)); toMs > fromMs; toMs = (windows.at(-1) as Span)[0])
+      windows.push([Math.max(fromMs, bucketStart(toMs - 1, HOUR_MS), ...wanted.filter((ms) => ms < toMs)), toMs]);
+    const isWanted = ([ms]: Span): boolean => ms >= wanted[0] && ms < wanted[1];
+    const differing = await this.#repair(windows, isWanted);
+    plan.differing = union(minus(plan.differing, windows.filter(isWanted)), differing);
+    plan.due = minus(plan.due, [[fromMs, due[1]]]);
+  }
+
+  /** Resolves with the windows that still differ. One that is not wanted is only pruned. */
+  async #repair(all: Span[], isWanted: (span: Span) => boolean): Promise<Span[]> {
+    for (let spans = all, attempt = 0; ; attempt++) {
+      const evidence = this.#evidence;
+      const read: { span: Span; points: Point[] }[] = [];
+      for (const span of spans) {
+        const points = await readingsIn(evidence, span);
+        if (points.length > 0 || (await suspectsIn(evidence, span)).length > 0) read.push({ span, points });
+      }
+      if (read.length === 0) return [];
+      const windows = read.map(({ span, points }): [Span, number, number] => [
+        span,
+        ...digestOf(points, evidence.isNumeric),
+      ]);
+      const ack = await this.#ask(() => [{ type: 'compare', windows }]);
+      const differing = read.filter((_, at) => ack[at + 1] !== 0);
+      spans = differing.map(({ span }) => span).filter(isWanted);
+      if (attempt === ATTEMPTS) return spans;
+      for (const { span, points } of differing) {
+        const suspects = attempt > 0 || !isWanted(span) ? await suspectsIn(evidence, span) : [];
+        await this.#inParts(
+          suspects,
+          () => BYTES.suspect,
+          (part) => [{ type: 'prune', span, suspects: part }],
+        );
+        if (!isWanted(span)) continue;
+        await this.#inParts([...byKey(points, evidence.isNumeric).values()], bytesOf, (part) => [
+          { type: 'write', span },
+          part.flat(),
+        ]);
+        this.plan.resent += points.length;
+        this.#options.onProgress();
+      }
+      if (spans.length > 0 && evidence.isNumeric) await this.#options.settle();
+    }
+  }
+
+  async #inParts<T>(items: T[], sizeOf: (item: T) => number, taskOf: (part: T[]) => [Task, Point[]?]): Promise<void> {
+    for (let from = 0, to = 0; from < items.length; from = to) {
+      await this.#ask((bytesMax) => {
+        let room = bytesMax - sizeOf(items[from] as T);
+        for (to = from + 1; to < Math.min(items.length, from + SUSPECTS_MAX) && room > 0; to++)
+          room -= sizeOf(items[to] as T);
+        return taskOf(items.slice(from, to));
+      });
+    }
+  }
+
+  async #ask(build: (bytesMax: number) => [Task, Point[]?]): Promise<Uint8Array> {
+    const [{ plan }, { send, random }] = [this, this.#options];
+    const token = random.below(2 ** 32);
+    const [first] = build(0);
+    const isProbe = first.type === 'compare' && first.windows.length === 0;
+    const ack = await send(
+      (bytesMax) => {
+        const [task, points = []] = build(bytesMax);
+        if (task.type !== 'edit' && !isProbe && this.#nextEdit) throw new Outdated();
+        return [{ task, token, after: plan.token, isNumeric: this.#isNumeric }, points];
+      },
+      isProbe || first.type === 'edit',
+    );
+    if (ack[0] === VERDICT.done) plan.token = token;
+    else if (ack[0] === VERDICT.lost) {
+      Object.assign(plan, {
+        token: undefined,
+        due: [[0, ALL_TIME.toMs]],
+        edits: { ...plan.edits, sent: plan.edits.before },
+      });
+      throw new Outdated();
+    } else if (ack[0] === VERDICT.numeric) {
+      this.#isNumeric = true;
+      if (isProbe) return this.#ask(build);
+      throw new Outdated();
+    }
+    return ack;
+  }
+}
+
+const bytesOf = (points: Point[]): number =>
+  points
+    .flatMap(({ fields }) => Object.values(fields))
+    .reduce<number>((sum, one) => sum + (typeof one === 'string' ? one.length : BYTES.value), 0);
+
+function ignoreOutdated(error: unknown): void {
+  if (!(error instanceof Outdated)) throw error;
+}
