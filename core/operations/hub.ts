@@ -44,6 +44,7 @@ const uplink = z.object({
   connectedMs: z.number().optional(),
   lastContactMs: z.number().optional().describe("The hub's last response to this node since its start."),
   reason: z.string().optional(),
+  readings: z.object({ backlog: z.number(), sent: z.number(), stored: z.number() }).optional(),
 });
 export type UplinkStatus = z.infer<typeof uplink>;
 

@@ -1,5 +1,5 @@
 import { decodeJson } from '../../core/bytes/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { SECTION } from '../../core/hub/sections.ts';
 import { stateSectionSchema } from '../../core/hub/state.ts';
 import type { HubMember } from '../../core/operations/hub.ts';
@@ -30,7 +30,12 @@ export class StateReceiver implements Receiver {
   }
 
   onContact({ site, node }: Sender): void {
-    this.#nodes.noteContact(site, node);
+    try {
+      this.#nodes.noteContact(site, node);
+    } catch (error) {
+      // This must not hold up the site's readings. Its state section fails with the same error, which is reported.
+      if (codeOf(error) !== 'STATE_FULL') throw error;
+    }
     this.directory.contentsOf(site);
   }
 

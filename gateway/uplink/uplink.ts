@@ -1,7 +1,9 @@
 import { HubClient } from '../../core/hub/client.ts';
+import { SECTION } from '../../core/hub/sections.ts';
 import type { Credential } from '../../core/hub/token.ts';
 import type { UplinkStatus } from '../../core/operations/hub.ts';
 import type { Site } from '../wiring/index.ts';
+import type { ReadingsSource } from './readings/source.ts';
 import { SendLoop } from './send-loop.ts';
 import type { Source, SourceContext, SourceFactory } from './source.ts';
 import { SOURCES } from './sources.ts';
@@ -44,6 +46,7 @@ export class Uplink implements SourceContext {
     this.#sources.find((source) => source.kind === kind) as S | undefined;
 
   describe(): UplinkStatus {
-    return { name: this.name, urls: this.#urls, connectedMs: this.connectedMs, ...this.#loop.describe() };
+    const readings = this.source<ReadingsSource>(SECTION.live)?.counts();
+    return { readings, name: this.name, urls: this.#urls, connectedMs: this.connectedMs, ...this.#loop.describe() };
   }
 }

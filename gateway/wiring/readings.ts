@@ -86,6 +86,8 @@ export class Readings {
   readonly delivery: Delivery;
   /** The brokers that have no replica for the messages they acknowledge, each with the time of its last health report. */
   readonly singleCopyMs = new Map<string, number>();
+  /** The faults in each broker's last health report. */
+  readonly brokerProblems = new Map<string, string[]>();
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
   readonly #maintenance: BufferMaintenance;
@@ -145,7 +147,9 @@ export class Readings {
       {
         observer: this.watch,
         guard: options.boot ? new CrashGuard(join(config.dataDir, 'decoder-crashes'), options.boot) : undefined,
-        onBrokerHealth: (site, { node, atMs, replication }) => {
+        onBrokerHealth: (site, { node, atMs, replication, journalFault, problems = [] }) => {
+          const faults = journalFault ? [`${node} cannot write its journal (${journalFault}).`] : [];
+          if (site === config.site) this.brokerProblems.set(node, [...faults, ...problems.map(({ reason }) => reason)]);
           if (site === config.site && replication?.state === 'single') this.singleCopyMs.set(node, atMs);
           else if (site === config.site) this.singleCopyMs.delete(node);
         },

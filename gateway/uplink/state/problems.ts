@@ -18,7 +18,7 @@ export async function problemsOf({ config, clock, readings }: Site, status: Gate
     status.buffer.refuses && `${nodeOf(id)} has stopped taking readings: ${status.buffer.refuses}`,
     stores.some(({ isUp }) => !isUp) && `${nodeOf(id)} cannot write to a store.`,
     ...(delivery?.origins ?? []).flatMap(({ broker, state }) =>
-      state === 'up' ? [] : state !== 'lost' && `${nodeOf(broker)} is down.`,
+      state === 'up' ? readings.brokerProblems.get(broker) : state !== 'lost' && `${nodeOf(broker)} is down.`,
     ),
     ...problems.map(({ reason }) => reason),
     ...(http ? await readStoreDamage(http).finally(() => http.close()) : []),
