@@ -7,18 +7,15 @@ import { SECTION } from '../../../core/hub/sections.ts';
 import { MEASUREMENTS, type Point, type StampedReading } from '../../../core/protocol/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Finding, Site } from '../../wiring/index.ts';
+import type { HistorySource } from '../history/source.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { Backlog, progressSchema } from './backlog.ts';
 import { ReadingsSender } from './sender.ts';
 
-/** The part of the `digests` source that repairs gaps. */
-interface Repairs extends Source {
-  recheck(span: Span): void;
-  progress: { isBusy: boolean; comparedMs: number; differing: Span[] };
-}
-
 /** After a restart, each sensor's newest reading is looked for among this many records. */
 const RECENT_RECORDS = 20_000;
+/** A large site needs several requests in every interval; only readings older than this are from an outage. */
+const LATE_INTERVALS = 5;
 const REJECTION_SHOWN_MS = 86_400_000;
 
 /** The sources of the `live` and `backlog` sections. */
@@ -89,8 +86,10 @@ export class ReadingsSource implements Source {
         if (!this.#sender.isBehind) this.#currentUntilMs = clock.monotonicMs() + 1.5 * config.uplink.intervalMs;
       };
       this.#currentUntilMs = Number.NEGATIVE_INFINITY;
+      const lateMs = clock.wallMs() - LATE_INTERVALS * config.uplink.intervalMs;
+      const late = this.#backlog.waiting.filter(({ span }) => span[0] < lateMs);
       // The comparison also catches edits that overtook a long backlog.
-      if (this.#sender.isBehind) for (const { span } of this.#backlog.waiting) this.#backlog.noteGap(span);
+      if (this.#sender.isBehind) for (const { span } of late) this.#backlog.noteGap(span);
       else this.#repairGap();
       if (outgoing === undefined) return void noteCurrent();
       const onAck = (ack: Uint8Array): void => {
@@ -125,7 +124,7 @@ export class ReadingsSource implements Source {
   /** Has the gap compared, and forgets it once the stores agree there. */
   #repairGap(): void {
     const { progress } = this.#backlog;
-    const [{ gap }, repairs] = [progress, this.#context.source<Repairs>(SECTION.digests)];
+    const [{ gap }, repairs] = [progress, this.#context.source<HistorySource>(SECTION.digests)];
     if (gap === undefined || repairs === undefined) return;
     if (gap !== this.#recheckedGap) repairs.recheck(gap);
     this.#recheckedGap = gap;
