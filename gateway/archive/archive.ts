@@ -33,12 +33,11 @@ export class Archive {
   /** One for each member of a group, any of which responds for all. */
   readonly #members: { client: EmbeddedStoreClient; reader: EngineReader }[];
 
-  /** With `member`, it reads only what that member of a group holds. */
-  constructor(config: StoreConfig, deps: StoreDeps, member?: string) {
-    const all = config.group?.members.filter(({ name }) => name === (member ?? name)) ?? [config];
+  constructor(config: StoreConfig, deps: StoreDeps) {
+    const all = config.group?.members ?? [config];
     this.#members = all.map(({ url }) => {
       const target = { ...config, url, database: config.bucket ?? config.database, timeoutMs: 60_000 };
-      return { client: new EmbeddedStoreClient(target, deps, member), reader: createReader(target, deps) };
+      return { client: new EmbeddedStoreClient(target, deps), reader: createReader(target, deps) };
     });
     this.victoria = this.#members.map(({ reader }) => reader).find((reader) => reader instanceof MetricsQlReader);
   }
@@ -87,6 +86,15 @@ export class Archive {
       const fields = (keys?.values ?? []).map(([name, type]) => ({ name: String(name), type: type as 'float' }));
       return found.flatMap((each) => pointsOf({ policy: '', measurement, fields }, each));
     });
+  }
+
+  /** Includes deleted devices, which a replica or a copy may still have. */
+  async devices(site: string): Promise<string[]> {
+    if (this.victoria) return this.victoria.labelValues('device', MEASUREMENTS.reading, { site });
+    const from = `"${MEASUREMENTS.reading}", "${MEASUREMENTS.deletion}"`;
+    const statement = `SHOW TAG VALUES FROM ${from} WITH KEY = "device" WHERE "site" = ${literal(site)}`;
+    const found = await this.#any(({ client }) => client.query(statement));
+    return found.flatMap(({ values }) => values.map(([, device]) => String(device)));
   }
 
   async has(series: Series, span: Span, field: string, value: number): Promise<boolean> {

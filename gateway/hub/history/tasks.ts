@@ -11,11 +11,10 @@ import {
   VERDICT,
   valuesOf,
 } from '../../../core/hub/history.ts';
-import { isMeshName, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import { isMeshName, type Point } from '../../../core/protocol/index.ts';
 import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts';
 import { type Clock, delay, type Span } from '../../../core/time/index.ts';
 import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
-import { devicesIn } from '../../edits/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { ALWAYS, type Editor, STAGED } from './editor.ts';
 import { editorsOf } from './editors.ts';
@@ -99,8 +98,7 @@ export class HistoryTasks {
     const token = hashOf(id) % 1e12;
     return this.#change(caller, async (signal) => {
       if (await this.#hasToken(caller, 'edit', token)) return;
-      const known = await (this.#archive.victoria?.labelValues('device', MEASUREMENTS.reading, { site }) ??
-        devicesIn(this.#store, site));
+      const known = await this.#archive.devices(site);
       // A site's patterns do not select the devices that it has from bridges.
       const selects = (name: string) => (one: string) => !name.includes('..') && matchesPattern(one, name);
       const patterns = given.kind === 'delete' ? given.devices : [given.from];

@@ -269,6 +269,7 @@ export class Reconciler {
       isProbe || first.type === 'edit',
     );
     if (ack[0] === VERDICT.done) plan.token = token;
+    else if (ack[0] === VERDICT.unsupported && 'span' in first) plan.differing = union(plan.differing, [first.span]);
     else if (ack[0] === VERDICT.lost) {
       Object.assign(plan, {
         token: undefined,

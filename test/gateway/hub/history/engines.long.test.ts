@@ -1,11 +1,37 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { HOUR_MS } from '../../../../core/hub/history.ts';
 import { HttpClient } from '../../../../core/store-client/index.ts';
+import { EmbeddedStoreClient } from '../../../../gateway/outputs/index.ts';
+import { startGroup } from '../../../store/group/stores.ts';
 import { startEmbedded, startInfluxd, startVictoriaMetrics, type TestServer } from '../../../store/servers.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { SEED } from '../../../support/seed.ts';
 import { runModel } from './model.ts';
 import { Crash, type Engine, pairOf, reading, START_MS } from './pair.ts';
+
+it(`edits each member of a store group, seed ${SEED}`, async () => {
+  const [single, { urls, stop }] = await Promise.all([startEmbedded(), startGroup(3)]);
+  onTestFinished(async () => void (await Promise.all([single.stop(), stop()])));
+  const members = urls.map((url, at) => ({ name: `s${at + 1}`, url }));
+  const group = { driver: 'embedded', url: urls[0] as string, group: { members, copies: 2 } } as const;
+  const pair = await pairOf({ driver: 'embedded', url: single.url }, group);
+  await runModel(pair, SEED, 20);
+
+  // The second member misses a deletion, which is therefore repeated.
+  await pair.hub.write([...'uvwxyz'].map((name) => reading(name, START_MS, { t: 1 })));
+  await pair.edit({ kind: 'delete', devices: ['*'] });
+  const { erase } = EmbeddedStoreClient.prototype;
+  const spy = vi.spyOn(EmbeddedStoreClient.prototype, 'erase');
+  spy.mockImplementation(function (this: EmbeddedStoreClient, ...given) {
+    return this.name.includes(' s2/') ? Promise.reject(new Crash()) : erase.apply(this, given);
+  });
+  await expect(pair.round().finally(() => spy.mockRestore())).rejects.toThrow(Crash);
+  await pair.round();
+  for (const { name, url } of members) {
+    const member = new EmbeddedStoreClient({ ...pair.hub.config, url }, pair.hub, name);
+    expect(await member.query(`SELECT * FROM reading WHERE "site" = 'shop'`).finally(() => member.close())).toEqual([]);
+  }
+});
 
 for (const [driver, peer, start] of [
   ['influx', 'influxd', startInfluxd],

@@ -16,7 +16,7 @@ import type { Retiming } from '../../../../gateway/uplink/history/window.ts';
 import { PASSWORD, USERNAME } from '../../../store/servers.ts';
 import { memoryLog } from '../../edits/memory-log.ts';
 
-export type Engine = Pick<StoreConfig, 'driver' | 'url'>;
+export type Engine = Pick<StoreConfig, 'driver' | 'url'> & { group?: object };
 export type Pair = Awaited<ReturnType<typeof pairOf>>;
 
 /** 22:00 UTC, three days ago. */
@@ -42,10 +42,11 @@ export const linesOf = (points: Point[], isNumeric = false): string[] =>
 
 let databases = 0;
 
-async function sideOf({ driver, url }: Engine, site: string) {
+async function sideOf({ driver, url, group }: Engine, site: string) {
   const config = storeTargetSchema.parse({
     driver,
     url,
+    group,
     database: `d${databases++}`,
     username: USERNAME,
     password: PASSWORD,
