@@ -46,8 +46,11 @@ export function historyReceivers(site: Site, context: ReceiverContext): Receiver
       const session = cluster.agreement && (await Session.open(cluster.agreement.coordinator, deps, { ttlMs: 30_000 }));
       try {
         const lock = session && (await new Lock(session, `hub/${from.site}`).acquire({ timeoutMs: MINUTE_MS }));
+        // Staging would lose the readings that arrive meanwhile.
+        if (!outputOf(config.store).isEmbedded) writer.paused.add(from.site);
         await work(lock?.lost ?? new AbortController().signal);
       } finally {
+        writer.paused.delete(from.site);
         await session?.close();
       }
     },

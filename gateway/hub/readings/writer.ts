@@ -33,6 +33,8 @@ const GROUPED = { pointsMax: 1_000, ageMsMax: 3_600_000 };
 /** The one way by which a site's readings reach the hub's stores. */
 export class HubWriter {
   readonly queue = new Quota('readings of sites that wait for the store', 200_000);
+  /** Sites that must keep their readings for now, because their series are being rewritten. */
+  readonly paused = new Set<string>();
   /** Why the last write failed. */
   fault: string | undefined;
   readonly #options: WriterOptions;
@@ -56,7 +58,7 @@ export class HubWriter {
     const { outputs, usage, clock, signal } = this.#options;
     const { isLive = false, mustFlush = true } = options;
     const [nowMs, latestMs] = [clock.wallMs(), this.#options.latestMs()];
-    if (!this.queue.allows(from.site, points.length)) throw new LatticeError('STORE_UNREACHABLE', 'The hub is busy.');
+    if (this.paused.has(from.site) || !this.queue.allows(from.site, points.length)) throw new LatticeError('STORE_UNREACHABLE', 'The hub is busy.');
     const [today, cost] = [usage.today(from.site, nowMs), usage.charge(from, points, nowMs, isLive)];
     let reason: string | undefined;
     const valid = points.flatMap((given) => {
