@@ -7,11 +7,16 @@ export const BOARD_LIMITS = { boards: 50, pins: 48, links: 10 };
 export const boardNameSchema = deviceLabelSchema.shape.label.unwrap().min(1, 'must not be empty');
 
 const device = z.string().refine(isMeshName, 'not a valid device name');
+const site = z
+  .string()
+  .refine(isMeshName, 'not a valid site name')
+  .exactOptional()
+  .describe('At a hub, a connected site.');
 const metric = z.string().refine(isFieldName, 'not a valid metric name');
 
 export const boardItemSchema = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('tile'), device }),
-  z.strictObject({ kind: z.enum(['chart', 'bars']), device, metric }),
+  z.strictObject({ kind: z.literal('tile'), site, device }),
+  z.strictObject({ kind: z.enum(['chart', 'bars']), site, device, metric }),
 ]);
 export type BoardItem = z.infer<typeof boardItemSchema>;
 
@@ -40,11 +45,17 @@ export const boardListSchema = z.object({ revision: z.int(), boards: z.array(boa
 export type BoardList = z.infer<typeof boardListSchema>;
 
 /** The boards on which a user with a scope sees a pin, with only those pins and without their links. */
-export function visibleBoards(boards: Board[], sees?: (device: string, metric?: string) => boolean): Board[] {
+export function visibleBoards(
+  boards: Board[],
+  sees: ((device: string, metric?: string) => boolean) | undefined,
+  seesSite: (site: string) => boolean,
+): Board[] {
   if (sees === undefined) return boards;
   return boards.flatMap((board) => {
     const pins = board.pins.filter(
-      ({ item, isRemoved }) => !isRemoved && sees(item.device, item.kind === 'tile' ? undefined : item.metric),
+      ({ item, isRemoved }) =>
+        !isRemoved &&
+        (item.site ? seesSite(item.site) : sees(item.device, item.kind === 'tile' ? undefined : item.metric)),
     );
     return pins.length === 0 ? [] : { ...board, pins, links: [] };
   });

@@ -21,6 +21,7 @@ import { Poller } from './feed/poller.ts';
 import { DeviceRoster } from './feed/roster.ts';
 import { SessionLists } from './feed/session-lists.ts';
 import { SettingsFeed } from './feed/settings.ts';
+import { SiteFeed } from './feed/sites.ts';
 import { StoreReader } from './feed/store.ts';
 import { Tiles } from './feed/tiles.ts';
 import { TopicWatches } from './feed/topic-watches.ts';
@@ -135,6 +136,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
       },
     };
   });
+  const sites = new SiteFeed({ site, store, gateways, clock });
   const boards = new BoardFeed(gateways, clock);
   const { app, streams } = consoleServer({
     site,
@@ -146,17 +148,20 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     trends,
     gateways,
     boards,
+    sites,
     settings,
     login,
     sessions,
     clock,
     log,
   });
-  applyScopes(app, directory, model.devices);
+  applyScopes(app, directory, model.devices, site);
   app.get('/api/gateways', SCOPE.open, async () => config.gateways.map(({ http }) => http));
-  void app.register(tileRoutes(tiles, demand));
+  void app.register(tileRoutes(tiles, demand, sites));
   void app.register(topicRoutes(topics));
-  void app.register(boardRoutes({ boards, devices: model.devices, tiles, demand, trends, settings, clock }));
+  void app.register(
+    boardRoutes({ site, sites, boards, devices: model.devices, tiles, demand, trends, settings, clock }),
+  );
   secureApp(app, tls, log);
   try {
     await app.listen({ host: listen.host, port: listen.port });

@@ -29,7 +29,7 @@ export interface BoardsOptions extends AuditLogOptions {
     ownName(device: string): string;
     /** Changes each time that the account is removed. */
     removalOf(ownName: string): number;
-    isKnown(device: string): boolean;
+    isKnown(device: string, site?: string): boolean;
     isSimulated(device: string): boolean;
   };
 }
@@ -105,7 +105,7 @@ export class Boards {
   /** Makes pins follow a renamed or merged device, but not those of a removed device of either name. Idempotent. */
   async moveDevice(from: string, to: string, by: string): Promise<void> {
     const follows = ({ item, ownName, removal }: Pin): boolean =>
-      [from, to].includes(item.device) && this.#options.devices.removalOf(ownName) === removal;
+      !item.site && [from, to].includes(item.device) && this.#options.devices.removalOf(ownName) === removal;
     const moved = (pins: Pin[]): Pin[] =>
       pins.reduce((result: Pin[], pin) => {
         if (!follows(pin)) return indexOf(result, pin.item) < 0 ? withPin(result, pin) : result;
@@ -116,13 +116,15 @@ export class Boards {
   }
 
   #pinOf(item: BoardItem): Pin {
+    // The hub has no account of a connected site's device, so such a pin goes by name.
+    if (item.site) return { item, ownName: item.device, removal: 0, isSimulated: false };
     const { devices } = this.#options;
     const ownName = devices.ownName(item.device);
     return { item, ownName, removal: devices.removalOf(ownName), isSimulated: devices.isSimulated(item.device) };
   }
 
   #pinned(pins: Pin[], item: BoardItem): Pin[] {
-    if (this.#options.devices.isKnown(item.device)) return withPin(pins, this.#pinOf(item));
+    if (this.#options.devices.isKnown(item.device, item.site)) return withPin(pins, this.#pinOf(item));
     throw new LatticeError('BOARD_INVALID', `There is no device named ${item.device}.`);
   }
 

@@ -1,3 +1,4 @@
+import { seesSite } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { BOARDS } from '../../core/operations/boards.ts';
 import { visibleBoards } from '../../core/protocol/boards.ts';
@@ -5,11 +6,12 @@ import { SIMULATOR } from '../../core/protocol/index.ts';
 import { Boards } from '../admin/index.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../api/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
+import { connectedSites } from './sites.ts';
 
 /** The boards on which users pin values, charts and switches. */
 export const boards: Feature = { name: 'boards', start };
 
-function start({ config, admin, authenticator: { directory }, devices: { entry, ownName } }: Site): Running {
+function start({ config, features, admin, authenticator: { directory }, devices: { entry, ownName } }: Site): Running {
   const { required, assertAdmin } = adminAccess(config);
   const recordOf = (ownName: string) => {
     if (directory.isComplete) return directory.records.get(ownName);
@@ -18,23 +20,26 @@ function start({ config, admin, authenticator: { directory }, devices: { entry, 
   const devices = {
     ownName,
     removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
-    isKnown: (device: string) => entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
+    isKnown: (device: string, site?: string) =>
+      site
+        ? connectedSites({ features })?.devices(site).has(device) === true
+        : entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
     isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
   const log = auditLogOf(admin);
   const all = log && new Boards({ ...log, devices });
   return {
-    routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement')),
+    routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), config.site),
     async onDevice(change) {
       if (change.kind !== 'remove') await all?.moveDevice(change.from, change.to, change.by);
     },
   };
 }
 
-function serve(route: Route, all: () => Boards): void {
-  route(BOARDS.list, async ({ query, sees }) => {
+function serve(route: Route, all: () => Boards, own: string): void {
+  route(BOARDS.list, async ({ query, sees }, { identity }) => {
     const list = await all().list(query.local);
-    return { ...list, boards: visibleBoards(list.boards, sees) };
+    return { ...list, boards: visibleBoards(list.boards, sees, (site) => seesSite(identity?.scope, site, own)) };
   });
   route(BOARDS.add, ({ body }, request) => all().add(body.name, body.item, actorOf(request)));
   route(BOARDS.rename, ({ params, body }, request) => all().rename(params.id, body.name, actorOf(request)));

@@ -48,7 +48,7 @@ export class BoardFeed {
   async firing(scope?: Scope): Promise<ActiveAlert[]> {
     if (scope === undefined) await this.#refreshAlerts();
     const alerts = scope ? (await this.#gateways.read(ALERTS.view, {}, scope)).active : this.#alerts;
-    return alerts.filter(({ state }) => state === 'firing');
+    return alerts.filter(({ state, isSite }) => state === 'firing' && !isSite);
   }
 
   #boards(): Board[] {

@@ -18,6 +18,8 @@ const EXPORT_MS_MAX = 30_000;
 
 export interface TileSources {
   site: string;
+  /** Set if `site` is a connected site of this hub. */
+  connected?: { timeZone: string | undefined };
   devices: DeviceTable;
   store: Pick<StoreReader, 'extremes'>;
   gateways: Pick<GatewayClient, 'read' | 'open'>;
@@ -32,6 +34,7 @@ export class Tiles {
 
   constructor(sources: TileSources) {
     this.#sources = sources;
+    this.#timeZone = sources.connected?.timeZone;
   }
 
   /** Omits unknown devices. While the store or the site's time zone is unavailable, the tiles have only rows. */
@@ -69,7 +72,8 @@ export class Tiles {
     if (wanted.length === 0) return;
     const [device, metric] = [wanted.map((each) => each.device), wanted.map((each) => each.metric)];
     const [from, to] = [fromMs, toMs].map((timeMs) => new Date(timeMs).toISOString());
-    const body = { device, metric, from, to, every: '1d', counter: true };
+    const site = this.#sources.connected && this.#sources.site;
+    const body = { site, device, metric, from, to, every: '1d', counter: true };
     const response = await this.#sources.gateways.open(EXPORT.readings, {
       body,
       signal: AbortSignal.timeout(EXPORT_MS_MAX),

@@ -1,11 +1,13 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { seesSite } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Board, visibleBoards } from '../../../core/protocol/boards.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
 import type { Demand } from '../feed/demand.ts';
 import type { SettingsFeed } from '../feed/settings.ts';
+import type { SiteFeed } from '../feed/sites.ts';
 import type { Tiles } from '../feed/tiles.ts';
 import type { Trends } from '../feed/trends.ts';
 import { type BoardView, LINK_HEADER, type PinView } from '../model/boards.ts';
@@ -27,15 +29,18 @@ export const boardsQuery = wallQuery.extend({ id: z.string().optional().describe
 export async function admitLink(boards: Pick<BoardFeed, 'ofLink'>, request: FastifyRequest): Promise<void> {
   const { pins } = await boards.ofLink(String(request.headers[LINK_HEADER]));
   const { url = '' } = request.routeOptions;
-  const { device, metric } = request.query as Record<string, unknown>;
+  const { site, device, metric } = request.query as Record<string, unknown>;
   const isPinned = pins.some(
-    ({ item, isRemoved }) => !isRemoved && item.kind !== 'tile' && item.device === device && item.metric === metric,
+    ({ item, isRemoved }) =>
+      !isRemoved && item.kind !== 'tile' && item.site === site && item.device === device && item.metric === metric,
   );
   if (request.method === 'GET' && (url === '/api/wall' || (SERIES_ROUTES.includes(url) && isPinned))) return;
   throw new LatticeError('REFUSED_FOR_SAFETY', 'This link shows one board and nothing else.');
 }
 
 export interface BoardSources {
+  site: string;
+  sites: Pick<SiteFeed, 'read'>;
   boards: BoardFeed;
   devices: Pick<DeviceTable, 'row'>;
   tiles: Pick<Tiles, 'of'>;
@@ -46,23 +51,41 @@ export interface BoardSources {
 }
 
 export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
-  const { boards, devices, tiles, demand, trends, settings, clock } = sources;
+  const { site, sites, boards, devices, tiles, demand, trends, settings, clock } = sources;
   async function viewOf(
     { name, pins, units }: Board,
     hasDays = false,
     { user, sees }: Partial<FastifyRequest> = {},
   ): Promise<BoardView> {
-    const present = pins.flatMap(({ item, isRemoved }) => (isRemoved ? [] : item));
-    const tiled = present.flatMap(({ kind, device }) => (kind === 'tile' ? device : []));
+    const present = Map.groupBy(
+      pins.flatMap(({ item, isRemoved }) => (isRemoved ? [] : item)),
+      (item) => item.site,
+    );
     const [firing, script] = await Promise.all([boards.firing(user?.scope), loadScript(), demand.use()]);
-    void trends.load(present.map(({ device }) => device));
-    const days = new Map(hasDays ? (await tiles.of(tiled, sees)).map((tile) => [tile.row.id, tile]) : []);
+    void trends.load(present.get(undefined)?.map(({ device }) => device) ?? []);
+    const load = async (name: string | undefined) => {
+      const tiled = present.get(name)?.flatMap(({ kind, device }) => (kind === 'tile' ? device : [])) ?? [];
+      // A user sees a connected site whole or not at all.
+      const from = name
+        ? { ...(await sites.read(name, user?.scope)), sees: undefined }
+        : { devices, tiles, alerts: firing, sees };
+      const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity }) =>
+        tiled.includes(device) ? { rule, ruleLabel, device, isSilenced, severity } : [],
+      );
+      return { ...from, alerts, days: hasDays ? await from.tiles.of(tiled, from.sees) : [] };
+    };
+    const loads = [...present.keys()].map(async (name) => [name, await load(name).catch(() => undefined)] as const);
+    const bySite = new Map(await Promise.all(loads));
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const pinView = (pin: Board['pins'][number]): PinView => {
+      if (pin.isRemoved) return pin;
       const { item } = pin;
-      const row = pin.isRemoved ? undefined : devices.row(item.device, now, sees);
+      const from = bySite.get(item.site);
+      if (from === undefined) return { ...pin, fault: 'This site is unavailable.' };
+      const row = from.devices.row(item.device, now, from.sees);
       if (row === undefined) return pin;
-      if (item.kind === 'tile') return { ...pin, tile: { ...days.get(row.id), row } };
+      const tile = { ...from.days.find((each) => each.row.id === row.id), row };
+      if (item.kind === 'tile') return { ...pin, tile, ...(item.site && { alerts: from.alerts }) };
       const own = <T>(all: Readonly<Record<string, T>> = {}) =>
         Object.hasOwn(all, item.metric) ? all[item.metric] : undefined;
       const kind = orderMetrics(row).find(({ metric }) => metric === item.metric)?.kind;
@@ -82,10 +105,8 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
         },
       };
     };
-    const alerts = firing.flatMap(({ rule, ruleLabel, device, isSilenced, severity }) =>
-      tiled.includes(device) ? { rule, ruleLabel, device, isSilenced, severity } : [],
-    );
-    return { name, units, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
+    const alerts = bySite.get(undefined)?.alerts ?? [];
+    return { name, site, units, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
   }
 
   return async (scope) => {
@@ -95,7 +116,7 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
     });
     scope.get('/api/boards', SCOPE.filter, async (request) => {
       const { id, days } = checked(boardsQuery, request.query);
-      const all = visibleBoards(await boards.read(), request.sees);
+      const all = visibleBoards(await boards.read(), request.sees, (name) => seesSite(request.user?.scope, name, site));
       const board = all.find((each) => each.id === id);
       return { boards: all, view: board && (await viewOf(board, days, request)) };
     });

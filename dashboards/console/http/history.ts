@@ -4,7 +4,7 @@ import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
 import type { Cost } from '../../../core/history/costs/prices.ts';
 import { readEvents } from '../../../core/history/index.ts';
-import { ALERTS } from '../../../core/operations/alerts.ts';
+import { ALERTS, type MetricAlerts } from '../../../core/operations/alerts.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -20,7 +20,14 @@ const HISTORY_MS_MAX = 9e12;
 const EXACT_MS_MAX = 70 * 86_400_000;
 const PERIODS_MAX = 2_000;
 
-export const metricQuery = z.object({
+export const siteQuery = z.object({
+  site: z
+    .string()
+    .refine(isMeshName, 'not a valid site name')
+    .optional()
+    .describe("At a hub, a connected site. Default: the hub's own."),
+});
+export const metricQuery = siteQuery.extend({
   device: z.string().refine(isMeshName, 'not a valid device name'),
   metric: z.string().refine(isFieldName, 'not a valid metric name'),
 });
@@ -46,8 +53,8 @@ interface HistoryOptions {
 }
 
 /** The data of charts. Each route returns one metric of one device and nothing else. */
-export function historyRoutes({ site, store, gateways, clock }: HistoryOptions): FastifyPluginAsync {
-  const rangeOf = ({ device, metric, sinceMs, ...range }: z.output<typeof rangeQuery>) => {
+export function historyRoutes({ site: own, store, gateways, clock }: HistoryOptions): FastifyPluginAsync {
+  const rangeOf = ({ site = own, device, metric, sinceMs, ...range }: z.output<typeof rangeQuery>) => {
     const { toMs = Math.floor(clock.wallMs()), fromMs = Math.max(0, toMs - sinceMs) } = range;
     if (fromMs >= toMs) throw new LatticeError('USAGE', 'fromMs must be before toMs.');
     return { site, device, metric, fromMs, toMs };
@@ -62,6 +69,8 @@ export function historyRoutes({ site, store, gateways, clock }: HistoryOptions):
     });
     app.get('/api/history/alerts', SCOPE.device, async (request) => {
       const query = checked(metricQuery, request.query);
+      // A connected site's rules stay at that site.
+      if (query.site) return { thresholds: [], firings: [] } satisfies MetricAlerts;
       return readResponse(await gateways.open(ALERTS.ofMetric, { query }, request.user?.scope));
     });
     app.get('/api/history/consumption', SCOPE.device, async (request, reply): Promise<Consumption> => {
@@ -73,7 +82,11 @@ export function historyRoutes({ site, store, gateways, clock }: HistoryOptions):
       const closed = new AbortController();
       reply.raw.once('close', () => closed.abort());
       const open = (cost?: boolean) =>
-        gateways.open(EXPORT.readings, { body: { ...body, cost }, signal: closed.signal }, request.user?.scope);
+        gateways.open(
+          EXPORT.readings,
+          { body: { ...body, site: query.site, cost }, signal: closed.signal },
+          request.user?.scope,
+        );
       let response = await open(request.user ? query.cost : undefined);
       // An older gateway refuses `cost`.
       if (response.status === 400 && query.cost) response = await open();

@@ -21,9 +21,10 @@ export function reportRoute(app: FastifyInstance, gateways: Pick<GatewayClient, 
       return reply
         .header('content-disposition', `attachment; filename="${reportFileName(report)}"`)
         .send(reportHtml(report));
+    const back = query['site'] ? `?site=${encodeURIComponent(query['site'])}` : '';
     const toolbar = `<nav><button type="button">Print or save as PDF</button>
 <a href="?${escapeHtml(String(new URLSearchParams({ ...query, download: '1' })))}">Download</a>
-<a href="devices/${encodeURIComponent(report.device)}">Back</a></nav><script>${SCRIPT}</script>`;
+<a href="devices/${encodeURIComponent(report.device)}${back}">Back</a></nav><script>${SCRIPT}</script>`;
     return reportHtml(report, toolbar);
   });
 }

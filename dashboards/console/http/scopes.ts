@@ -1,9 +1,16 @@
 import type { FastifyInstance } from 'fastify';
-import { type AccountDirectory, admitsScope, type Scope, type Sees, scopeViewOf } from '../../../core/auth/index.ts';
+import {
+  type AccountDirectory,
+  admitsScope,
+  type Scope,
+  type Sees,
+  scopeViewOf,
+  seesSite,
+} from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 
-/** Route options for the scope rules. Here, `device` checks the `device` and `metric` of the query. */
+/** Route options for the scope rules. Here, `device` checks the `site`, `device` and `metric` of the query. */
 export const SCOPE = {
   open: { config: { scope: 'open' } },
   device: { config: { scope: 'device' } },
@@ -11,7 +18,12 @@ export const SCOPE = {
 } as const;
 
 /** Applies each route's scope rule, and sets `request.sees`, which follows later moves and renames. Add it after the login. */
-export function applyScopes(app: FastifyInstance, directory: AccountDirectory, devices: DeviceTable): void {
+export function applyScopes(
+  app: FastifyInstance,
+  directory: AccountDirectory,
+  devices: DeviceTable,
+  ownSite: string,
+): void {
   let [renamed, ownNames]: ReadonlyMap<string, string>[] = [];
   const ownNameOf = (device: string): string => {
     if (renamed !== devices.renamed) ownNames = new Map([...devices.renamed].map(([own, name]) => [name, own]));
@@ -35,8 +47,9 @@ export function applyScopes(app: FastifyInstance, directory: AccountDirectory, d
     if (scopeViewOf(directory, scope) === undefined)
       throw new LatticeError('SETTINGS_NOT_LOADED', "No gateway has reported the devices' locations yet.");
     request.sees = seesOf(scope);
-    const { device, metric } = request.query as Record<string, unknown>;
-    if (rule === 'device' && !request.sees(String(device), String(metric)))
+    const { site, device, metric } = request.query as Record<string, unknown>;
+    if (rule !== 'device') return;
+    if (!(site === undefined ? request.sees(String(device), String(metric)) : seesSite(scope, String(site), ownSite)))
       throw new LatticeError('OUT_OF_SCOPE', 'None of your devices has that metric.');
   });
 }

@@ -11,6 +11,7 @@ import type { BoardFeed } from '../feed/boards.ts';
 import type { Demand } from '../feed/demand.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { Poller } from '../feed/poller.ts';
+import type { SiteFeed } from '../feed/sites.ts';
 import type { StoreReader } from '../feed/store.ts';
 import type { Trends } from '../feed/trends.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
@@ -22,7 +23,7 @@ import { admitLink } from './boards.ts';
 import { checked } from './checked.ts';
 import { checkEntry, type ProxySettings, proxyOptions } from './entry.ts';
 import { forwardRoutes } from './forward.ts';
-import { historyRoutes } from './history.ts';
+import { historyRoutes, siteQuery } from './history.ts';
 import { errorPage } from './html.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
@@ -60,6 +61,7 @@ export const listQuery = z.object({
   sort: z.enum(DEVICE_SORTS).default('id'),
   order: z.enum(['asc', 'desc']).default('asc'),
 });
+export const devicesQuery = listQuery.extend(siteQuery.shape);
 const deviceName = z.string().refine(isMeshName, 'not a valid device name');
 export const streamQuery = listQuery.extend({ device: deviceName.optional() });
 export const loginForm = z.object({
@@ -79,6 +81,7 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   CONNECTIONS_EXHAUSTED: 503,
   USAGE: 400,
   UNREACHABLE: 404,
+  SITE_NOT_FOUND: 404,
   QUOTA_EXCEEDED: 429,
   STORE_UNREACHABLE: 502,
   STORE_AUTH: 502,
@@ -95,6 +98,7 @@ export interface ConsoleServerOptions {
   trends: Pick<Trends, 'load'>;
   gateways: Pick<GatewayClient, 'send' | 'open' | 'read'>;
   boards: Pick<BoardFeed, 'ofLink'>;
+  sites: SiteFeed;
   settings: ProxySettings;
   login: Login;
   sessions: Sessions;
@@ -140,6 +144,9 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   app.decorateRequest('user', undefined);
   app.addHook('onRequest', async (request, reply) => {
     const isChange = request.method !== 'GET' && request.method !== 'HEAD';
+    // From here on, `site` in a query always means a connected site.
+    const query = request.query as { site?: unknown };
+    if (query.site === options.site) delete query.site;
     if (OPEN_PATHS.includes(pathOf(request))) return;
     if (request.headers[LINK_HEADER] !== undefined) return admitLink(options.boards, request);
     const token = z.object({ token: z.string() }).safeParse(request.query);
@@ -215,7 +222,11 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     const now = instantOf(clock);
     return { atMs: now.wallMs, overview: model.overview(now, request.sees), ...list };
   });
-  app.get('/api/devices', SCOPE.filter, async (request) => listDevices(checked(listQuery, request.query), request));
+  app.get('/api/devices', SCOPE.filter, async (request) => {
+    const { site, ...view } = checked(devicesQuery, request.query);
+    if (site === undefined) return listDevices(view, request);
+    return (await options.sites.read(site, request.user?.scope)).devices.list(view, instantOf(clock));
+  });
   app.get('/api/clock-offsets', async () => {
     await demand.use();
     return model.clockOffsets.snapshot(clock.wallMs());

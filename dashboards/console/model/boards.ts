@@ -18,10 +18,19 @@ export interface SeriesData extends Pick<DeviceRow, 'name' | 'state'> {
 }
 
 /** A pin has neither `tile` nor `series` if its device was removed or is unknown. */
-export type PinView = Board['pins'][number] & { tile?: TileData | undefined; series?: SeriesData };
+export type PinView = Board['pins'][number] & {
+  tile?: TileData | undefined;
+  series?: SeriesData;
+  /** For a connected site's tile, in place of the board's. */
+  alerts?: BoardView['alerts'];
+  /** Why its connected site cannot be shown. */
+  fault?: string;
+};
 
 export interface BoardView {
   name: string;
+  /** The site of the pins that name none. */
+  site: string;
   units?: Board['units'];
   atMs: number;
   /** Changes with the page's script. */

@@ -1,6 +1,7 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
+import type { SiteDevice } from '../../../core/operations/sites.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import {
   type Decoded,
@@ -67,6 +68,8 @@ interface Device {
   hasMembers: boolean;
   /** When its `silent` alert fired, in wall ms. It is silent until a later reading. */
   silentAtMs?: number | undefined;
+  /** A connected site judges its own devices. */
+  reportedState?: DeviceState;
   sparkMetric: string | undefined;
   spark: Spark;
   text: string;
@@ -174,6 +177,17 @@ export class DeviceTable {
     }
     chooseSpark(device);
     device.lastMessageMs = device.seen?.monotonicMs ?? now.monotonicMs;
+  }
+
+  /** Takes a device as a connected site reports it. */
+  mirror(entry: SiteDevice, now: Instant): void {
+    this.restore(entry, now);
+    this.describe(entry.device, { label: entry.label, location: entry.location }, now);
+    const latest = Object.entries(entry.metrics).filter(([metric]) => !entry.older.includes(metric));
+    Object.assign(this.#device(entry.device, now), {
+      reportedState: entry.state,
+      lastValues: Object.fromEntries(latest),
+    });
   }
 
   /** Lists a device that has imported history, without marking it as seen. */
@@ -465,6 +479,7 @@ function hasPublished({ seen, meta, availability }: Device): boolean {
 }
 
 function stateOf(device: Device, now: Instant): DeviceState {
+  if (device.reportedState !== undefined) return device.reportedState;
   if (device.availability === 'offline') return 'offline';
   if ((device.seen?.wallMs ?? 0) < (device.silentAtMs ?? Number.NEGATIVE_INFINITY)) return 'silent';
   const ageMs = now.monotonicMs - (device.seen?.monotonicMs ?? Number.NEGATIVE_INFINITY);

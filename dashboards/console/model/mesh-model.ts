@@ -72,6 +72,7 @@ export class MeshModel {
   readonly #deadLetters = new DeadLetterList();
   #store: StoreRow;
   #listeningTo: string | null = null;
+  #sites: Overview['sites'];
   #unreadable = 0;
   #resumedMs = Number.NEGATIVE_INFINITY;
   readonly #missing = new Overdue();
@@ -131,6 +132,7 @@ export class MeshModel {
     const parts = {
       site: this.#site,
       devices: this.devices.counts(now, sees),
+      sites: this.#sites,
       readingsPerS: this.#readingsPerS(now),
       unreadable: this.#unreadable,
       listeningTo: this.#listeningTo,
@@ -298,6 +300,7 @@ export class MeshModel {
     const clock = this.#time()?.rows.find((row) => row.id === id);
     if (clock !== undefined) this.clockOffsets.add(clock, now.wallMs);
     gateway.lastStatus = status;
+    this.#sites = status.sites?.counts ?? this.#sites;
     this.#missing.add(this.#account().missing, now.monotonicMs);
   }
 

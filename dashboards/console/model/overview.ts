@@ -11,6 +11,12 @@ export function accountOf(sum: ReadingAccount, gateways: readonly GatewayRow[], 
   };
 }
 
+const SITE_FAULTS = [
+  ['silent', 'bad', 'silent'],
+  ['alert', 'bad', 'with an alert'],
+  ['warning', 'warn', 'with a warning'],
+] as const;
+
 type Parts = Omit<Overview, 'tone' | 'words' | 'problems'>;
 
 /** Summarizes the mesh's problems, worst first. */
@@ -60,6 +66,10 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
   const problems: Problem[] = [
     ...bad.map((text) => ({ tone: 'bad', subject: 'cluster', text }) as const),
     ...losses.map((text) => ({ tone: 'bad', subject: 'delivery', text }) as const),
+    ...SITE_FAULTS.flatMap(([health, tone, words]): Problem[] => {
+      const count = parts.sites?.[health];
+      return count ? [{ tone, subject: 'sites', text: `${counted(count, 'site')} ${words}` }] : [];
+    }),
     ...warn.map((text) => ({ tone: 'warn', subject: 'cluster', text }) as const),
     ...parts.gateways
       .flatMap(({ state, status }) => (state === 'up' ? (status?.deviceProblems ?? []) : []))
@@ -79,6 +89,7 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
   ];
   if (problems[0] !== undefined) return { tone: problems[0].tone, words: problems.map(({ text }) => text), problems };
   if (parts.listeningTo === null) return { tone: 'warn', words: ['Connecting to a broker'], problems };
+  if (parts.sites) return { tone: 'ok', words: ['The hub is running'], problems };
   if (parts.devices.total === 0) return { tone: 'ok', words: ['Running, waiting for the first device'], problems };
   return { tone: 'ok', words: ['Everything is running'], problems };
 }

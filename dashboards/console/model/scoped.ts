@@ -16,12 +16,14 @@ export function visibleRow(row: DeviceRow, sees: Sees | undefined): DeviceRow {
 }
 
 /** The overview for a user with a scope: the counts of the user's devices, and whether the site has a fault, but not which. */
-export function scopedOverview({ site, listeningTo, gateways, devices, tone }: Overview): Overview {
-  const problems = tone === 'bad' ? ['Lattice has a fault, so readings may be missing. Tell an operator'] : [];
+export function scopedOverview({ site, sites, listeningTo, gateways, devices, problems: all }: Overview): Overview {
+  const hasFault = all.some(({ tone, subject }) => tone === 'bad' && subject !== 'sites');
+  const problems = hasFault ? ['Lattice has a fault, so readings may be missing. Tell an operator'] : [];
   const parts: Parameters<typeof stateInWords>[0] = {
     site,
     listeningTo,
     devices,
+    sites: sites && {},
     readingsPerS: 0,
     unreadable: 0,
     brokers: [],

@@ -135,8 +135,8 @@ export interface ClockOffsets {
 export interface Problem {
   tone: 'warn' | 'bad';
   text: string;
-  /** Where to look: the nodes, the delivery of readings, all devices, or those in that state. */
-  subject: 'cluster' | 'delivery' | 'devices' | 'offline' | 'silent';
+  /** Where to look: the nodes, the delivery of readings, all devices, those in that state, or a hub's sites. */
+  subject: 'cluster' | 'delivery' | 'devices' | 'offline' | 'silent' | 'sites';
 }
 
 export interface Overview {
@@ -148,6 +148,8 @@ export interface Overview {
   problems: Problem[];
   /** `tests` counts the simulated devices without a location, if there are any. */
   devices: Record<DeviceState | 'total' | 'forgotten', number> & { tests?: number; isLoading?: true };
+  /** Only at a hub: how many sites have each health. Empty for a user with a scope. */
+  sites?: Record<string, number> | undefined;
   readingsPerS: number;
   /** Unparsable messages since the console started. */
   unreadable: number;

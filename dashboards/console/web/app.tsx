@@ -19,12 +19,16 @@ import { ExplorePage } from './pages/explore/index.tsx';
 import { HomePage } from './pages/home/index.tsx';
 import { OVERVIEW_URL } from './pages/overview/index.tsx';
 import { SettingsPage } from './pages/settings/index.tsx';
+import { useChosenSite, useHasSites, WithSite } from './pages/sites/chooser.tsx';
+import { SitesPage } from './pages/sites/index.tsx';
 import { startRouter, useUrl } from './router.ts';
 import { loadSession, useIsScoped, useSession } from './session.ts';
+import { atSite } from './site.ts';
 
 /** The one list of pages, for routing and navigation. A path is one lower-case word; its page also handles the URLs below it. */
 const PAGES: { path: string; label: string; icon: icons.IconNode; View: FunctionComponent }[] = [
   { path: '/', label: 'Home', icon: icons.House, View: HomePage },
+  { path: '/sites', label: 'Sites', icon: icons.MapPin, View: SitesPage },
   { path: '/boards', label: 'Boards', icon: icons.LayoutDashboard, View: BoardsPage },
   { path: '/devices', label: 'Devices', icon: icons.Radio, View: DevicesPage },
   { path: '/alerts', label: 'Alerts', icon: icons.Bell, View: AlertsPage },
@@ -37,6 +41,8 @@ const PAGES: { path: string; label: string; icon: icons.IconNode; View: Function
 
 /** The pages that cover the whole site, which a user with a scope cannot read. */
 const SITE_PAGES = ['/automations', '/cluster', '/settings'];
+/** The pages that can show a hub's connected site. */
+const CHOOSER_PAGES = ['/', '/devices', '/explore'];
 
 function pageOf(pathname: string): (typeof PAGES)[number] | undefined {
   const first = `/${pathname.split('/')[1]}`;
@@ -64,6 +70,14 @@ export function App() {
   useLayoutEffect(() => session && startLive(), [session]);
   const isShown = ({ path }: { path: string }) => !SITE_PAGES.includes(path) || (session && !session.scope);
   const View = page && isShown(page) ? page.View : NotFound;
+  const content =
+    page && CHOOSER_PAGES.includes(page.path) ? (
+      <WithSite path={page.path}>
+        <View />
+      </WithSite>
+    ) : (
+      <View />
+    );
   return (
     <AlertsProvider>
       <a class="skip" href="#main">
@@ -76,7 +90,7 @@ export function App() {
         <Logout />
       </header>
       <main id="main" ref={main} tabIndex={-1}>
-        <Boundary key={page?.path}>{session && <View />}</Boundary>
+        <Boundary key={page?.path}>{session && content}</Boundary>
       </main>
     </AlertsProvider>
   );
@@ -86,8 +100,14 @@ export function App() {
 function Navigation({ pages, current }: { pages: typeof PAGES; current: string | undefined }) {
   const url = useUrl();
   const [openAt, setOpenAt] = useState<URL>();
-  const links = pages.map(({ path, label, icon }) => (
-    <a key={path} href={path} aria-current={path === current ? 'page' : undefined}>
+  const [site, hasSites] = [useChosenSite(), useHasSites()];
+  const listed = pages.filter(({ path }) => hasSites || path !== '/sites');
+  const links = listed.map(({ path, label, icon }) => (
+    <a
+      key={path}
+      href={CHOOSER_PAGES.includes(path) ? atSite(path, site) : path}
+      aria-current={path === current ? 'page' : undefined}
+    >
       <Icon of={icon} />
       {label}
     </a>

@@ -1,7 +1,9 @@
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
-import type { DeviceRow, DeviceView, MeshDelta, Overview } from '../model/types.ts';
+import type { DeviceList, DeviceRow, DeviceView, MeshDelta, Overview } from '../model/types.ts';
 import { api, queryString } from './api.ts';
 import { withBase } from './base.ts';
+import { useApi } from './hooks.ts';
+import { SITE_REFRESH_MS, useSite } from './site.ts';
 import { Store, useStore } from './store.ts';
 
 /* One event stream serves the whole tab, since browsers allow only six connections to a host. */
@@ -48,7 +50,12 @@ export function useIsDisconnected(): boolean {
 
 /** A live page of the device list, and optionally one more device. Only one mounted component may use it. */
 export function useDevices(view: Partial<DeviceView> & { device?: string }): LiveDevices {
-  const search = queryString({ ...view });
+  const site = useSite();
+  const polled = useApi<DeviceList>(
+    site && `/api/devices${queryString({ ids: view.device, ...view, site })}`,
+    SITE_REFRESH_MS,
+  );
+  const search = site ? NO_DEVICES : queryString({ ...view });
   useLayoutEffect(() => {
     wanted = search;
     connectSoon();
@@ -58,6 +65,11 @@ export function useDevices(view: Partial<DeviceView> & { device?: string }): Liv
     };
   }, [search]);
   const state = useStore(list);
+  if (site) {
+    const { rows: last = [], matched = 0 } = polled.data ?? {};
+    const rows = polled.error ? last.map((row): DeviceRow => ({ ...row, state: 'silent' })) : last;
+    return { rows, matched, device: rows.find(({ id }) => id === view.device), isLoading: !polled.data };
+  }
   const isLoading = state.search !== search;
   const isOtherPage = isLoading && state.search === NO_DEVICES;
   return {

@@ -1,4 +1,5 @@
 import { api, fetchSession, type Session } from './api.ts';
+import { useSite } from './site.ts';
 import { Store, useStore } from './store.ts';
 import { chosenUnits } from './units.ts';
 
@@ -18,14 +19,20 @@ export function useSession(): Session | undefined {
   return useStore(session);
 }
 
+/** A hub cannot change a connected site, and a control would reach the hub's own device of the same name. */
+function useRole(): string {
+  const role = useSession()?.role ?? '';
+  return useSite() === undefined ? role : 'reader';
+}
+
 /** Whether to show controls that change something. The server checks the role again. */
 export function useIsOperator(): boolean {
-  return useSession()?.role === 'operator';
+  return useRole() === 'operator';
 }
 
 /** Whether to show switches, and the buttons that acknowledge or silence an alert. */
 export function useMayOperate(): boolean {
-  return ['operator', 'staff'].includes(useSession()?.role ?? '');
+  return ['operator', 'staff'].includes(useRole());
 }
 
 /** Whether the user is limited to some devices, and so cannot read what covers the whole site. */

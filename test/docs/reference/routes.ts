@@ -10,7 +10,7 @@ import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { endBody, inviteForm, inviteQuery } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
 import { consumptionQuery, historyQuery, metricQuery } from '../../../dashboards/console/http/history.ts';
-import { listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
+import { devicesQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import { tilesQuery } from '../../../dashboards/console/http/tiles.ts';
 import { topicsQuery } from '../../../dashboards/console/http/topics.ts';
 import type { Consumption, History } from '../../../dashboards/console/model/history.ts';
@@ -200,7 +200,7 @@ const CONSOLE: Api = {
     },
     'GET /api/devices': {
       summary: 'Search, sort and page devices.',
-      query: listQuery,
+      query: devicesQuery,
       response: outline<DeviceList>({ matched: 'number', rows: 'array' }),
     },
     'GET /api/tiles': {

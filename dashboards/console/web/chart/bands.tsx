@@ -4,6 +4,7 @@ import type { MetricAlerts } from '../../../../core/operations/alerts.ts';
 import { api, queryString } from '../api.ts';
 import { dateAndTime, duration, withUnit } from '../format.ts';
 import { useAction } from '../hooks.ts';
+import { useSite } from '../site.ts';
 import { display } from '../units.ts';
 import { Chart, type Line } from './chart.tsx';
 import type { Point } from './gaps.ts';
@@ -26,7 +27,8 @@ export interface BandsProps extends PlotProps {
 
 /** Each device's means within a band from minimum to maximum, with the limits and firings of its alert rules. */
 export function Bands({ devices, metric, range, latest, onSpike, ...props }: BandsProps) {
-  const series = devices.map(({ id }) => ({ device: id, metric }));
+  const site = useSite();
+  const series = devices.map(({ id }) => ({ site, device: id, metric }));
   const { data, error } = useHistories(series, range, { points: 480, isCompared: props.isCompared });
   const alerts = useChartData(series, ALERTS_REFRESH_MS, (signal) =>
     Promise.all(series.map((each) => api<MetricAlerts>(`/api/history/alerts${queryString(each)}`, { signal }))),

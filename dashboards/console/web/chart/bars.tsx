@@ -3,6 +3,7 @@ import { localTime } from '../../../../core/history/text-formats.ts';
 import type { Consumption } from '../../model/history.ts';
 import { api, queryString } from '../api.ts';
 import { nowMs } from '../live.ts';
+import { useSite } from '../site.ts';
 import { display } from '../units.ts';
 import { boundsOf, type PlotProps, useChartData } from './history.ts';
 import { Problems } from './warnings.tsx';
@@ -50,8 +51,9 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
   const spanMs = 'spanMs' in range ? range.spanMs : range.toMs - range.fromMs;
   const { every, name, widthMs, style } = PERIODS.find((each) => spanMs / each.widthMs <= BARS_MAX) ?? PERIODS[3];
   const shiftMs = Math.round(Math.max(1, Math.round(spanMs / widthMs)) * widthMs);
+  const site = useSite();
   const read = (query: Record<string, string | number>, signal: AbortSignal): Promise<Consumption> =>
-    api(`/api/history/consumption${queryString({ device, metric, ...query, cost: true })}`, { signal });
+    api(`/api/history/consumption${queryString({ site, device, metric, ...query, cost: true })}`, { signal });
   const { data, error } = useChartData(
     [device, metric, range, isCompared],
     'spanMs' in range ? REFRESH_MS : undefined,

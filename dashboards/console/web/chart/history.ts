@@ -2,6 +2,7 @@ import type { History } from '../../model/history.ts';
 import { api, queryString } from '../api.ts';
 import { type Resource, useResource } from '../hooks.ts';
 import { nowMs } from '../live.ts';
+import { useSite } from '../site.ts';
 import { Store, useStore } from '../store.ts';
 
 export interface Series {
@@ -24,6 +25,7 @@ export interface PlotProps {
 }
 
 interface HistoryOptions extends Pick<PlotProps, 'isCompared'> {
+  site?: string | undefined;
   points: number;
   values?: 'text' | undefined;
 }
@@ -67,11 +69,8 @@ export async function fetchHistories(
 }
 
 /** Loads histories as fetchHistories does, and refreshes them periodically if the range ends at the current time. */
-export function useHistories(
-  series: readonly Series[],
-  range: TimeRange,
-  options: HistoryOptions,
-): Resource<Histories> {
+export function useHistories(series: readonly Series[], range: TimeRange, given: HistoryOptions): Resource<Histories> {
+  const options = { ...given, site: useSite() };
   const refreshMs =
     'spanMs' in range ? Math.min(REFRESH_MS.max, Math.max(REFRESH_MS.min, range.spanMs / 300)) : undefined;
   return useChartData([series, range, options], refreshMs, (signal) => fetchHistories(series, range, options, signal));
@@ -83,5 +82,5 @@ export function useChartData<Data>(
   refreshMs: number | undefined,
   load: (signal: AbortSignal) => Promise<Data>,
 ): Resource<Data> {
-  return useResource(JSON.stringify([key, useStore(revision)]), load, refreshMs);
+  return useResource(JSON.stringify([key, useSite(), useStore(revision)]), load, refreshMs);
 }

@@ -5,6 +5,7 @@ import { gateway } from '../api.ts';
 import { Field, FormDialog, SelectField, TextField, Time } from '../components/index.ts';
 import { nowMs } from '../live.ts';
 import { useMayOperate, useSession } from '../session.ts';
+import { useSite } from '../site.ts';
 import { boundsOf, type TimeRange, useChartData } from './history.ts';
 
 const REFRESH_MS = 60_000;
@@ -16,7 +17,9 @@ type Devices = readonly (readonly [id: string, label: string])[];
 
 /** Marks the devices' notes on the charts among its children, and lists them below. */
 export function WithNotes(props: { devices: Devices; range: TimeRange; children: ComponentChildren }) {
-  const { devices, range } = props;
+  const { range } = props;
+  // A connected site's notes stay at that site.
+  const devices = useSite() ? [] : props.devices;
   const { username, role } = useSession() ?? {};
   const mayWrite = useMayOperate();
   const [addingAtMs, onAdd] = useState<number>();

@@ -5,6 +5,6 @@ export { Form, FormContext } from './form.tsx';
 export { Icon } from './icon.tsx';
 export { Badge, Card, Empty, ErrorMessage, Facts, Loaded, Page, type Tone } from './layout.tsx';
 export { labelIn, MetricField, Picker, useDeviceRows } from './pickers.tsx';
-export { Pager, Table } from './table.tsx';
+export { type Column, Pager, Table } from './table.tsx';
 export { UnitsField } from './units-field.tsx';
 export { Ago, Spark, Time, Value } from './value.tsx';

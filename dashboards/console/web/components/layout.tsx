@@ -4,6 +4,7 @@ import { ApiError } from '../api.ts';
 import { explain, plainText } from '../errors.ts';
 import type { Resource } from '../hooks.ts';
 import { useOverview } from '../live.ts';
+import { useSite } from '../site.ts';
 import { FormContext } from './form.tsx';
 
 export type Tone = 'ok' | 'warn' | 'bad' | 'idle';
@@ -31,7 +32,8 @@ export function Page({ title, hint, actions, children }: SectionProps & { title:
 }
 
 function DocumentTitle({ title }: { title: string }) {
-  const site = useOverview()?.site;
+  const own = useOverview()?.site;
+  const site = useSite() ?? own;
   useLayoutEffect(() => {
     document.title = [title, site, 'Lattice'].filter(Boolean).join(' · ');
   }, [title, site]);

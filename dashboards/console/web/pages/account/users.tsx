@@ -110,5 +110,8 @@ const noteOf = ({ isSso, invitedUntilMs }: ListedUser) =>
 
 function seenBy({ role, scope }: ListedUser): string {
   if (scope === undefined) return role === 'client' ? 'Its topics' : 'All devices';
-  return [...scope.locations, ...scope.devices].join(', ') || 'No devices';
+  return (
+    [...(scope.sites ?? []).map((site) => `Site ${site}`), ...scope.locations, ...scope.devices].join(', ') ||
+    'No devices'
+  );
 }

@@ -10,6 +10,7 @@ import { useGateway } from '../../hooks.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator, useIsScoped, useMayOperate } from '../../session.ts';
 import { unitSystem } from '../../units.ts';
+import { useHasSites } from '../sites/chooser.tsx';
 import { Acknowledge } from './acknowledge.tsx';
 import { Contacts } from './contacts.tsx';
 import { Heartbeat } from './heartbeat.tsx';
@@ -64,6 +65,7 @@ function AllAlerts() {
   return (
     <Page
       title="Alerts"
+      hint={useHasSites() && <a href="/sites">The connected sites' own alerts are under Sites</a>}
       actions={
         useIsOperator() && (
           <button type="button" class="primary" onClick={() => setAdding(true)}>

@@ -9,6 +9,7 @@ import { FormDialog, SelectField, TextField, useDeviceRows } from '../../compone
 import { useLocations } from '../../components/locations.tsx';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, nameFor, numberOf, optional } from '../../input.ts';
+import { useHasSites } from '../sites/chooser.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
 import { AddPicker, Checklist, ComparisonPicker, ConditionField } from './pickers.tsx';
 import { usePolicy } from './policy.tsx';
@@ -46,7 +47,10 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
   const policy = usePolicy(rule, kind === 'battery low');
-  const rows = useDeviceRows() ?? [];
+  const [devices = [], hasSites] = [useDeviceRows(), useHasSites()];
+  // A site's name must not be taken for a device's label.
+  const rows = kind === 'site silent' ? [] : devices;
+  const kinds = Object.entries(KINDS).filter(([example]) => example !== 'site silent' || hasSites || example === kind);
   const others = useAlerts().data?.rules.filter(({ name }) => name !== rule?.name) ?? [];
   const chosen = idsOf(form.devices, rows);
   const covered = rowsFor(chosen, rows);
@@ -113,7 +117,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
         <SelectField
           label="Notify when"
           value={kind}
-          options={Object.entries(KINDS).map(([example, [label]]) => [example as Example, label])}
+          options={kinds.map(([example, [label]]) => [example as Example, label])}
           onChange={chooseKind}
         />
       </div>
@@ -160,7 +164,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
           label={kind === 'automation fault' ? 'Automations' : kind === 'site silent' ? 'Sites' : 'Devices'}
           placeholder="all"
           hint={
-            covered === rows
+            covered === rows || rows.length === 0
               ? 'Names, separated by commas; * matches anything.'
               : covered.map(({ name }) => name).join(', ')
           }

@@ -5,6 +5,7 @@ import { Empty } from '../../components/index.ts';
 import { metricLabel } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { useIsDisconnected, useOverview } from '../../live.ts';
+import { SiteContext } from '../../site.ts';
 import { chosenUnits } from '../../units.ts';
 import { describeItem } from '../explore/pin-button.tsx';
 import { DeviceTile } from '../home/tile.tsx';
@@ -26,22 +27,34 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
   chosenUnits.board = { path: location.pathname, units: view.units };
   const site = useOverview()?.site;
   const isDisconnected = useIsDisconnected();
-  const tiled = view.pins.flatMap(({ tile }) => tile?.row.id ?? []).sort();
+  const tiled = view.pins.flatMap(({ item, tile }) => (tile ? describeItem(item) : [])).sort();
   const days = useResource(`${tiled} ${isDisconnected}`, loadDays, DAYS_REFRESH_MS).data?.pins;
-  const content = ({ item, isRemoved, tile, series }: PinView) => {
+  const hasSites = view.pins.some(({ item }) => item.site);
+  const content = ({ item, isRemoved, tile, series, alerts = view.alerts, fault }: PinView) => {
+    const named = (name: string): string => (hasSites ? `${item.site ?? view.site} · ${name}` : name);
     if (tile !== undefined) {
-      const figures = days?.find((pin) => pin.tile?.row.id === item.device)?.tile;
-      return <DeviceTile {...figures} row={tile.row} alerts={view.alerts} site={site} isReadOnly={isReadOnly} />;
+      const figures = days?.find((pin) => pin.item.site === item.site && pin.tile?.row.id === item.device)?.tile;
+      return (
+        <DeviceTile
+          {...figures}
+          row={{ ...tile.row, name: named(tile.row.name) }}
+          alerts={alerts}
+          site={site}
+          isReadOnly={isReadOnly}
+        />
+      );
     }
     if (series === undefined || item.kind === 'tile')
       return (
         <div class="card" data-stale>
-          <Empty title={describeItem(item)}>{isRemoved ? 'This device was removed.' : 'This device is unknown.'}</Empty>
+          <Empty title={describeItem(item)}>
+            {isRemoved ? 'This device was removed.' : (fault ?? 'This device is unknown.')}
+          </Empty>
         </div>
       );
     const { device, metric } = item;
     const { kind = 'gauge', markedUnit: unit = series.unit, state } = series;
-    const label = `${series.name}: ${series.label ?? metricLabel(metric)}`;
+    const label = `${named(series.name)}: ${series.label ?? metricLabel(metric)}`;
     const isStale = isDisconnected || state !== 'online';
     const value = isStale ? undefined : series.value;
     return (
@@ -67,7 +80,7 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
     <ol key={view.units} class="board">
       {view.pins.map((pin, position) => (
         <li key={JSON.stringify(pin.item)} data-kind={pin.item.kind}>
-          {content(pin)}
+          <SiteContext.Provider value={pin.item.site}>{content(pin)}</SiteContext.Provider>
           {controls?.(pin, position)}
         </li>
       ))}

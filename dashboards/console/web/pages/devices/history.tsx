@@ -7,6 +7,7 @@ import { Card, Empty } from '../../components/index.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { useSite } from '../../site.ts';
 import { DownloadButton } from '../explore/download.tsx';
 import { DeleteDataDialog } from '../explore/edit-history.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
@@ -28,6 +29,7 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
   const { searchParams } = useUrl();
   const [isAll, setIsAll] = useState(false);
   const [spike, setSpike] = useState<SpikeDeletion>();
+  const site = useSite();
   const isOperator = useIsOperator();
   const view = viewOf(
     searchParams,
@@ -54,7 +56,7 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
       : (row.tsMs ?? row.lastSeenMs ?? undefined);
   const range = ending(view.range);
   const shownRange = 'spanMs' in range ? { range: view.preset } : rangeParams(range.fromMs, range.toMs + 1_000);
-  const explore = `/explore${queryString({ device: name, metric: metrics[0]?.metric, ...shownRange })}`;
+  const explore = `/explore${queryString({ site, device: name, metric: metrics[0]?.metric, ...shownRange })}`;
   return (
     <Card
       title="History"

@@ -1,17 +1,21 @@
 import { Card, Empty, Page } from '../../components/index.ts';
 import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
+import { useSite } from '../../site.ts';
 import { AddDevice } from './add.tsx';
 import { DevicePage } from './device.tsx';
 import { DeviceHealth } from './health.tsx';
 import { DeviceList } from './list.tsx';
+import { SiteDevicePage } from './site-device.tsx';
 import { ADD_DEVICE_URL, HEALTH_URL } from './urls.ts';
 
 export function DevicesPage() {
   const { pathname } = useUrl();
   const site = useOverview()?.site;
+  const connected = useSite();
   const name = pathname.slice('/devices/'.length);
   if (name === '') return <DeviceList />;
+  if (connected) return <SiteDevicePage key={name} site={connected} name={name} />;
   if (pathname === HEALTH_URL) return <DeviceHealth />;
   if (site === undefined) return <Empty title="Loading…" />;
   if (pathname === ADD_DEVICE_URL) return <AddDevice site={site} />;

@@ -7,6 +7,7 @@ import { count } from '../../format.ts';
 import { useDevices, useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { atSite, useSite } from '../../site.ts';
 import { LabelDialog } from './label-dialog.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { useDeviceSearch } from './search.tsx';
@@ -25,7 +26,8 @@ const SHOWS = [
 export function DeviceList() {
   const params = useUrl().searchParams;
   const isOperator = useIsOperator();
-  const { site = '', devices: counts } = useOverview() ?? {};
+  const [connected, overview] = [useSite(), useOverview()];
+  const { site = '', devices: counts } = (connected ? undefined : overview) ?? {};
   const { query, offset, change, turnTo, input } = useDeviceSearch();
   const show = SHOWS.find(([value]) => value === params.get('show'))?.[0] ?? 'all';
   const sort = DEVICE_SORTS.find((key) => key === params.get('sort')) ?? 'name';
@@ -66,7 +68,7 @@ export function DeviceList() {
       <Empty title={isLoading ? 'Loading…' : 'No device matches.'} />
     );
   return (
-    <Page title="Devices" hint={<a href={HEALTH_URL}>Batteries and silent devices</a>} actions={actions}>
+    <Page title="Devices" hint={!connected && <a href={HEALTH_URL}>Batteries and silent devices</a>} actions={actions}>
       {isEditing && selected && (
         <LabelDialog site={site} rows={selected} onSaved={() => setSelected([])} onClose={() => setEditing(false)} />
       )}
@@ -117,7 +119,7 @@ export function DeviceList() {
               cell: (row) => (
                 <>
                   {checkbox(`Select ${row.name}`, [row])}
-                  <a href={`/devices/${row.id}`}>{row.name}</a>{' '}
+                  <a href={atSite(`/devices/${row.id}`, connected)}>{row.name}</a>{' '}
                   {row.name !== row.id && <span class="hint">{row.id}</span>}
                 </>
               ),

@@ -4,7 +4,7 @@ import { setParams, useUrl } from '../../router.ts';
 const QUERY_CHARS_MAX = 100;
 
 /** The search box and the page offset of a list of devices. Both are kept in the URL. */
-export function useDeviceSearch() {
+export function useDeviceSearch(label = 'Search devices', placeholder = 'Search by name, location or model') {
   const params = useUrl().searchParams;
   const typed = (params.get('query') ?? '').slice(0, QUERY_CHARS_MAX);
   const offset = /^\d{1,9}$/.test(params.get('offset') ?? '') ? Number(params.get('offset')) : 0;
@@ -13,8 +13,8 @@ export function useDeviceSearch() {
   const input = (
     <input
       type="search"
-      aria-label="Search devices"
-      placeholder="Search by name, location or model"
+      aria-label={label}
+      placeholder={placeholder}
       maxLength={QUERY_CHARS_MAX}
       value={typed}
       onInput={(event) => change({ query: event.currentTarget.value })}

@@ -13,6 +13,7 @@ import { Card, ErrorMessage, SelectField } from '../../components/index.ts';
 import { runExport } from '../../export.ts';
 import { count } from '../../format.ts';
 import { useAction } from '../../hooks.ts';
+import { useSite } from '../../site.ts';
 import type { View } from './view.ts';
 
 const REVOKE_MS = 60_000;
@@ -57,6 +58,7 @@ export function DownloadCard(props: DownloadProps) {
 /** Saves the view as the CSV of `lattice data export` in the browser's locale, with each device's name and location. */
 export function DownloadButton({ view, known, every, cost }: DownloadProps & { every?: string; cost?: boolean }) {
   const [status, setStatus] = useState('');
+  const site = useSite();
   const action = useAction();
   const named = (row: ExportRow): ExportRow => [
     ...row,
@@ -76,13 +78,13 @@ export function DownloadButton({ view, known, every, cost }: DownloadProps & { e
       rows += event.rows.length;
       setStatus(`${count(rows)} rows…`);
     };
-    const request = { ...requestOf(view), every: every || undefined, cost: cost || undefined };
+    const request = { ...requestOf(view), site, every: every || undefined, cost: cost || undefined };
     const warnings = await runExport(request, onEvent).finally(() => setStatus(''));
     setStatus([rows === 0 ? 'No readings in this time range.' : `Saved ${count(rows)} rows.`, ...warnings].join(' '));
     if (rows === 0) return;
     const link = document.createElement('a');
     link.href = URL.createObjectURL(new Blob([BYTE_ORDER_MARK, encoder?.head ?? '', ...parts], { type: 'text/csv' }));
-    link.download = `lattice-${request.from.slice(0, 10)}.csv`;
+    link.download = `${site ?? 'lattice'}-${request.from.slice(0, 10)}.csv`;
     link.click();
     setTimeout(() => URL.revokeObjectURL(link.href), REVOKE_MS);
   };

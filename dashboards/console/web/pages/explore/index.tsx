@@ -10,6 +10,7 @@ import { useApi } from '../../hooks.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { useSite } from '../../site.ts';
 import { unitIn } from '../../units.ts';
 import { DownloadCard } from './download.tsx';
 import { DeleteDataDialog } from './edit-history.tsx';
@@ -21,9 +22,10 @@ import { firstRange, rangeParams, type View, viewOf } from './view.ts';
 const REFRESH_MS = 10_000;
 
 export function ExplorePage() {
+  const site = useSite();
   const url = useUrl();
   const { devices, metrics } = viewOf(url.searchParams);
-  const path = devices.length === 0 ? undefined : `/api/devices${queryString({ ids: devices.join() })}`;
+  const path = devices.length === 0 ? undefined : `/api/devices${queryString({ site, ids: devices.join() })}`;
   const { data, error } = useApi<DeviceList>(path, REFRESH_MS);
   // Rows are kept across changes of the selection, so that names do not flicker while the next ones load.
   const known = useMemo(() => new Map<string, DeviceRow>(), []);

@@ -7,6 +7,7 @@ import { Card, ErrorMessage, TextField } from '../../components/index.ts';
 import { count, shown } from '../../format.ts';
 import { useApi, useDebounced } from '../../hooks.ts';
 import { setParams } from '../../router.ts';
+import { useSite } from '../../site.ts';
 import { DEVICES_MAX, METRICS_MAX, type View } from './view.ts';
 
 const MATCHES_SHOWN = 50;
@@ -19,7 +20,7 @@ interface PickerProps {
 
 export function DevicePicker({ view: { devices, metrics }, known }: PickerProps) {
   const [query, setQuery] = useState('');
-  const search = queryString({ query: useDebounced(query), sort: 'name', limit: MATCHES_SHOWN });
+  const search = queryString({ site: useSite(), query: useDebounced(query), sort: 'name', limit: MATCHES_SHOWN });
   const { data, error } = useApi<DeviceList>(`/api/devices${search}`, REFRESH_MS);
   const last = useRef(data);
   last.current = data ?? last.current;

@@ -4,21 +4,25 @@ import type { BoardItem } from '../../../../../core/protocol/boards.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, Loaded, SelectField, TextField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
-import { useIsOperator } from '../../session.ts';
+import { useSession } from '../../session.ts';
+import { useSite } from '../../site.ts';
 
 /** The board that was last pinned to, which the dialog offers first. */
 let lastId: string | undefined;
 
 export function describeItem(item: BoardItem): string {
-  if (item.kind === 'tile') return item.device;
-  return `${item.kind === 'bars' ? 'daily bars' : 'chart'} of ${item.device} ${item.metric}`;
+  const place = item.site ? ` at ${item.site}` : '';
+  if (item.kind === 'tile') return item.device + place;
+  return `${item.kind === 'bars' ? 'daily bars' : 'chart'} of ${item.device} ${item.metric}${place}`;
 }
 
 /** Shown to operators only. */
-export function PinButton({ item }: { item: BoardItem }) {
+export function PinButton(props: { item: BoardItem }) {
+  const site = useSite();
+  const item = { ...props.item, ...(site && { site }) };
   const [isOpen, setOpen] = useState(false);
   const [isPinned, setPinned] = useState(false);
-  if (!useIsOperator()) return null;
+  if (useSession()?.role !== 'operator') return null;
   return (
     <>
       <button type="button" class="quiet pin" onClick={() => setOpen(true)}>

@@ -6,6 +6,7 @@ import { ErrorMessage, Form, SelectField, Table, TextField } from '../../compone
 import { runExport } from '../../export.ts';
 import { useAction } from '../../hooks.ts';
 import { numberOf } from '../../input.ts';
+import { useSite } from '../../site.ts';
 import { display, unitIn } from '../../units.ts';
 import { type DownloadProps, requestOf } from './download.tsx';
 
@@ -20,6 +21,7 @@ type Line = { title: string; rows: ExportRow[] };
 export function Totals({ metric, view, known }: DownloadProps & { metric: string }) {
   const [form, setForm] = useState({ side: 'above', limit: '', every: 'day' });
   const [result, setResult] = useState<{ key: string; lines: Line[]; warnings: string[] }>();
+  const site = useSite();
   const action = useAction();
   const unit = display(metric, view.devices.map((id) => unitIn(known.get(id), metric)).find(Boolean));
   const key = JSON.stringify([form, view.devices, view.range]);
@@ -29,7 +31,7 @@ export function Totals({ metric, view, known }: DownloadProps & { metric: string
     const events: ExportEvent[] = [];
     // A range that ends at midnight must not add the next period.
     const to = new Date(boundsOf(view.range).toMs).toISOString();
-    const request = { ...requestOf(view), to, metric: [metric], every: form.every, ...limit };
+    const request = { ...requestOf(view), site, to, metric: [metric], every: form.every, ...limit };
     const warnings = await runExport(request, (event) => events.push(event));
     const { timeZone = 'UTC' } = events.find((event) => event.type === 'start') ?? {};
     const all = events.flatMap((event) => (event.type === 'rows' ? event.rows : []));

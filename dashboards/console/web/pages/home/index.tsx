@@ -1,5 +1,5 @@
 import { ChevronDown, ChevronRight } from 'lucide';
-import { useLayoutEffect, useRef } from 'preact/hooks';
+import { useContext, useLayoutEffect, useRef } from 'preact/hooks';
 import { locationKey } from '../../../../../core/protocol/locations.ts';
 import { mainCountersOf } from '../../../model/metric-order.ts';
 import type { DeviceRow, TileData } from '../../../model/types.ts';
@@ -10,9 +10,12 @@ import { count } from '../../format.ts';
 import { useDebounced, useResource, useWidth } from '../../hooks.ts';
 import { useDevices, useOverview } from '../../live.ts';
 import { navigate, useUrl } from '../../router.ts';
+import { useSite } from '../../site.ts';
 import { useDeviceSearch } from '../devices/search.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
 import { Attention, FirstDevice, OVERVIEW_URL } from '../overview/index.tsx';
+import { SiteDetailContext } from '../sites/chooser.tsx';
+import { SiteAttention } from '../sites/health.tsx';
 import { DeviceTile } from './tile.tsx';
 
 const PAGE_TILES = 60;
@@ -26,8 +29,9 @@ export function HomePage() {
   useLayoutEffect(() => {
     if (hash === '#account' || hash === '#map') navigate(OVERVIEW_URL + hash, { replace: true });
   }, [hash]);
-  const overview = useOverview();
-  const alerts = firingOf(useAlerts().data);
+  const [connected, ownOverview, ownAlerts] = [useContext(SiteDetailContext), useOverview(), useAlerts().data];
+  const overview = connected ? undefined : ownOverview;
+  const alerts = (connected?.alerts ?? firingOf(ownAlerts)).filter(({ isSite }) => !isSite);
   const { query, offset, change, turnTo, input } = useDeviceSearch();
   const { tests: testCount = 0, total = 0 } = overview?.devices ?? {};
   const isFoldable = query === '' && (testCount === 0 || testCount < total);
@@ -40,7 +44,7 @@ export function HomePage() {
   const [days, amounts] = [useFigures(rows, false), useFigures(meters, true)];
   const [grid, width] = useWidth();
   const columns = Math.max(2, Math.floor(width / TILE_WIDTH_MIN));
-  const isKnown = !isLoading && Boolean(overview?.listeningTo);
+  const isKnown = !isLoading && Boolean(connected ?? overview?.listeningTo);
   const isEmpty = isKnown && query === '' && rows.length === 0 && matched === page.rows.length;
   const isTest = (row: DeviceRow) => isFoldable && row.isSimulated && !row.location;
   const { own = [], folded = [] } = Object.groupBy(rows, (row) => (isTest(row) ? 'folded' : 'own'));
@@ -63,8 +67,9 @@ export function HomePage() {
   const toggleFold = (): void =>
     change(isUnfolded ? { tests: undefined } : { tests: 'shown', offset: offset || undefined });
   return (
-    <Page title="Home" actions={input}>
+    <Page title={connected?.site.name ?? 'Home'} actions={input}>
       {overview && <Attention overview={overview} />}
+      {connected && <SiteAttention {...connected} />}
       {isEmpty && <FirstDevice />}
       {!isEmpty && rows.length === 0 && (
         <Card>
@@ -102,7 +107,7 @@ function useFigures(shown: DeviceRow[], amounts: boolean): Map<string, TileData>
   const settled = useDebounced(current);
   // The first load does not wait for the debounce.
   const key = settled === '[]' ? current : settled;
-  const path = `/api/tiles${queryString({ ids: shown.map(({ id }) => id).join(','), amounts: String(amounts) })}`;
+  const path = `/api/tiles${queryString({ site: useSite(), ids: shown.map(({ id }) => id).join(','), amounts: String(amounts) })}`;
   const load = (signal: AbortSignal): Promise<TileData[]> => api(path, { signal });
   const { data } = useResource(shown.length === 0 ? undefined : key, load, DAYS_REFRESH_MS);
   // Keeps the previous figures while the next load, so that the tiles do not jump.

@@ -11,6 +11,7 @@ import { metricLabel, shown } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { nowMs, useIsDisconnected } from '../../live.ts';
 import { useMayOperate } from '../../session.ts';
+import { atSite, useSite } from '../../site.ts';
 import { display, unitIn } from '../../units.ts';
 import { outputOf, SwitchToggle } from '../automations/switch.tsx';
 import { RowValue, StateBadge, unitOf } from '../devices/row-parts.tsx';
@@ -34,6 +35,7 @@ export interface DeviceTileProps extends TileData {
 
 export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isReadOnly = false }: DeviceTileProps) {
   const { id, name, values, lastSeenMs, importedUntilMs: atMs = lastSeenMs } = row;
+  const href = atSite(`/devices/${id}`, useSite());
   const metrics = useMemo(() => orderMetrics(row), [row]);
   const { main = [], other = [], diagnostic = [] } = Object.groupBy(metrics, ({ group }) => group);
   const maySwitch =
@@ -57,7 +59,7 @@ export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isRe
       data-firing={toneOf([...firing.values()]) === 'bad'}
     >
       <header>
-        <h3 title={name}>{isReadOnly ? name : <a href={`/devices/${id}`}>{name}</a>}</h3>
+        <h3 title={name}>{isReadOnly ? name : <a href={href}>{name}</a>}</h3>
         <Icon of={icon} />
       </header>
       <div class="main-values">

@@ -5,8 +5,10 @@ import { alertText, firingOf, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
+import { useSite } from '../../site.ts';
 import { ProblemText } from '../automations/words.ts';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
+import { useHasSites } from '../sites/chooser.tsx';
 import { Accounting } from './accounting.tsx';
 import { MeshMap } from './map.tsx';
 import { Tiles } from './tiles.tsx';
@@ -28,11 +30,22 @@ export function MeshOverview({ overview }: { overview: Overview }) {
 }
 
 export function FirstDevice() {
-  const isScoped = useIsScoped();
+  const [isScoped, isOperator] = [useIsScoped(), useIsOperator()];
+  const [site, hasSites] = [useSite(), useHasSites()];
+  if (site || hasSites)
+    return (
+      <Card>
+        <Empty title={site ? `${site} has reported no devices yet` : 'Your devices are at the connected sites'}>
+          <a class="primary" href="/sites">
+            See all sites
+          </a>
+        </Empty>
+      </Card>
+    );
   return (
     <Card>
       <Empty title="No devices yet">
-        {useIsOperator() ? (
+        {isOperator ? (
           <>
             <p>Add a device to get its connection settings, then watch its first reading arrive.</p>
             <a class="primary" href={ADD_DEVICE_URL}>
@@ -100,6 +113,7 @@ const LINKS: Record<Overview['problems'][number]['subject'], string> = {
   cluster: '/cluster',
   delivery: '/cluster/dead-letters',
   devices: '/devices',
+  sites: '/sites',
   offline: '/devices?show=offline',
   silent: '/devices?show=silent',
 };

@@ -11,7 +11,8 @@ import { FormDialog, labelIn, Picker, Segmented, SelectField, TextField } from '
 import { useGateway } from '../../hooks.ts';
 import { FieldError, numberOf, optional } from '../../input.ts';
 import { nowMs } from '../../live.ts';
-import { useIsOperator } from '../../session.ts';
+import { useSession } from '../../session.ts';
+import { useSite } from '../../site.ts';
 import { display, unitIn, unitSystem } from '../../units.ts';
 import { ReportMails } from './report-mails.tsx';
 
@@ -39,7 +40,8 @@ export function RecordButton({ row }: { row: DeviceRow }) {
 function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: string[]; onClose: () => void }) {
   const [form, setForm] = useState({ mode: 'print', metric: metrics[0]!, month: '', min: '', max: '', contact: '' });
   const set = (key: keyof typeof form) => (value: string) => setForm((old) => ({ ...old, [key]: value }));
-  const [isOperator, isMail, { metric, contact }] = [useIsOperator(), form.mode === 'mail', form];
+  const site = useSite();
+  const [isOperator, isMail, { metric, contact }] = [useSession()?.role === 'operator', form.mode === 'mail', form];
   const mails = useGateway(REPORTS.mails, isMail ? {} : undefined);
   const contacts = useGateway(ALERTS.view, isMail ? {} : undefined).data?.contacts ?? [];
   const thisMonth = monthAt(nowMs(), useGateway(SETTINGS.get, {}).data?.settings.timeZone ?? 'UTC');
@@ -47,11 +49,12 @@ function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: stri
   const month = form.month || addMonths(thisMonth, -1);
   const { symbol } = display(metric, unitIn(row, metric));
   const [lower = '', upper = ''] = ['Lower', 'Upper'].map((side) => `${side} limit${symbol && ` (${symbol})`}`);
+  const unset = site ? 'none' : 'from the alert rules';
   const submit = async () => {
     const [min, max] = [optional(numberOf, lower, form.min), optional(numberOf, upper, form.max)];
     if (min !== undefined && max !== undefined && min >= max)
       throw new FieldError(upper, 'This must be above the lower limit.');
-    const subject = { device: row.id, metric, min, max, units: unitSystem() };
+    const subject = { site, device: row.id, metric, min, max, units: unitSystem() };
     if (!isMail) return location.assign(withBase(`/record${queryString({ ...subject, month })}`));
     if (contact === '') throw new FieldError('Send to', 'Choose a contact. You can add one under Alerts.');
     await gateway(REPORTS.addMail, { body: { ...subject, contact } }).finally(mails.reload);
@@ -88,10 +91,13 @@ function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: stri
         onChange={set('metric')}
       />
       <div class="field-row">
-        <TextField label={lower} placeholder="from the alert rules" value={form.min} onInput={set('min')} />
-        <TextField label={upper} placeholder="from the alert rules" value={form.max} onInput={set('max')} />
+        <TextField label={lower} placeholder={unset} value={form.min} onInput={set('min')} />
+        <TextField label={upper} placeholder={unset} value={form.max} onInput={set('max')} />
       </div>
-      <ReportMails mails={mails.data?.filter(({ subject }) => subject.device === row.id)} onChange={mails.reload} />
+      <ReportMails
+        mails={mails.data?.filter(({ subject }) => subject.site === site && subject.device === row.id)}
+        onChange={mails.reload}
+      />
     </FormDialog>
   );
 }

@@ -20,8 +20,12 @@ function MailsCard({ mails = [], onChange }: Props) {
   return (
     <Card title="Monthly e-mails">
       {mails.map(({ id, contact, subject, firstMonth, nextMonth, error }) => {
-        const row = rows?.find((each) => each.id === subject.device);
-        const title = [row?.name ?? subject.device, subject.metric && labelIn(row, subject.metric)].filter(Boolean);
+        const row = rows?.find((each) => !subject.site && each.id === subject.device);
+        const title = [
+          subject.site,
+          row?.name ?? subject.device,
+          subject.metric && labelIn(row, subject.metric),
+        ].filter(Boolean);
         const sent = nextMonth > firstMonth ? monthName(addMonths(nextMonth, -1)) : 'nothing yet';
         return (
           <div key={id} class="card-body">

@@ -11,6 +11,7 @@ import { Users } from '../account/users.tsx';
 import { Backups } from '../cluster/backups.tsx';
 import { eachGateway } from '../cluster/each-gateway.ts';
 import { ReportMails } from '../records/report-mails.tsx';
+import { UplinkCard } from '../sites/uplink.tsx';
 import { SettingsForm } from './form.tsx';
 import { Prices } from './prices.tsx';
 
@@ -59,6 +60,7 @@ export function SettingsPage() {
       <ReportMails mails={mails.data} onChange={mails.reload} />
       {isOperator && <Users />}
       {!isScoped && <Backups />}
+      {!isScoped && <UplinkCard />}
       {!isScoped && (
         <Card title="Disk and version">
           <ErrorMessage error={usage.data?.error} />

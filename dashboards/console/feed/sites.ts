@@ -1,0 +1,44 @@
+import { type Scope, seesSite } from '../../../core/auth/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { SITES, type SiteAlert } from '../../../core/operations/sites.ts';
+import { DeviceTable } from '../model/devices.ts';
+import { type TileSources, Tiles } from './tiles.ts';
+
+/** Pages and wall tablets that poll share one read of a site for this long. */
+const SHARED_MS = 2_000;
+
+export interface ConnectedSite {
+  devices: DeviceTable;
+  tiles: Tiles;
+  alerts: SiteAlert[];
+}
+
+type Sources = Pick<TileSources, 'site' | 'store' | 'gateways' | 'clock'>;
+
+/** A hub's connected sites, read on demand. Each has its own device table, which no MQTT message reaches. */
+export class SiteFeed {
+  readonly #sources: Sources;
+  readonly #reads = new Map<string, { atMs: number; site: Promise<ConnectedSite> }>();
+
+  constructor(sources: Sources) {
+    this.#sources = sources;
+  }
+
+  /** Rejects with SITE_NOT_FOUND, also for a site outside the scope. */
+  async read(name: string, scope: Scope | undefined): Promise<ConnectedSite> {
+    if (!seesSite(scope, name, this.#sources.site))
+      throw new LatticeError('SITE_NOT_FOUND', `This hub has no site named ${name}.`);
+    const atMs = this.#sources.clock.monotonicMs();
+    for (const [key, read] of this.#reads) if (atMs - read.atMs >= SHARED_MS) this.#reads.delete(key);
+    return getOrCreate(this.#reads, name, () => ({ atMs, site: this.#load(name) })).site;
+  }
+
+  async #load(name: string): Promise<ConnectedSite> {
+    const { gateways, clock } = this.#sources;
+    const { alerts, timeZone, devices: entries } = await gateways.read(SITES.get, { params: { name } });
+    const devices = new DeviceTable();
+    for (const entry of entries) devices.mirror(entry, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+    return { devices, alerts, tiles: new Tiles({ ...this.#sources, site: name, devices, connected: { timeZone } }) };
+  }
+}
