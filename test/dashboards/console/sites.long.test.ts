@@ -148,7 +148,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     await click('Pin chart of cold-room temperature at shop');
     await submit('Pin');
     expect(await text()).not.toMatch(HUB_TRACES);
-    expect(await text()).not.toMatch(/Delete|Rename|Edit|Remove|note/);
+    expect(await text()).not.toMatch(/Delete|Rename|Edit|Remove|note|prices/);
     await auditPage(page, 'sites device', 'page');
     await click('Monthly record');
     await page.getByLabel('Month', { exact: true }).selectOption({ index: 0 });
@@ -228,7 +228,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     await auditPage(page, 'sites stale');
     await publish(shop, { temperature: 4 });
     await open(shop, '/settings');
-    await shows('Revoked', '#hub');
+    await shows(/Revoked.*\d\s+[1-9]\s+[1-9]/s, '#hub');
     await click('Disconnect');
     await submit('Disconnect');
     await shows('Connect to a hub', '#hub');
