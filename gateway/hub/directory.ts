@@ -116,14 +116,7 @@ export class SiteDirectory {
     const headline = health === 'alert' ? alerts[0]?.text : (problems[0] ?? alerts[0]?.text);
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
     return {
-      site: {        name,
-        health,
-        isStale,
-        lastContactMs: all.at(-1)?.contactMs,
-        headline,
-        ...counts,
-        ...figures,
-      },
+      site: { name, health, isStale, lastContactMs: all.at(-1)?.contactMs, headline, ...counts, ...figures },
       timeZone: this.timeZone(name),
       nodes: all.map((each) => ({
         node: each.node,

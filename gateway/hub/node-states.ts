@@ -87,7 +87,11 @@ export class NodeStates {
     for (const key of new Set([...before.keys(), ...after.keys()]))
       if (String(before.get(key)) !== String(after.get(key))) this.#write(site, node, ITEM + key, after.get(key));
     if (figures) this.#write(site, node, FIGURES, figures as StateValue);
-    const { about: { nodes = [] } = {}, wholeMs, contactMs } = this.of(site).find((each) => each.node === node) as NodeState;
+    const {
+      about: { nodes = [] } = {},
+      wholeMs,
+      contactMs,
+    } = this.of(site).find((each) => each.node === node) as NodeState;
     if (wholeMs !== undefined || range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, contactMs);
     for (const other of nodes.includes(node) ? this.of(site) : []) if (!nodes.includes(other.node)) this.#remove(other);
     return digestOf([...after.values()].map(([hash]) => hash));

@@ -1,7 +1,7 @@
 import { count, duration, oneLine, printResult, table } from '../../../core/command/output.ts';
+import { codeOf } from '../../../core/errors/index.ts';
 import { HUB, type UplinkStatus } from '../../../core/operations/hub.ts';
 import { SITES, type SiteDetail, type SiteDevice, type SiteSummary } from '../../../core/operations/sites.ts';
-import { codeOf } from '../../../core/errors/index.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -16,7 +16,10 @@ export async function showSites(options: { data: string; json: boolean }, name?:
   const uplink = await callSite(options, HUB.uplink).catch((error: unknown) =>
     codeOf(error) === 'OUT_OF_SCOPE' ? undefined : Promise.reject(error),
   );
-  const text = paragraphs(list.total > 0 && sitesTable(list.sites), uplink && uplink.state !== 'none' && uplinkText(uplink));
+  const text = paragraphs(
+    list.total > 0 && sitesTable(list.sites),
+    uplink && uplink.state !== 'none' && uplinkText(uplink),
+  );
   return printResult(options.json, { ...list, uplink }, text || 'No sites. Add one with `lattice hub invite NAME`.');
 }
 
@@ -34,14 +37,26 @@ function sitesTable(sites: SiteSummary[]): string {
 }
 
 function uplinkText({ name = '', state, urls = [], lastContactMs, readings, reason }: UplinkStatus): string {
-  const row = [urls.join(' '), name, state, ago(lastContactMs), ...[readings?.backlog, readings?.sent, readings?.stored].map(figure)];
-  return paragraphs(table(['HUB', 'AS', 'STATE', 'LAST CONTACT', 'BACKLOG', 'SENT', 'STORED'], [row]), oneLine(reason ?? '', 300));
+  const row = [
+    urls.join(' '),
+    name,
+    state,
+    ago(lastContactMs),
+    ...[readings?.backlog, readings?.sent, readings?.stored].map(figure),
+  ];
+  return paragraphs(
+    table(['HUB', 'AS', 'STATE', 'LAST CONTACT', 'BACKLOG', 'SENT', 'STORED'], [row]),
+    oneLine(reason ?? '', 300),
+  );
 }
 
 function valuesText({ metrics, units, older }: SiteDevice): string {
   const texts = Object.entries(metrics).map(([metric, value]) => {
     if (value === null) return `${metric} –`;
-    return `${metric} ${value} ${units?.[metric] ?? metricOf(metric)?.symbol ?? ''}`.trim() + (older.includes(metric) ? ' (older)' : '');
+    return (
+      `${metric} ${value} ${units?.[metric] ?? metricOf(metric)?.symbol ?? ''}`.trim() +
+      (older.includes(metric) ? ' (older)' : '')
+    );
   });
   return oneLine(texts.join(', '));
 }
@@ -51,9 +66,21 @@ function detailText({ site, problems, alerts, nodes, devices }: SiteDetail): str
   return paragraphs(
     sitesTable([site]),
     site.isStale && nodes.length > 0 && 'Everything below is as of the last contact.',
-    section(['PROBLEM'], problems.map((text) => [text])),
-    section(['ALERT', 'SINCE', 'TEXT'], alerts.map(({ rule, sinceMs, text }) => [rule, ago(sinceMs), text])),
-    section(['NODE', 'VERSION', 'LAST CONTACT'], nodes.map((each) => [each.node, each.version ?? '–', ago(each.lastContactMs)])),
-    section(['DEVICE', 'LABEL', 'STATE', 'LAST READING', 'VALUES'], devices.map((each) => [each.device, each.label ?? '', each.state, ago(each.lastSeenMs), valuesText(each)])),
+    section(
+      ['PROBLEM'],
+      problems.map((text) => [text]),
+    ),
+    section(
+      ['ALERT', 'SINCE', 'TEXT'],
+      alerts.map(({ rule, sinceMs, text }) => [rule, ago(sinceMs), text]),
+    ),
+    section(
+      ['NODE', 'VERSION', 'LAST CONTACT'],
+      nodes.map((each) => [each.node, each.version ?? '–', ago(each.lastContactMs)]),
+    ),
+    section(
+      ['DEVICE', 'LABEL', 'STATE', 'LAST READING', 'VALUES'],
+      devices.map((each) => [each.device, each.label ?? '', each.state, ago(each.lastSeenMs), valuesText(each)]),
+    ),
   );
 }

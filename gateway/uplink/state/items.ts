@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { inSlices } from '../../../core/collections/index.ts';
 import { deviceAtHub } from '../../../core/hub/device-name.ts';
+import { ITEMS } from '../../../core/hub/state.ts';
 import { isProbe } from '../../../core/protocol/index.ts';
 import { isHeldState, isInVolts } from '../../alerts/core/index.ts';
 import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
@@ -8,7 +9,6 @@ import { factsOf } from '../../api/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { staleAfterMs } from '../../series/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import { ITEMS } from '../../../core/hub/state.ts';
 import { withoutUrls } from './problems.ts';
 
 const MINUTE_MS = 60_000;
@@ -22,9 +22,17 @@ export function alertItems({ mirror, directory }: AlertService['engine'], { conf
     const { rule, device, metric, isMissing } = alert;
     // A duration in the text would be out of date at the hub.
     const [text, us] = (['metric', 'us'] as const).map((units) =>
-      withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)).replace(/has been silent for .*/, 'is silent'),
+      withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)).replace(
+        /has been silent for .*/,
+        'is silent',
+      ),
     );
-    const item = { ...alert, device: deviceAtHub(config.site, config.site, device), text, ...(us !== text && { texts: { us } }) };
+    const item = {
+      ...alert,
+      device: deviceAtHub(config.site, config.site, device),
+      text,
+      ...(us !== text && { texts: { us } }),
+    };
     const id = hash('sha256', JSON.stringify([rule, device, metric, isMissing]), 'base64url').slice(0, 12);
     return [`alert/${id}`, JSON.stringify(ITEMS.alert.safeParse(item).data)];
   });
@@ -52,7 +60,10 @@ function describe({ config, clock, state, devices }: Site, entry: DeviceEntry): 
   const staleMs = MINUTE_MS * 2 ** Math.max(2, Math.ceil(Math.log2(limitMs / MINUTE_MS)));
   const isSilent = Math.abs(clock.wallMs() - lastSeenMs) > staleMs;
   const metrics = Object.keys({ ...entry.metrics, ...entry.settings }).sort();
-  const each = (read: (metric: string, value: DeviceEntry['metrics'][string]) => unknown, base = {}): object | undefined => {
+  const each = (
+    read: (metric: string, value: DeviceEntry['metrics'][string]) => unknown,
+    base = {},
+  ): object | undefined => {
     const found = metrics.map((metric) => [metric, read(metric, entry.metrics[metric] ?? null)]);
     const all = [...Object.entries(base), ...found.filter(([, result]) => result)];
     return all.length > 0 ? Object.fromEntries(all) : undefined;
@@ -66,7 +77,10 @@ function describe({ config, clock, state, devices }: Site, entry: DeviceEntry): 
     location: set?.location ?? meta?.area,
     types: each((metric, value) => metric in entry.metrics && (value === null ? 'unavailable' : typeof value)) ?? {},
     units: each((metric, value) => isInVolts(metric, value, entry) && 'V', entry.units),
-    roles: each((metric, value) => typeof value === 'number' && isHeldState(metric, value, entry) && 'state', entry.roles),
+    roles: each(
+      (metric, value) => typeof value === 'number' && isHeldState(metric, value, entry) && 'state',
+      entry.roles,
+    ),
     guessed: guessed.length > 0 ? guessed : undefined,
     calibrations: each((metric) => {
       const versions = state.settings.calibrations(`${site}/${device}`, metric);

@@ -11,9 +11,12 @@ export const withoutUrls = (text: string): string => text.replace(/\b[a-z][\w+]{
 export async function problemsOf({ config, clock, readings }: Site, status: GatewayStatus): Promise<string[]> {
   const { id, delivery, membership, stores = [], problems = [] } = status;
   const nodeOf = (part: string): string => config.machines?.[part] ?? part;
-  const http = outputOf(config.store).isEmbedded && new HttpClient({ ...config.store, timeoutMs: STORE_TIMEOUT_MS }, { clock });
+  const http =
+    outputOf(config.store).isEmbedded && new HttpClient({ ...config.store, timeoutMs: STORE_TIMEOUT_MS }, { clock });
   const found = [
-    ...(membership?.members ?? []).map(({ name, state }) => ['dead', 'left'].includes(state) && `${nodeOf(name)} is down.`),
+    ...(membership?.members ?? []).map(
+      ({ name, state }) => ['dead', 'left'].includes(state) && `${nodeOf(name)} is down.`,
+    ),
     !status.brokerUp && `${nodeOf(id)} cannot reach a broker.`,
     status.buffer.refuses && `${nodeOf(id)} has stopped taking readings: ${status.buffer.refuses}`,
     stores.some(({ isUp }) => !isUp) && `${nodeOf(id)} cannot write to a store.`,

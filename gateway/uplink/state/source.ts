@@ -18,7 +18,8 @@ const WATCH_MS = 1_000;
 const CACHED_MS_PER_DEVICE = 100;
 
 /** Changes with a text's words and the magnitude of its numbers, but not with each tick of a counter. */
-const outline = (value: unknown): string => JSON.stringify(value).replace(/(?<![\w-])(?!0\b)\d+/g, (digits) => `#${digits.length}`);
+const outline = (value: unknown): string =>
+  JSON.stringify(value).replace(/(?<![\w-])(?!0\b)\d+/g, (digits) => `#${digits.length}`);
 
 /** Sends this node's view of the site: devices, firing alerts and problems. */
 export class StateSource implements Source {
@@ -44,7 +45,8 @@ export class StateSource implements Source {
     // Alerts and settings that have not loaded yet must not be reported as none.
     if (!engine?.mirror.revision || site.shards?.settings.hasCopy === false) return undefined;
     const [atMs, heartbeatMs] = [site.clock.monotonicMs(), INTERVALS.heartbeat * intervalMs];
-    if (atMs - this.#devices.atMs >= Math.min(intervalMs / 2, CACHED_MS_PER_DEVICE * this.#devices.items.length)) this.#devices = { atMs, items: await deviceItems(site) };
+    if (atMs - this.#devices.atMs >= Math.min(intervalMs / 2, CACHED_MS_PER_DEVICE * this.#devices.items.length))
+      this.#devices = { atMs, items: await deviceItems(site) };
     const items = this.#limited([...alertItems(engine, site), ...this.#devices.items]);
     const [figures, status] = [this.#figures(), await wholeStatus(site)];
     const found = (await problemsOf(site, status)).slice(0, STATE_LIMITS.problems);

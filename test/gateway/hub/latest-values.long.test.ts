@@ -36,5 +36,9 @@ async function check(server: { url: string; stop(): Promise<unknown> }, target: 
 
 const TITLE = 'takes the latest value, rather than the backlog, the future or another site';
 it(TITLE, async () => check(await startEmbedded(), LOGIN));
-describeWithPeers('InfluxDB', ['influxd'], () => it(TITLE, async () => check(await startInfluxd(), { driver: 'influx', ...LOGIN })));
-describeWithPeers('VictoriaMetrics', ['victoria-metrics'], () => it(TITLE, async () => check(await startVictoriaMetrics(), { driver: 'victoriametrics' })));
+describeWithPeers('InfluxDB', ['influxd'], () =>
+  it(TITLE, async () => check(await startInfluxd(), { driver: 'influx', ...LOGIN })),
+);
+describeWithPeers('VictoriaMetrics', ['victoria-metrics'], () =>
+  it(TITLE, async () => check(await startVictoriaMetrics(), { driver: 'victoriametrics' })),
+);

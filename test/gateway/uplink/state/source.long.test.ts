@@ -13,7 +13,10 @@ import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startHub, startSite } from '../../../support/hub.ts';
 
-const ofCold = <Op extends Operation>(op: Op): Op => ({ ...op, path: op.path.replace(':site/:device', `${SITE}/cold`) });
+const ofCold = <Op extends Operation>(op: Op): Op => ({
+  ...op,
+  path: op.path.replace(':site/:device', `${SITE}/cold`),
+});
 
 async function start(intervalMs: number) {
   const server = await startEmbedded();
@@ -25,7 +28,8 @@ async function start(intervalMs: number) {
   const shop = await startSite(hub, 'shop', on('shop'));
   const { mqtt } = await connect(shop.broker.port, credentials('device', 'cold'));
   const send = (kind: string, text: string) => mqtt.publishAsync(`mesh/v1/${SITE}/cold/${kind}`, text, { qos: 1 });
-  const shows = (expected: object) => eventually(async () => expect(await hub.call(SITES.get, undefined, 'shop')).toMatchObject(expected));
+  const shows = (expected: object) =>
+    eventually(async () => expect(await hub.call(SITES.get, undefined, 'shop')).toMatchObject(expected));
   await shows({ nodes: [{ version: expect.any(String) }] });
   return { hub, shop, send, shows };
 }
@@ -41,7 +45,9 @@ it("shows a site's devices and health at the hub, until the site is silent", asy
     devices: [{ label: 'Cold room', location: 'Cellar', state: 'online', metrics, units: { battery: 'V' } }],
   });
   expect(await hub.call(DEVICES.list)).toEqual([]);
-  expect(hubLines([await hub.call(GATEWAY.status), await shop.call(GATEWAY.status)]).join()).toMatch(/^Sites +1 .*as shop: 0 backlog, 1 sent, 1 stored/);
+  expect(hubLines([await hub.call(GATEWAY.status), await shop.call(GATEWAY.status)]).join()).toMatch(
+    /^Sites +1 .*as shop: 0 backlog, 1 sent, 1 stored/,
+  );
   await send('availability', 'offline');
   await shows({ site: { health: 'warning', headline: 'Cold room is not reporting.' } });
   await send('availability', 'online');
