@@ -856,7 +856,8 @@ export const ERROR_CODES = {
   },
   HUB_DIFFERS: {
     what: "The hub's copy of a site's history differs from the site's own.",
-    remedy: 'On the site, `lattice hub backfill` tries again. If the hub rightly has more, as after restoring the site, add --accept.',
+    remedy:
+      'On the site, `lattice hub backfill` tries again. If the hub rightly has more, as after restoring the site, add --accept.',
   },
   HUB_OVER_QUOTA: {
     what: 'The site has reached its quota at the hub.',

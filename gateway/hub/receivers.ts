@@ -4,4 +4,8 @@ import type { ReceiverFactory } from './receiver.ts';
 import { StateReceiver } from './state.ts';
 
 /** The receivers start in this order, and stop in reverse. */
-export const RECEIVERS: readonly ReceiverFactory[] = [readingsReceivers, (site, context) => new StateReceiver(site, context), historyReceivers];
+export const RECEIVERS: readonly ReceiverFactory[] = [
+  readingsReceivers,
+  (site, context) => new StateReceiver(site, context),
+  historyReceivers,
+];

@@ -5,7 +5,14 @@ import { HUB, type HubQuota } from '../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
-type Options = { data: string; json: boolean; url?: string[]; ttl?: number; replace?: boolean; history?: boolean } & HubQuota;
+type Options = {
+  data: string;
+  json: boolean;
+  url?: string[];
+  ttl?: number;
+  replace?: boolean;
+  history?: boolean;
+} & HubQuota;
 
 const quotaOf = ({ seriesMax, valuesPerDayMax }: Options): HubQuota => ({ seriesMax, valuesPerDayMax });
 

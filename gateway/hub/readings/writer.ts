@@ -58,7 +58,8 @@ export class HubWriter {
     const { outputs, usage, clock, signal } = this.#options;
     const { isLive = false, mustFlush = true } = options;
     const [nowMs, latestMs] = [clock.wallMs(), this.#options.latestMs()];
-    if (this.paused.has(from.site) || !this.queue.allows(from.site, points.length)) throw new LatticeError('STORE_UNREACHABLE', 'The hub is busy.');
+    if (this.paused.has(from.site) || !this.queue.allows(from.site, points.length))
+      throw new LatticeError('STORE_UNREACHABLE', 'The hub is busy.');
     const [today, cost] = [usage.today(from.site, nowMs), usage.charge(from, points, nowMs, isLive)];
     let reason: string | undefined;
     const valid = points.flatMap((given) => {
