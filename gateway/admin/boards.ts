@@ -103,9 +103,12 @@ export class Boards {
   }
 
   /** Makes pins follow a renamed or merged device, but not those of a removed device of either name. Idempotent. */
-  async moveDevice(from: string, to: string, by: string): Promise<void> {
+  async moveDevice(from: string, to: string, by: string, site?: string): Promise<void> {
     const follows = ({ item, ownName, removal }: Pin): boolean =>
-      !item.site && [from, to].includes(item.device) && this.#options.devices.removalOf(ownName) === removal;
+      item.site === site &&
+      (site
+        ? item.device === from
+        : [from, to].includes(item.device) && this.#options.devices.removalOf(ownName) === removal);
     const moved = (pins: Pin[]): Pin[] =>
       pins.reduce((result: Pin[], pin) => {
         if (!follows(pin)) return indexOf(result, pin.item) < 0 ? withPin(result, pin) : result;

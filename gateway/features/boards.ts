@@ -30,6 +30,7 @@ function start({ config, features, admin, authenticator: { directory }, devices:
   const all = log && new Boards({ ...log, devices });
   return {
     routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), config.site),
+    onSiteMove: (name, from, to) => all?.moveDevice(from, to, `site ${name}`, name),
     async onDevice(change) {
       if (change.kind !== 'remove') await all?.moveDevice(change.from, change.to, change.by);
     },

@@ -60,6 +60,7 @@ function start(site: Site): Running {
       });
     },
     onDevice: (change) => (change.kind === 'remove' ? undefined : mails?.moveDevice(change.from, change.to)),
+    onSiteMove: (name, from, to) => mails?.moveDevice(from, to, name),
     findings: () => [
       ...(runner?.problems ?? []),
       ...known.flatMap(({ subject, contact, error }) =>

@@ -40,6 +40,8 @@ export interface Running {
    * reported on the gateway that ingests the device.
    */
   onDevice?(change: DeviceChange): Promise<unknown> | undefined;
+  /** Called at a hub when a connected site has renamed or merged a device. Must be idempotent. */
+  onSiteMove?(site: string, from: string, to: string): Promise<unknown> | undefined;
   /** Called on every gateway when it learns of a rename or merge, for state in its memory. */
   onMoved?(move: Move): void;
   /** Called on every gateway, at least once, for each device that a deletion selects. `entry` has the values that are left. */

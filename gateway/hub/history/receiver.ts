@@ -41,6 +41,9 @@ export function historyReceivers(site: Site, context: ReceiverContext): Receiver
       for (let ms = bucketStart(fromMs, MINUTE_MS); ms < toMs; ms += MINUTE_MS)
         site.readings.recovered.touched.note(ms);
     },
+    async onMoved(device, to) {
+      for (const feature of site.features.with('onSiteMove')) await feature.onSiteMove(from.site, device, to);
+    },
     async exclusively(work) {
       charge(from, COST.change);
       const session = cluster.agreement && (await Session.open(cluster.agreement.coordinator, deps, { ttlMs: 30_000 }));

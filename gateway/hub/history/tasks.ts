@@ -34,6 +34,7 @@ export interface Caller {
   /** Runs work while no other node edits this site. */
   exclusively(work: (signal: AbortSignal) => Promise<void>): Promise<void>;
   onChanged(span: Span): void;
+  onMoved?(from: string, to: string): Promise<void>;
 }
 
 /** Runs sites' requests against the hub's stores. Only an edit or a list of readings deletes anything; a difference never does. */
@@ -113,6 +114,7 @@ export class HistoryTasks {
         const [fromMs, toMs] = edit.kind === 'delete' ? [edit.fromMs, edit.toMs] : [0, edit.atMs + 1];
         for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
       }
+      if (edit.kind !== 'delete') await caller.onMoved?.(edit.from, edit.to);
       await this.#putToken(caller, 'edit', token);
     });
   }

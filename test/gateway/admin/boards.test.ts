@@ -43,6 +43,13 @@ it('pins once, moves and unpins', async () => {
   await expect(boards.pin(id, tile('nobody'), ADA)).rejects.toThrow('no device named nobody');
 });
 
+it("follows a connected site's rename only with that site's pins", async () => {
+  const { boards, id, pins } = await open('a');
+  for (const site of ['shop', 'barn']) await boards.pin(id, { ...tile('a'), site }, ADA);
+  await boards.moveDevice('a', 'b', 'site shop', 'shop');
+  expect(await pins()).toEqual(['a', 'b', 'a']);
+});
+
 it('applies all of the changes that operators make at once', async () => {
   const { boards, id, first, pins } = await open('a');
   await boards.link(id, 'hall', ADA);
