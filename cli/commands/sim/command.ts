@@ -43,6 +43,15 @@ export function addSimCommand(program: Command): void {
       'stop after N readings of all devices (default: from the scenario, else never)',
       whole(1, Number.MAX_SAFE_INTEGER),
     )
+    .addOption(
+      new Option('--sites <n>', 'simulate whole sites that send to this hub (default: devices only)')
+        .argParser(whole(1, 20_000))
+        .conflicts(
+          'broker username password site tls caFile certFile keyFile speed readings processes truth metricsPort dryRun hash'.split(
+            ' ',
+          ),
+        ),
+    )
     .option('--processes <n>', 'processes that share the devices, 1 to 64', whole(1, 64), 1)
     .option('--no-check', 'skip the subscriber that verifies delivery (default: verify)')
     .option('--truth <file>', 'record injected faults as NDJSON (default: not written)')
@@ -60,6 +69,7 @@ Stops on Ctrl-C or a limit, then reports latency and sent, acknowledged, receive
 Exit code 1 when readings are lost, or a budget of the scenario is exceeded.
 
 The devices stay on the site, marked as simulated; \`lattice device remove --simulated\` removes them.
+With --sites, each site has 25 devices that report once a minute. The sites are revoked at the end; their readings stay.
 
 Annotated scenarios:
   device-sim/scenarios/demo.yaml           rooms, and recorded readings of real sensors
@@ -75,9 +85,11 @@ Examples:
   $ lattice sim device-sim/scenarios/thousand.yaml
   $ lattice sim --devices 100 --interval-ms 500 --duration-s 60 --json
   $ lattice sim --tls --devices 100
+  $ lattice sim --sites 500 --duration-s 300
   $ lattice sim --dry-run --seed 7 --readings 100
   $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`)
     .run(async (options, scenario) => {
+      if (options.sites) return (await import('./sites.ts')).simulateSites(options, scenario);
       const { fleetTarget } = await import('./fleet-target.ts');
       const { runSim } = await import('../../../device-sim/index.ts');
       const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);

@@ -1,0 +1,67 @@
+import { count, printResult } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { HUB } from '../../../core/operations/hub.ts';
+import { SITES } from '../../../core/operations/sites.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import { runSites } from '../../../device-sim/sites/index.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+
+const CALLS_AT_ONCE = 8;
+const LIMITS = { devicesMax: 500, intervalMsMin: 1_000, intervalMsMax: 3_600_000 };
+
+interface Options {
+  data: string;
+  json: boolean;
+  sites: number;
+  devices?: number;
+  intervalMs?: number;
+  durationS?: number;
+  seed?: string;
+}
+
+/** Invites simulated sites to the hub, runs them, and revokes them. */
+export async function simulateSites(options: Options, scenario?: string): Promise<number> {
+  const { devices = 25, intervalMs = 60_000, durationS = Number.POSITIVE_INFINITY } = options;
+  if (scenario || devices > LIMITS.devicesMax || intervalMs < LIMITS.intervalMsMin || intervalMs > LIMITS.intervalMsMax)
+    throw new LatticeError(
+      'USAGE',
+      `--sites takes no scenario, up to ${LIMITS.devicesMax} devices, and an interval from a second to an hour.`,
+    );
+  const { sites } = await callSite(options, SITES.list, { query: {} });
+  const inUse = new Set(sites.flatMap(({ name, health }) => (health === 'revoked' ? [] : name)));
+  const names = Array.from({ length: options.sites + inUse.size }, (_, at) => `sim-site-${at + 1}`)
+    .filter((name) => !inUse.has(name))
+    .slice(0, options.sites);
+  const stopping = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.abort());
+  const tokens = new Map<string, string>();
+  try {
+    await forEach('Inviting', names, async (name) => {
+      if (stopping.signal.aborted) return;
+      tokens.set(name, (await callSite(options, HUB.invite, { body: { name, replace: true } })).token);
+    });
+    process.stderr.write(`Sending ${devices} readings from each site every ${intervalMs / 1_000} s. Ctrl-C stops.\n`);
+    const summary = await runSites(
+      names.flatMap((name) => tokens.get(name) ?? []),
+      { devices, intervalMs, durationMs: durationS * 1_000 },
+      { clock, random: seededRandom(options.seed ?? String(clock.wallMs())), signal: stopping.signal },
+    );
+    const { readings, stored, rejected, unconfirmed, latencyMs, failedRequests, lastError } = summary;
+    const lines = [
+      `${count(readings)} readings: ${count(stored)} stored, ${count(rejected)} rejected, ${count(unconfirmed)} unconfirmed.`,
+      `Latency: median ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms.`,
+      ...(lastError ? [`${count(failedRequests)} requests failed. The last: ${lastError}`] : []),
+    ];
+    printResult(options.json, summary, lines.join('\n'));
+    return stored === readings ? 0 : 1;
+  } finally {
+    await forEach('Revoking', [...tokens.keys()], (name) => callSite(options, HUB.revoke, { params: { name } }));
+  }
+}
+
+async function forEach(action: string, names: string[], call: (name: string) => Promise<unknown>): Promise<void> {
+  process.stderr.write(`${action} ${count(names.length)} simulated sites …\n`);
+  for (let at = 0; at < names.length; at += CALLS_AT_ONCE)
+    await Promise.all(names.slice(at, at + CALLS_AT_ONCE).map(call));
+}
