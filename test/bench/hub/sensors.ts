@@ -1,0 +1,39 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import mqtt from 'mqtt';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { meshTopic } from '../../../core/protocol/index.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { buildGenerator } from '../../../device-sim/generators/generator.ts';
+import { DEFAULT_METRICS } from '../../../device-sim/generators/metrics.ts';
+
+/* Runs in a site's namespace: sensors.ts DATA SENSORS INTERVAL_MS PAST_READINGS. Prints "live" once the past is published. */
+
+const [sensors, intervalMs, past] = process.argv.slice(3).map(Number) as [number, number, number];
+const { brokers, site, username, password } = loadEndpoints(process.argv[2]!);
+const startMs = Date.now();
+
+async function start(at: number): Promise<() => Promise<void>> {
+  const client = await mqtt.connectAsync({ host: '127.0.0.1', port: brokers[0]!.port, username, password });
+  const [device, room] = [seededRandom(`sensor-${at}`), seededRandom(`room-${at}`)];
+  const generate = buildGenerator({ metrics: DEFAULT_METRICS, intervalMs: 60_000, startHour: 12, device, room });
+  const phaseMs = device.below(intervalMs - 100);
+  const timeOf = (seq: number): number => startMs + phaseMs + (seq - past - 1) * intervalMs + device.below(100);
+  const publish = (seq: number, ts: number): Promise<unknown> => {
+    const payload = JSON.stringify({ ...generate(seq * 60_000), ts, seq, boot: `boot${at}` });
+    return client.publishAsync(meshTopic(site, `sensor-${at}`, 'state'), payload, { qos: 1 });
+  };
+  let seq = 0;
+  while (seq < past)
+    await Promise.all(Array.from({ length: Math.min(100, past - seq) }, () => publish(++seq, timeOf(seq))));
+  return async () => {
+    for (;;) {
+      const ts = timeOf(++seq);
+      await sleep(Math.max(0, ts - Date.now()));
+      await publish(seq, ts);
+    }
+  };
+}
+
+const loops = await Promise.all(Array.from({ length: sensors }, (_, at) => start(at)));
+process.stdout.write('live\n');
+await Promise.all(loops.map((loop) => loop()));
