@@ -24,6 +24,8 @@ export const progressSchema = z.object({
   stored: count,
   rejected: count,
   missed: count,
+  /** Readings that a crash made the gateway buffer again. They are sent, but not counted. */
+  repeats: count.optional(),
   reason: z.string().optional(),
   /** The times for which only a comparison of the stores can complete the hub. */
   gap: span.optional(),
@@ -35,6 +37,8 @@ export type Progress = Omit<z.output<typeof progressSchema>, 'runs'> & { runs: R
 export type Entry = { position: number; reading: StampedReading };
 
 const READ_BYTES = 64 * 1024;
+/** How many records before and after a start are searched for repeats. */
+const RECENT_RECORDS = 10_000;
 
 const hull = (one: Span | undefined, other: Span): Span =>
   one ? [Math.min(one[0], other[0]), Math.max(one[1], other[1])] : other;
@@ -45,6 +49,7 @@ export class Backlog {
   readonly progress: Progress;
   readonly #log: DurableLog;
   readonly #connectedMs: number;
+  #recent: Set<string> | undefined = new Set();
 
   constructor(log: DurableLog, progress: Progress, connectedMs: number) {
     this.#log = log;
@@ -57,13 +62,23 @@ export class Backlog {
   }
 
   counts(): ReadingCounts {
-    const { stored, rejected, missed, reason, runs } = this.progress;
+    const { rejected, missed, reason, runs, repeats = 0 } = this.progress;
+    const stored = Math.max(0, this.progress.stored - repeats);
     const backlog = readingsIn(this.waiting);
     return { sent: stored + rejected + readingsIn(runs) - backlog, stored, rejected, backlog, missed, reason };
   }
 
   noteGap(times: Span): void {
     this.progress.gap = hull(this.progress.gap, times);
+  }
+
+  /** Rereads the last records from before a start, and reports those that may be unsent. */
+  async recall(onReading: (reading: StampedReading) => void): Promise<void> {
+    const { runs, scanned } = this.progress;
+    for await (const { position, reading } of this.read(Math.max(0, scanned - RECENT_RECORDS), scanned)) {
+      this.#isRepeat(reading);
+      if (position >= (runs[0]?.from ?? scanned)) onReading(reading);
+    }
   }
 
   /** Adds the readings that became durable since the last call, and counts those that were trimmed. */
@@ -81,6 +96,7 @@ export class Backlog {
       const from = this.#isOneSegment(progress.scanned, position) ? progress.scanned : position;
       this.#append({ from, to: position + 1, readings: 1, span: [reading.tsMs, reading.tsMs + 1] });
       progress.scanned = position + 1;
+      if (this.#isRepeat(reading)) progress.repeats = (progress.repeats ?? 0) + 1;
       onReading(reading);
     }
     const last = progress.runs.at(-1);
@@ -162,6 +178,14 @@ export class Backlog {
     if (last?.to === run.from && !last.state && !run.state && this.#isOneSegment(last.from, run.to - 1))
       Object.assign(last, { to: run.to, readings: last.readings + run.readings, span: hull(last.span, run.span) });
     else this.progress.runs.push(run);
+  }
+
+  #isRepeat({ site, device, tsMs, tieBreak, seq }: StampedReading): boolean {
+    const recent = this.#recent;
+    if (recent === undefined) return false;
+    const { size } = recent;
+    if (size >= 2 * RECENT_RECORDS) this.#recent = undefined;
+    return recent.add([site, device, tsMs, tieBreak ?? seq].join()).size === size;
   }
 
   #isOneSegment(first: number, last: number): boolean {

@@ -12,8 +12,6 @@ import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { Backlog, progressSchema } from './backlog.ts';
 import { ReadingsSender } from './sender.ts';
 
-/** After a restart, each sensor's newest reading is looked for among this many records. */
-const RECENT_RECORDS = 20_000;
 /** A large site needs several requests in every interval; only readings older than this are from an outage. */
 const LATE_INTERVALS = 5;
 const REJECTION_SHOWN_MS = 86_400_000;
@@ -57,9 +55,7 @@ export class ReadingsSource implements Source {
   }
 
   async start(): Promise<void> {
-    const { runs, scanned } = this.#backlog.progress;
-    const from = Math.max(runs[0]?.from ?? scanned, scanned - RECENT_RECORDS);
-    for await (const { reading } of this.#backlog.read(from, scanned)) this.#sender.noteReading(reading);
+    await this.#backlog.recall(this.#sender.noteReading);
     this.#site.readings.checkpoints.hold.setReader(() => this.#save());
     await this.#save();
   }

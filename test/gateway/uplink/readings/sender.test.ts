@@ -130,3 +130,15 @@ it('keeps nothing for the hub on a disk that is short of room', async () => {
   await trim();
   expect(log.firstPosition).toBeGreaterThan(firstPosition);
 });
+
+it('counts readings once that a crash made the gateway buffer again', async () => {
+  const { now, add, send, trim, restartSite } = await pair(new ModelStore());
+  await add(10);
+  await send();
+  await trim();
+  await restartSite().backlog.recall(() => {});
+  now.count -= 4;
+  await add(6);
+  await send();
+  expect(now.backlog.counts()).toMatchObject({ sent: 12, stored: 12, backlog: 0 });
+});
