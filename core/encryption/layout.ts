@@ -6,7 +6,7 @@ const PART_FOLDER = /^((broker|gateway|store)(-\d+)?|console|shim)$/;
 
 const LOGS = [
   ...['journal', 'buffer', 'dead-letters', 'provisional', 'standby', 'consensus/log', 'consensus/former', 'state/log'],
-  ...['log', 'readings', 'calls'],
+  ...['log', 'readings', 'calls', 'hub-copies'],
 ];
 const SET_ASIDE = /^\d{20}\.log\.set-aside$/;
 

@@ -8,43 +8,32 @@ type Flush = NonNullable<Receipt['flush']>;
 type Store = Pick<TimeSeriesStore, 'write' | 'volatility'>;
 
 export interface Written {
-  /** The primary store's rejections. */
   rejected: WriteResult['rejected'];
   flush: Flush | undefined;
-  /** Set if an extra output failed. */
-  error?: unknown;
 }
 
 const CHECK_MS = 2_000;
 
-/** Writes to the hub's store and its extra outputs. The hub buffers nothing: a site keeps its readings until all of them have synced. */
+/** Writes to the hub's main store. Nothing is buffered for it: a site keeps its readings until the store has synced. */
 export class HubOutputs {
-  /** Points that only an extra output rejected. */
-  rejectedByCopies = 0;
-  readonly #stores: readonly Store[];
+  readonly #store: Store;
   readonly #clock: Clock;
   readonly #firstEpoch: number;
   #group: { points: Point[]; written: Promise<Written> } | undefined;
   #lastGroup: Promise<unknown> = Promise.resolve();
   #check: { atMs: number; state: Promise<{ epoch: number; flushMs: number; checkedMs: number }> } | undefined;
 
-  /** The primary store is first. `firstEpoch` must be random, so that a restart or another node has other epochs. */
-  constructor(stores: readonly Store[], clock: Clock, firstEpoch: number) {
-    this.#stores = stores;
+  /** `firstEpoch` must be random, so that a restart or another node has other epochs. */
+  constructor(store: Store, clock: Clock, firstEpoch: number) {
+    this.#store = store;
     this.#clock = clock;
     this.#firstEpoch = firstEpoch;
   }
 
   async write(points: readonly Point[]): Promise<Written> {
-    const before = this.#stores.some(({ volatility }) => volatility) ? await this.#checked(CHECK_MS) : undefined;
-    const [primary, ...copies] = await Promise.allSettled(this.#stores.map((store) => store.write(points)));
-    if (primary?.status !== 'fulfilled') throw primary?.reason;
-    for (const copy of copies) if (copy.status === 'fulfilled') this.rejectedByCopies += copy.value.rejected.length;
-    return {
-      rejected: primary.value.rejected,
-      flush: before && { ...before, dueMs: Math.ceil(this.#clock.monotonicMs() + before.flushMs) },
-      error: copies.find((copy) => copy.status === 'rejected')?.reason,
-    };
+    const before = await this.#checked(CHECK_MS);
+    const { rejected } = await this.#store.write(points);
+    return { rejected, flush: before && { ...before, dueMs: Math.ceil(this.#clock.monotonicMs() + before.flushMs) } };
   }
 
   /** Group commit: the batches that arrive during one write share the next. */
@@ -67,19 +56,19 @@ export class HubOutputs {
   /** Resolves once a write is durable. Rejects with STORE_UNREACHABLE if it may have been lost. */
   async flushed({ epoch, dueMs }: Flush, signal: AbortSignal): Promise<void> {
     await delay(this.#clock, Math.max(0, dueMs - this.#clock.monotonicMs()), signal);
-    if (signal.aborted || (await this.#checked(this.#clock.monotonicMs() - dueMs)).epoch !== epoch)
+    if (signal.aborted || (await this.#checked(this.#clock.monotonicMs() - dueMs))?.epoch !== epoch)
       throw new LatticeError('STORE_UNREACHABLE', "The hub's store restarted before its sync.");
   }
 
-  /** Checks the stores for a restart, unless that was done within `ageMsMax`. */
+  /** Checks a volatile store for a restart, unless that was done within `ageMsMax`. */
   #checked(ageMsMax: number) {
+    const { volatility } = this.#store;
+    if (volatility === undefined) return undefined;
     const atMs = Math.floor(this.#clock.monotonicMs());
     if (this.#check === undefined || atMs - this.#check.atMs >= ageMsMax) {
-      const state = Promise.all(this.#stores.flatMap(({ volatility }) => volatility?.check() ?? [])).then((all) => ({
-        epoch: all.reduce((sum, { generation }) => sum + generation, this.#firstEpoch),
-        flushMs: Math.max(...all.map(({ flushMs }) => flushMs)),
-        checkedMs: atMs,
-      }));
+      const state = volatility
+        .check()
+        .then(({ generation, flushMs }) => ({ epoch: this.#firstEpoch + generation, flushMs, checkedMs: atMs }));
       this.#check = { atMs, state };
     }
     return this.#check.state;

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { Cache, getOrCreate } from '../../../core/collections/index.ts';
 import { msOf } from '../../../core/history/index.ts';
 import { decodeBatch } from '../../../core/hub/points.ts';
@@ -5,10 +6,11 @@ import { encodeReceipt, LAYOUT_BYTES_MAX, readSection } from '../../../core/hub/
 import { SECTION } from '../../../core/hub/sections.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { READING_LIMITS } from '../../../core/protocol/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
+import { hasPolicies, outputOf } from '../../../core/store-client/index.ts';
 import { repeat } from '../../../core/time/index.ts';
 import { type Finding, noteLateWrite, type Site } from '../../wiring/index.ts';
 import type { Receiver } from '../receiver.ts';
+import { COPY_QUEUE, CopyQueue } from './copy-queue.ts';
 import { HubOutputs } from './outputs.ts';
 import { Usage } from './usage.ts';
 import { openUsageFiles } from './usage-files.ts';
@@ -17,6 +19,7 @@ import { HubWriter } from './writer.ts';
 export interface ReadingsReceiver extends Receiver {
   writer: HubWriter;
   usage: Usage;
+  copies: CopyQueue | undefined;
 }
 
 const SAVE_MS = 60_000;
@@ -32,27 +35,29 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
   const { config, clock, cluster, deps } = site;
   const usage = new Usage(outputOf(config.store).isEmbedded ? EMBEDDED_LIMITS : EXTERNAL_LIMITS);
   const save = await openUsageFiles(usage, config.dataDir, site.log);
+  const queueing = { directory: join(config.dataDir, 'hub-copies'), freeBytesMin: config.buffer.freeBytesMin, clock };
+  const copies = site.copies.length > 0 ? await CopyQueue.open(site.copies, queueing) : undefined;
   const timer = repeat(clock, SAVE_MS, save);
   const stopping = new AbortController();
-  const outputs = new HubOutputs([site.store, ...site.copies], clock, deps.random.below(2 ** 32));
+  const outputs = new HubOutputs(site.store, clock, deps.random.below(2 ** 32));
   const latestMs = (): number =>
     cluster.knowsTime && !cluster.mayBeBehind ? clock.wallMs() + READING_LIMITS.futureMsMax : LATEST_MS;
   const writer = new HubWriter({ outputs, usage, clock, latestMs, signal: stopping.signal });
-  writer.onStored((_from, points) => {
+  const touch = toucherOf(site);
+  writer.onStored((from, points) => {
     const times = points.map(msOf);
-    for (const atMs of times) site.readings.recovered.touched.note(atMs);
     noteLateWrite(site, Math.min(...times));
+    return Promise.all([touch(times), copies?.append(from.site, points)]);
   });
   const live: ReadingsReceiver = {
     ...sectionReceiver(SECTION.live, writer),
     writer,
     usage,
+    copies,
     findings() {
-      const found: Finding[] = [];
+      const found: Finding[] = copies?.findings() ?? [];
       const note = (reason: string, code = 'HUB_LACKS_READINGS') => found.push({ code, reason });
       if (writer.fault) note(`Connected sites are keeping their readings: ${writer.fault}`, 'STORE_UNREACHABLE');
-      if (outputs.rejectedByCopies > 0)
-        note(`Extra outputs rejected ${outputs.rejectedByCopies} readings of connected sites.`);
       for (const name of usage.days.keys()) {
         const { rejected, reason } = usage.today(name, clock.wallMs());
         if (rejected > 0 && found.length < 10) note(`${rejected} readings of ${name} were rejected today: ${reason}.`);
@@ -60,21 +65,37 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
       return found;
     },
     limits: () =>
-      Object.entries({ devices: usage.devices, 'metric names': usage.names, 'queued readings': writer.queue }).map(
-        ([name, { used, max }]) => ({
-          name: `${name} of connected sites`,
-          used,
-          max,
-          advice: 'More are refused. See docs/scaling.md.',
-        }),
-      ),
+      Object.entries({
+        devices: usage.devices,
+        'metric names': usage.names,
+        'queued readings': writer.queue,
+        ...(copies && { 'queued bytes': { used: copies.bytes, max: COPY_QUEUE.bytesMax } }),
+      }).map(([name, { used, max }]) => ({
+        name: `${name} of connected sites`,
+        used,
+        max,
+        advice: 'More are refused. See docs/scaling.md.',
+      })),
     stop() {
       timer.cancel();
       stopping.abort();
-      return save();
+      return Promise.all([save(), copies?.close()]);
     },
   };
   return [live, sectionReceiver(SECTION.backlog, writer)];
+}
+
+/** Marks minutes for rollup. InfluxDB does not track them itself, and no buffer replays them after a crash, so they are saved first. */
+export function toucherOf({ config, readings }: Site): (timesMs: number[]) => Promise<void> {
+  const { touched } = readings.recovered;
+  const mustSave = hasPolicies(config.store) && !outputOf(config.store).isEmbedded;
+  let saved = Promise.resolve();
+  return (timesMs) => {
+    const before = mustSave && touched.snapshot().join();
+    for (const atMs of timesMs) touched.note(atMs);
+    if (mustSave && touched.snapshot().join() !== before) saved = readings.checkpoints.save({ isForced: true });
+    return saved;
+  };
 }
 
 export function sectionReceiver(kind: number, writer: HubWriter): Receiver {

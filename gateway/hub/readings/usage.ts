@@ -60,6 +60,13 @@ export class Usage {
     return cost;
   }
 
+  /** Charges work on a site's history. One large edit must not use up the part that is reserved for live readings. */
+  chargeWork({ site, quota }: Sender, values: number, nowMs: number): void {
+    const today = this.today(site, nowMs);
+    const left = LATE_SHARE * (quota.valuesPerDayMax ?? QUOTA_DEFAULTS.valuesPerDayMax) - today.values;
+    today.values += Math.ceil(Math.max(0, Math.min(values, left)));
+  }
+
   /** Registers a point's series, or returns the reason to reject it. */
   admit(
     { site, quota: { seriesMax = QUOTA_DEFAULTS.seriesMax } }: Sender,

@@ -25,7 +25,7 @@ export interface WriteOptions {
   mustFlush?: boolean;
 }
 
-export type StoredListener = (from: Sender, points: readonly Point[]) => void;
+export type StoredListener = (from: Sender, points: readonly Point[]) => unknown;
 
 /** Only small, recent batches share a write. A store may reject old points, and finding those must not delay other sites. */
 const GROUPED = { pointsMax: 1_000, ageMsMax: 3_600_000 };
@@ -44,7 +44,7 @@ export class HubWriter {
     this.#options = options;
   }
 
-  /** The listener sees the points that the store accepted, in any order and perhaps repeatedly. An error fails the write. */
+  /** The listener sees the points that the store accepted, in any order and perhaps repeatedly. The write awaits it, and fails with it. */
   onStored(listener: StoredListener): void {
     this.#listeners.push(listener);
   }
@@ -71,11 +71,10 @@ export class HubWriter {
     this.queue.add(from.site, points.length);
     try {
       const isGrouped = valid.length <= GROUPED.pointsMax && valid.every((one) => msOf(one) > nowMs - GROUPED.ageMsMax);
-      const { rejected, flush, error } = await (isGrouped ? outputs.writeGrouped(valid) : outputs.write(valid));
+      const { rejected, flush } = await (isGrouped ? outputs.writeGrouped(valid) : outputs.write(valid));
       const refused = new Set(rejected.map(({ index }) => index));
       const stored = valid.filter((_, at) => !refused.has(at));
-      for (const listener of this.#listeners) listener(from, stored);
-      if (error !== undefined) throw error;
+      for (const listener of this.#listeners) await listener(from, stored);
       if (flush !== undefined && mustFlush) await outputs.flushed(flush, signal);
       if (valid.length > 0) this.fault = undefined;
       reason ??= rejected[0]?.reason;

@@ -38,10 +38,10 @@ export class ModelStore {
   }
 }
 
-export function hubOn(store = new ModelStore(), copies: ModelStore[] = [], epoch = 0) {
+export function hubOn(store = new ModelStore(), epoch = 0) {
   const { clock } = store;
   const usage = new Usage({ devicesMax: 100, namesMax: 1_000 });
-  const outputs = new HubOutputs([store, ...copies], clock, epoch);
+  const outputs = new HubOutputs(store, clock, epoch);
   const { signal } = new AbortController();
   return {
     store,

@@ -1,8 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { Point } from '../../../../core/protocol/index.ts';
+import { toucherOf } from '../../../../gateway/hub/readings/receiver.ts';
 import { openUsageFiles } from '../../../../gateway/hub/readings/usage-files.ts';
+import { TouchedMinutes } from '../../../../gateway/jobs/rollups/index.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 import { FLUSH_MS, from, hubOn, ModelStore } from './support.ts';
 
@@ -48,8 +50,9 @@ it('shares a write between sites, and gives each its own rejections', async () =
   expect([store.writes.length, receipts.map(({ rejected }) => rejected)]).toEqual([1, [0, 1, 0]]);
 });
 
-it('neither acknowledges nor charges what an extra output lacks', async () => {
-  const { writer, usage, clock } = hubOn(undefined, [Object.assign(new ModelStore(), { isDown: true })]);
+it('neither acknowledges nor charges what cannot be queued for an extra output', async () => {
+  const { writer, usage, clock } = hubOn();
+  writer.onStored(() => Promise.reject(new Error('full')));
   await expect(writer.write(from('shop'), [point({ a: 1 })])).rejects.toMatchObject({ code: 'STORE_UNREACHABLE' });
   expect(usage.today('shop', clock.wallMs()).values).toBe(0);
 });
@@ -80,6 +83,23 @@ it('keeps quotas across a restart, and reserves a part for live readings', async
   clock.advance(DAY_MS);
   expect(await writer.write(shop, [point({ a: 1 })])).toMatchObject({ stored: 1 });
 });
+
+it('takes live readings after an edit that cost more than the quota', async () => {
+  const { writer, usage, clock } = hubOn();
+  usage.chargeWork(from('shop'), 1e9, clock.wallMs());
+  await expect(writer.write(from('shop'), [point({ a: 1 })])).rejects.toMatchObject({ code: 'HUB_OVER_QUOTA' });
+  expect(await writer.write(from('shop'), [point({ a: 1 })], { isLive: true })).toMatchObject({ stored: 1 });
+});
+
+it.each(Object.entries({ influx: 2, embedded: 0 }))(
+  'saves new minutes for rollup on %s %i times',
+  async (driver, times) => {
+    const readings = { recovered: { touched: new TouchedMinutes() }, checkpoints: { save: vi.fn() } };
+    const touch = toucherOf({ config: { store: { driver } }, readings } as never);
+    for (const atMs of [1, 2, DAY_MS]) await touch([atMs]);
+    expect(readings.checkpoints.save).toHaveBeenCalledTimes(times);
+  },
+);
 
 it('leaves metric names and devices for other sites', async () => {
   const { writer } = hubOn();

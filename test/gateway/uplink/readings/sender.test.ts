@@ -47,7 +47,7 @@ async function pair(store: ModelStore, isDeleted = (_n: number) => false) {
     return { backlog, sender: new ReadingsSender(backlog, pointOf, () => {}) };
   };
   const startHub = () => {
-    const { writer } = hubOn(store, [], 1_000 * epoch++);
+    const { writer } = hubOn(store, 1_000 * epoch++);
     return { live: sectionReceiver(SECTION.live, writer), backlog: sectionReceiver(SECTION.backlog, writer) };
   };
   const now = { ...startSite(), hub: startHub(), count: 0 };
