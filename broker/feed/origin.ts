@@ -1,6 +1,16 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
-import type { BrokerFindings, FeedCursor, FeedRequest, FeedResult, Inquiry } from '../../core/protocol/index.ts';
+import {
+  type BrokerFindings,
+  type FeedCursor,
+  type FeedRequest,
+  type FeedResult,
+  type Inquiry,
+  isForked,
+  type Lineage,
+  type Runs,
+  tipOf,
+} from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { ClockEras } from '../clock-eras/index.ts';
@@ -30,6 +40,7 @@ export interface FeedOriginOptions {
   eras?: Pick<ClockEras, 'addTo'> | undefined;
   /** Undefined unless journals are replicated. */
   standIn?: Pick<StandIn, 'answer' | 'list'> | undefined;
+  runs?: Runs | undefined;
   /** Cursor commits that arrive within this time share one journal record. */
   commitDelayMs: number;
   /** Called when one of this site's gateways marks shards as urgent during a fetch of this length. */
@@ -89,7 +100,7 @@ export class FeedOrigin {
       }
       const offsets: Offsets =
         request.type === 'fetch' ? request.from : request.cursors.map((each) => [each.shard, each.offset]);
-      if (!this.#checkEpoch(request.epoch, offsets))
+      if (!this.#checkEpoch(request, offsets))
         return { type: 'error', reason: 'epoch', detail: 'The journal has a new epoch.' };
       if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors, request.mayDefer);
       return await this.#withEras(await this.#fetch(request, consumer));
@@ -118,14 +129,20 @@ export class FeedOrigin {
   }
 
   /**
-   * Whether `epoch` is the current numbering of offsets. A consumer ahead of the journal invalidates it: the journal's tail was
-   * lost, as after a restore.
+   * Whether `epoch` is the current numbering of offsets. A consumer that is ahead of the journal, or has read another branch,
+   * invalidates it: the journal's tail was lost, as after a restore.
    */
-  #checkEpoch(epoch: string, offsets: Offsets): boolean {
+  #checkEpoch({ epoch, lineage }: Pick<FetchRequest, 'epoch' | 'lineage'>, offsets: Offsets): boolean {
     const { feed } = this.#store.state;
-    if (epoch === feed.epoch && offsets.some(([shard, offset]) => offset > feed.received[shard]!))
-      feed.epoch = undefined;
+    const isAhead = offsets.some(([shard, offset]) => offset > feed.received[shard]!);
+    const own = { runs: this.#options.runs, end: Number.POSITIVE_INFINITY };
+    if (epoch === feed.epoch && (isAhead || isForked(lineage, own))) feed.epoch = undefined;
     return epoch === feed.epoch;
+  }
+
+  #lineage(): Lineage | undefined {
+    const { runs } = this.#options;
+    return runs && { runs, end: this.#store.state.position + 1 };
   }
 
   async #state({ site, isGateway }: Consumer): Promise<FeedResult> {
@@ -143,7 +160,14 @@ export class FeedOrigin {
       .cursorsOf(site)
       .map((cursor, shard) => ({ ...cursor, received: feed.received[shard]!, oldest: oldest[shard]! }));
     const copies = site === this.#options.site ? this.#options.standIn?.list() : undefined;
-    return { type: 'state', epoch, site: this.#options.site, shards, ...(copies && { copies }) };
+    return {
+      type: 'state',
+      epoch,
+      site: this.#options.site,
+      shards,
+      ...(copies && { copies }),
+      lineage: this.#lineage(),
+    };
   }
 
   #beginEpoch(): Promise<unknown> {
@@ -163,6 +187,7 @@ export class FeedOrigin {
     if (urgent !== undefined && backlog !== undefined) this.#options.onUrgent?.(urgent, waitMs);
     if ((rulesVersion ?? inputs.version) === inputs.version) await this.#poll(from, waitMs);
     const batch = await this.#reader.read(from, consumer);
+    batch.lineage = tipOf(this.#lineage());
     backlog?.served(from, batch);
     if ((rulesVersion ?? '') !== inputs.version) batch.rules = { version: inputs.version, spans: inputs.spans };
     return batch;

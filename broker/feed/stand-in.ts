@@ -3,7 +3,17 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
-import { clockEraSchema, type FeedResult, feedCursorSchema } from '../../core/protocol/index.ts';
+import {
+  clockEraSchema,
+  extendLineage,
+  type FeedCursor,
+  type FeedResult,
+  feedCursorSchema,
+  isForked,
+  type Lineage,
+  lineageSchema,
+  runBefore,
+} from '../../core/protocol/index.ts';
 import type { BrokerState } from '../persistence/state/index.ts';
 import type { Copy, HeldCopies } from '../replication/index.ts';
 import { savedSpans, spansVersion } from './input-rules.ts';
@@ -23,6 +33,8 @@ const progressSchema = z.object({
   epoch: z.string(),
   holders: z.array(z.string()).readonly().optional(),
   shards: z.array(feedCursorSchema.extend({ received: z.int() })),
+  /** Covers the copy and the cursors, which may come from a longer copy. */
+  lineage: lineageSchema.optional(),
   isFinal: z.boolean(),
 });
 /** The site's cursors in one copy. Once final, it outlasts the copy, for gateways that were offline. */
@@ -41,6 +53,8 @@ const PROGRESS_MAX = 64;
 export const erasTopic = (site: string, broker: string): string => `lattice/v1/${site}/clock-eras/${broker}`;
 const isDrained = ({ shards }: Progress): boolean => shards.every(({ offset, received }) => offset >= received);
 const lengthOf = ({ shards }: Progress): number => shards.reduce((sum, { received }) => sum + received, 0);
+/** An epoch that only the copies of one branch of a forked journal share. */
+const branchEpoch = (epoch: string, { runs, end }: Copy): string => `${epoch}-${runBefore(runs, end)}`;
 
 /**
  * Serves the feeds of lost brokers from this broker's copies of their journals. It never writes to a copy, since the broker may be
@@ -66,7 +80,11 @@ export class StandIn {
   list(): { broker: string; epoch: string; isEnded: boolean }[] {
     return [...this.#served]
       .filter(([progress]) => !isDrained(progress))
-      .map(([{ broker, epoch }, { copy }]) => ({ broker, epoch, isEnded: copy.state === 'ended' }));
+      .map(([{ broker, epoch }, { copy, state }]) => ({
+        broker,
+        epoch,
+        isEnded: copy.state === 'ended' || epoch !== state.feed.epoch,
+      }));
   }
 
   /** Undefined without such a copy, and for other sites: the filters that the lost broker applied to them are not known here. */
@@ -76,27 +94,31 @@ export class StandIn {
     consumer: Consumer,
   ): Promise<FeedResult | undefined> {
     const { site } = this.#options;
+    if (consumer.site !== site || request.type === 'inspect') return undefined;
     await this.#refresh();
     // A folder that is restored from a backup keeps its epoch for a while, so there can be several copies.
-    const matches = (this.#progress ?? [])
+    const ofEpoch = (this.#progress ?? [])
       .filter(
         (each) => each.broker === of.broker && each.epoch === of.epoch && (each.isFinal || this.#served.has(each)),
       )
       .sort((a, b) => lengthOf(a) - lengthOf(b));
+    const lineage = request.lineage ?? ofEpoch.at(-1)?.lineage;
+    const matches = ofEpoch.filter((each) => !isForked(each.lineage, lineage));
+    for (const each of ofEpoch) if (consumer.isGateway && !matches.includes(each)) this.#branchOff(each);
     const progress = matches.at(-1);
-    if (progress === undefined || consumer.site !== site) return undefined;
+    if (progress === undefined) return undefined;
     const served = this.#served.get(progress);
     if (request.type === 'state') {
-      const { epoch, shards } = progress;
+      const shards = progress.shards.map((each) => ({ ...each, oldest: 0 }));
       const { holders } = served?.copy ?? progress;
-      return { type: 'state', epoch, site, holders, shards: shards.map((each) => ({ ...each, oldest: 0 })) };
+      return { type: 'state', epoch: of.epoch, site, holders, shards, lineage: progress.lineage };
     }
     if (request.type === 'commit') {
-      for (const { shards } of matches) advance(shards, request.cursors);
+      for (const each of matches) advance(each, request.cursors, request.lineage);
       await this.#serially(() => this.#save());
       return { type: 'committed' };
     }
-    if (request.type !== 'fetch' || served === undefined) return undefined;
+    if (served === undefined) return undefined;
     const { state } = served;
     const batch = await served.reader.read(request.from, { ...consumer, isInProcess: false });
     const spans = savedSpans(state, { site, id: of.broker }, state.position + 1) ?? [];
@@ -105,9 +127,20 @@ export class StandIn {
     const eras = (saved && tryParseJson(saved.payload, z.array(clockEraSchema))) ?? [];
     return {
       ...batch,
+      lineage: progress.lineage,
       eras: eras.map((era) => ({ ...era, isOpen: era.isOpen && served.copy.state !== 'ended' })),
       ...(request.rulesVersion !== version && { rules: { version, spans } }),
     };
+  }
+
+  /** The gateways use this epoch's offsets for other messages, so the rest of the copy becomes a lost journal of its own. */
+  #branchOff(progress: Progress): void {
+    const copy = this.#served.get(progress)?.copy;
+    if (copy === undefined) return;
+    progress.epoch = branchEpoch(progress.epoch, copy);
+    progress.lineage = { runs: copy.runs, end: copy.end };
+    for (const each of progress.shards)
+      Object.assign(each, { offset: Math.min(each.offset, each.received), counts: {} });
   }
 
   #serially(task: () => Promise<void>): Promise<void> {
@@ -152,15 +185,26 @@ export class StandIn {
     const shards = feed.cursorsOf(this.#options.site).map(({ shard, offset, counts }) => {
       return { shard, offset, counts: epoch === feed.epoch ? counts : {}, received: feed.received[shard] as number };
     });
-    const earlier = all.findIndex((each) => each.broker === broker && each.epoch === epoch && !this.#served.has(each));
-    if (earlier >= 0) advance(shards, all.splice(earlier, 1)[0]!.shards);
-    const progress = { broker, epoch, holders, shards, isFinal: false };
+    const progress = { broker, epoch, holders, shards, lineage: { runs: copy.runs, end: copy.end }, isFinal: false };
+    const epochs = [epoch, branchEpoch(epoch, copy)];
+    const earlier = all.find(
+      (each) =>
+        each.broker === broker &&
+        epochs.includes(each.epoch) &&
+        !isForked(each.lineage, copy) &&
+        !this.#served.has(each),
+    );
+    this.#served.set(progress, { copy, state: store.state, reader: new FeedReader(store) });
+    if (earlier !== undefined) {
+      all.splice(all.indexOf(earlier), 1);
+      if (earlier.epoch !== epoch) this.#branchOff(progress);
+      advance(progress, earlier.shards, earlier.lineage);
+    }
     if (all.push(progress) > PROGRESS_MAX)
       all.splice(
         all.findIndex((each) => !this.#served.has(each)),
         1,
       );
-    this.#served.set(progress, { copy, state: store.state, reader: new FeedReader(store) });
   }
 
   #finished(): [Progress, Served][] {
@@ -180,7 +224,9 @@ export class StandIn {
 }
 
 /** The greater offset wins, as at the origin. */
-function advance(shards: Progress['shards'], cursors: readonly z.infer<typeof feedCursorSchema>[]): void {
+function advance(progress: Progress, cursors: readonly FeedCursor[], lineage: Lineage | undefined): void {
+  const { shards } = progress;
+  progress.lineage = extendLineage(progress.lineage, lineage);
   for (const { shard, offset, counts } of cursors) {
     if (offset > shards[shard]!.offset) Object.assign(shards[shard]!, { offset, counts });
   }

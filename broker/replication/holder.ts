@@ -1,9 +1,10 @@
 import type { Logger } from 'pino';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { isForked } from '../../core/protocol/index.ts';
 import type { PeerWatch } from './peer-watch.ts';
 import { ACK, type Beat, encode, type Network } from './protocol.ts';
-import { Receiver } from './receiver.ts';
+import { Receiver, type ReceiverOptions } from './receiver.ts';
 import type { Copy, CopyDisk, CopyFiles, HeldCopies } from './types.ts';
 
 export interface HolderOptions {
@@ -63,8 +64,8 @@ export class Holder implements HeldCopies {
   receiverOf(origin: string, files?: CopyFiles): Receiver {
     const { disk, network, log } = this.#options;
     return getOrCreate(this.#receivers, origin, () => {
-      const create = async (incarnation: string, from: number): Promise<CopyFiles> => {
-        if (this.#ended.size < ENDED_MAX) return disk.create({ origin, incarnation, isEnded: false }, from);
+      const create: ReceiverOptions['create'] = async (journal, from) => {
+        if (this.#ended.size < ENDED_MAX) return disk.create({ origin, ...journal, isEnded: false }, from);
         throw new LatticeError('LOG_FULL', `${ENDED_MAX} copies of lost journals are still being recovered.`);
       };
       const onEnded = (ended: CopyFiles): void => void this.#ended.add(ended);
@@ -115,12 +116,12 @@ export class Holder implements HeldCopies {
     return this.#files().flatMap((files) => (files.hasCheckpoint ? this.#entryOf(files) : []));
   }
 
-  /** The other brokers' copies of the same journal. */
-  #rivalsOf({ origin, incarnation }: Copy): (Beat['held'][number] & { holder: string })[] {
+  /** The other brokers' copies of the same branch of the same journal. */
+  #rivalsOf(copy: Copy): (Beat['held'][number] & { holder: string })[] {
     return this.#options.peers
       .beats()
       .flatMap(([holder, { held }]) => held.map((each) => ({ ...each, holder })))
-      .filter((each) => each.origin === origin && each.incarnation === incarnation);
+      .filter((each) => each.origin === copy.origin && each.incarnation === copy.incarnation && !isForked(each, copy));
   }
 
   #deleteIfDone(files: CopyFiles): void {
@@ -151,6 +152,9 @@ export class Holder implements HeldCopies {
       get end() {
         return log.durablePosition;
       },
+      get runs() {
+        return label.runs;
+      },
       get state() {
         if (isEnded()) return 'ended';
         return peers.isLost(label.origin) ? 'unreachable' : 'live';
@@ -178,6 +182,8 @@ export class Holder implements HeldCopies {
   }
 }
 
-function announce({ copy: { origin, incarnation, end }, doneBy }: Entry): Beat['held'][number] {
-  return { origin, incarnation, end, doneBy: [...doneBy.keys()].filter((user) => doneBy.get(user)) };
+function announce({ copy: { origin, incarnation, end, runs, state }, doneBy }: Entry): Beat['held'][number] {
+  const users = [...doneBy.keys()].filter((user) => doneBy.get(user));
+  // Nobody uses a live copy, so its runs would only lengthen every beat.
+  return { origin, incarnation, end, doneBy: users, ...(state !== 'live' && { runs }) };
 }

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
+import { lineageSchema } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { Cluster } from '../federation/index.ts';
 
@@ -31,15 +32,15 @@ export const beatSchema = z.object({
   /** See Copy.holders. */
   holders: z.array(z.string()).optional(),
   /** The sender's copies, and the ended ones that it deleted lately. */
-  held: z.array(z.object({ origin: z.string(), incarnation: z.string(), end: count, doneBy: z.array(z.string()) })),
+  held: z.array(lineageSchema.extend({ origin: z.string(), incarnation: z.string(), doneBy: z.array(z.string()) })),
 });
 export type Beat = z.infer<typeof beatSchema>;
 
 /** A holder's response to a beat, and to each sync. */
 export const ackSchema = z.object({
   /** `checksum` is that of the last record, and absent if the copy is damaged. A complete copy has a checkpoint. */
-  copy: z
-    .object({ incarnation: z.string(), end: count, checksum: count.optional(), isComplete: z.boolean() })
+  copy: lineageSchema
+    .extend({ incarnation: z.string(), checksum: count.optional(), isComplete: z.boolean() })
     .optional(),
   /** Byte offsets in the current stream. */
   stream: z.object({ id: z.number(), received: count, done: count, isOver: z.boolean() }).optional(),
@@ -51,6 +52,7 @@ export type Ack = z.infer<typeof ackSchema>;
 /** A stream's first frame. */
 export const openSchema = z.object({
   incarnation: z.string(),
+  runs: lineageSchema.shape.runs,
   /** What becomes of the present copy. `end`: it has records that the origin lacks, so it is kept for its users. */
   action: z.enum(['continue', 'replace', 'end']),
   /** The end of the copy that the origin judged; the holder refuses the stream if that has changed. */

@@ -3,14 +3,15 @@ import { crc32 } from 'node:zlib';
 import type { Logger } from 'pino';
 import { FrameCutter } from '../../core/bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { isForked, tipOf } from '../../core/protocol/index.ts';
 import { type Ack, checksumBefore, DATA_HEADER_BYTES, decode, FRAME, openSchema } from './protocol.ts';
-import type { CopyFiles } from './types.ts';
+import type { CopyFiles, CopyLabel } from './types.ts';
 
 export interface ReceiverOptions {
   origin: string;
   /** The origin's copy on disk, unless it has ended. */
   files: CopyFiles | undefined;
-  create: (incarnation: string, from: number) => Promise<CopyFiles>;
+  create: (journal: Pick<CopyLabel, 'incarnation' | 'runs'>, from: number) => Promise<CopyFiles>;
   /** Takes over a copy that will never change again. */
   onEnded: (files: CopyFiles) => void;
   send: (ack: Ack) => void;
@@ -75,6 +76,7 @@ export class Receiver {
       copy: files && {
         incarnation: files.label.incarnation,
         end: this.#end,
+        runs: tipOf({ runs: files.label.runs, end: this.#end })?.runs,
         checksum,
         isComplete: files.hasCheckpoint,
       },
@@ -180,18 +182,28 @@ export class Receiver {
   async #open(stream: Stream, body: Buffer): Promise<void> {
     const open = decode(openSchema, body);
     if (open === undefined || open.judged !== (this.files && this.#end)) return this.#endStream(stream);
-    const { incarnation, action, from } = open;
+    const { incarnation, runs, action, from } = open;
     if (action !== 'continue') await this.#setAside();
-    const isEnded = action === 'end' || (action === 'replace' && this.previous?.label.incarnation !== incarnation);
+    // The origin has not judged a copy that was set aside earlier, and may have been restored since.
+    const end = this.previous?.log.durablePosition ?? 0;
+    const isEnded =
+      action === 'end' ||
+      (action === 'replace' && this.previous?.label.incarnation !== incarnation) ||
+      isForked({ runs: this.previous?.label.runs, end }, { runs, end });
     if (isEnded || from === undefined) await this.#release(isEnded);
     if (this.previous !== undefined) this.previous.label.holders = undefined;
     if (from === undefined) return this.#endStream(stream);
     if (this.files === undefined) {
-      this.files = await this.#options.create(incarnation, from);
+      this.files = await this.#options.create({ incarnation, runs }, from);
       this.#end = from;
       this.#checksum = undefined;
-    } else if (this.files.label.incarnation !== incarnation) {
-      this.files.label.incarnation = incarnation;
+    } else if (
+      this.files.label.incarnation !== incarnation ||
+      `${this.files.label.runs}` !== `${runs}` ||
+      this.#fault !== undefined
+    ) {
+      // After a fault, the label on disk may be older than the one in memory.
+      Object.assign(this.files.label, { incarnation, runs });
       await this.files.saveLabel();
     }
   }

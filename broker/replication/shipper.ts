@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
+import { isForked, type Runs } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import {
@@ -16,6 +17,8 @@ import {
 /** The origin's journal and state. */
 export interface Source {
   readonly log: DurableLog;
+  /** The last one is this process's. */
+  readonly runs: Runs;
   incarnation(): string;
   /** Called when a holder has records of this incarnation that the journal lacks. */
   onRollback(holder: string): void;
@@ -133,10 +136,8 @@ export class Shipper {
       if (action === 'end' && copy?.incarnation === incarnation) source.onRollback(this.#options.holder);
       const from = action === 'continue' ? copy?.end : await this.#seedFrom();
       if (action !== 'continue' || !copy?.isComplete) this.#checkpointFrom = -1;
-      this.#send(
-        stream,
-        frame('open', encode({ incarnation, action, judged: copy?.end, ...(this.isWanted && { from }) })),
-      );
+      const open = { incarnation, runs: source.runs, action, judged: copy?.end, ...(this.isWanted && { from }) };
+      this.#send(stream, frame('open', encode(open)));
       if (this.isWanted) stream.next = from;
       this.#until = source.log.durablePosition;
       await this.#pump(stream);
@@ -149,6 +150,7 @@ export class Shipper {
     if (copy === undefined) return 'replace';
     const isOwn = copy.incarnation === incarnation;
     if (copy.end > (isOwn ? source.log.durablePosition : startEnd)) return 'end';
+    if (isForked(copy, { runs: source.runs, end: copy.end })) return 'end';
     const checksum = await checksumBefore(source.log, copy.end);
     if (checksum === undefined || copy.checksum === undefined) return isOwn ? 'replace' : 'end';
     if (checksum !== copy.checksum) return 'end';

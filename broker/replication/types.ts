@@ -1,3 +1,4 @@
+import type { Runs } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { BrokerState } from '../persistence/state/index.ts';
 
@@ -7,6 +8,8 @@ export interface Copy {
   readonly incarnation: string;
   /** The position after the last record. */
   readonly end: number;
+  /** Distinguishes the branches of a restored journal, which can share an incarnation and a feed epoch. */
+  readonly runs: Runs | undefined;
   /**
    * `unreachable`: silent for 3 s, while this broker is not the one that is cut off. `ended`: the origin was removed, or came back
    * without these records (wiped or restored), so the copy will never change. A restart or a power cut does not end a copy.
@@ -14,13 +17,13 @@ export interface Copy {
   readonly state: 'live' | 'unreachable' | 'ended';
   /** Set only while the origin promises to acknowledge nothing that none of these brokers has. */
   readonly holders: readonly string[] | undefined;
-  /** Whether no reachable broker has a longer copy. Of equal ones, one is chosen. */
+  /** Whether no reachable broker has a longer copy of the same branch. Of equal ones, one is chosen. */
   readonly isLongest: boolean;
   /** Replays the copy. Callers share the result, and must not write to the log. Rejects with DATA_DAMAGED. */
   open(): Promise<{ state: BrokerState; log: DurableLog }>;
   /**
    * Call on an ended copy, which is deleted once every user is done. Unless `isShared` is false, the user is then also done with
-   * the copies on other brokers that are no longer than this one.
+   * the copies on other brokers that are prefixes of this one.
    */
   done(user: string, isShared?: boolean): void;
 }
@@ -37,6 +40,7 @@ export interface HeldCopies {
 export interface CopyLabel {
   origin: string;
   incarnation: string;
+  runs?: Runs | undefined;
   isEnded: boolean;
   holders?: string[] | undefined;
 }

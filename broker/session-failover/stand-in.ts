@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { messageOf } from '../../core/errors/index.ts';
+import { isForked, type Lineage, lineageSchema } from '../../core/protocol/index.ts';
 import { HLC_COUNTS, OnDemandTimer } from '../../core/time/index.ts';
 import {
   type BatchMessage,
@@ -20,7 +21,13 @@ import { type FailoverParts, livePeers } from './parts.ts';
 import { nameOf, type Undelivered } from './undelivered.ts';
 
 /** `sinceMs`: the lost broker may have missed the claims after this timestamp. */
-const adoptionSchema = z.object({ by: z.string(), end: z.number(), sinceMs: z.number(), hasWills: z.boolean() });
+const adoptionSchema = lineageSchema.extend({
+  by: z.string(),
+  sinceMs: z.number(),
+  hasWills: z.boolean(),
+  /** The other branches of the journal that were adopted before. */
+  forks: z.array(lineageSchema).optional(),
+});
 type Adoption = z.infer<typeof adoptionSchema>;
 
 const USER = 'sessions';
@@ -111,7 +118,7 @@ export class StandIn {
 
   #adoptionOf(copy: Copy): Adoption | undefined {
     const adoption = this.#adoptions.get(nameOf(copy));
-    return adoption !== undefined && adoption.end >= copy.end ? adoption : undefined;
+    return branchesOf(adoption).some((each) => each.end >= copy.end && !isForked(each, copy)) ? adoption : undefined;
   }
 
   async #run(): Promise<void> {
@@ -149,7 +156,7 @@ export class StandIn {
 
   async #adopt(copy: Copy): Promise<void> {
     const { store, port, federation, roaming, offline, lostSessions, log } = this.#parts;
-    const { origin, end } = copy;
+    const { origin, end, runs } = copy;
     const name = nameOf(copy);
     // Deliver the lost broker's unsent messages before adopting its sessions, which would otherwise receive them twice.
     await this.#undelivered.fromLost(copy);
@@ -204,7 +211,8 @@ export class StandIn {
       await Promise.all(merged.map((key) => roaming.endAdoption(key, name)));
       const hasWills = [...state.wills.keys()].some(isUserKey);
       this.#willsDueMs.delete(name);
-      await this.#adoptions.set(name, { by: port.brokerId, end, sinceMs, hasWills });
+      const forks = branchesOf(this.#adoptions.get(name)).filter((each) => isForked(each, copy));
+      await this.#adoptions.set(name, { by: port.brokerId, end, runs, forks, sinceMs, hasWills });
       await lostSessions.lists.set(name, undefined);
       log.info({ broker: origin, sessions: keys.length }, 'adopted the persistent sessions of a lost broker');
     } finally {
@@ -290,4 +298,6 @@ export class StandIn {
   }
 }
 
+const branchesOf = (adoption: Adoption | undefined): Lineage[] =>
+  adoption === undefined ? [] : [{ end: adoption.end, runs: adoption.runs }, ...(adoption.forks ?? [])];
 const sinceMsOf = ({ retained }: BrokerState): number => retained.latestStampMs - CLAIM_DELAY_MS;

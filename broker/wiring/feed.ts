@@ -100,6 +100,7 @@ export function createFeed(
     random,
     eras,
     standIn,
+    runs: replication?.runs,
     commitDelayMs: delaysMs.commit,
     onUrgent: (shards, waitMs) => recorder.hurry(shards, waitMs),
     inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { BrokerHealth } from '../../core/protocol/index.ts';
+import type { BrokerHealth, Runs } from '../../core/protocol/index.ts';
 import type { LogOptions } from '../../core/wal/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { FederationPort, LinkFederation, LinkPeer } from '../federation/index.ts';
 import { type BrokerStore, encodeChunks } from '../persistence/journal/index.ts';
 import type { StateLimits } from '../persistence/state/index.ts';
-import { type HeldCopies, openCopyFolder, Replication } from '../replication/index.ts';
+import { beginRun, type HeldCopies, openCopyFolder, Replication } from '../replication/index.ts';
 import type { FailoverParts } from '../session-failover/index.ts';
 import { SessionFailover } from '../session-failover/session-failover.ts';
 import type { BrokerDeps } from './broker-data.ts';
@@ -24,6 +24,7 @@ export interface ReplicationHooks {
 
 export interface BrokerReplication extends Pick<Replication, 'start' | 'stop'> {
   copies: HeldCopies;
+  runs: Runs;
   silentPeers(): string[];
   /** Enables the failover of sessions and wills. Call it before start(). */
   keepSessions(parts: Omit<FailoverParts, 'federation' | 'copies' | 'peers'>): SessionFailover;
@@ -51,6 +52,7 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
     // A copy is trimmed when its source journal is. If it fills up anyway, it refuses new records instead of dropping needed ones.
     journal: { ...deps.logOptions, bytesMax: 2 * config.journal.bytesMax, atBound: 'reject' },
   });
+  const { runs, save } = await beginRun(join(config.dataDir, 'runs.json'), journal.durablePosition, deps.random);
   const neededFrom = async (): Promise<number> => {
     const cursors = await Promise.all(journal.cursorNames().map((name) => journal.cursor(name)));
     return Math.min(state.feed.neededFrom(state.position + 1), ...cursors.map(({ position }) => position));
@@ -62,6 +64,7 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
       peers: holdersAmong(config.links.peers),
       source: {
         log: journal,
+        runs,
         incarnation: () => port.incarnation,
         onRollback: (holder) => federation.onRollback?.(holder),
         neededFrom,
@@ -93,11 +96,13 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
       log,
     });
     store.queue.onSynced = () => {
+      void save();
       replication.onSynced();
       port.gate?.onAdvanced();
     };
     return {
       copies: replication.holder,
+      runs,
       silentPeers: () => replication.silentPeers,
       keepSessions: (parts) =>
         new SessionFailover({ ...parts, federation, copies: replication.holder, peers: replication.peers }),

@@ -4,6 +4,7 @@ import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../bytes/index.t
 import { LatticeError } from '../errors/index.ts';
 import type { ClockEra } from './clock-era.ts';
 import { FeedMessages } from './feed-messages.ts';
+import { type Lineage, lineageSchema } from './lineage.ts';
 import { SHARD_COUNT } from './shards.ts';
 import { type BrokerFindings, INSPECT_TOPICS_MAX, inquirySchema } from './trace.ts';
 
@@ -45,6 +46,8 @@ export type InputsQuery = z.infer<typeof inputsQuerySchema>;
 
 /** Asks `origin` for its copy of a lost broker's journal, instead of its own journal; see broker/feed/stand-in.ts. */
 const copy = z.object({ broker: name, epoch: name }).optional();
+/** The records that the consumer's offsets refer to, as far as responses have reported them. */
+const lineage = lineageSchema.optional();
 
 export const feedRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('origins'), id: count }),
@@ -52,7 +55,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
    * With `inputs`, the result has type `inputs` unless the broker is too old. It is not a separate request type, because an old
    * broker would disconnect on that.
    */
-  z.object({ type: z.literal('state'), id: count, origin: name, inputs: inputsQuerySchema.optional(), copy }),
+  z.object({ type: z.literal('state'), id: count, origin: name, inputs: inputsQuerySchema.optional(), copy, lineage }),
   z.object({
     type: z.literal('fetch'),
     id: count,
@@ -66,6 +69,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     /** Shards whose QoS 0 messages should be journalled promptly, even with low wear. */
     urgent: z.array(shard).max(SHARD_COUNT).optional(),
     copy,
+    lineage,
   }),
   /** A cursor replaces the stored one only if its offset is greater, so repeated and competing commits count once. */
   z.object({
@@ -77,6 +81,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     /** If set, the broker may delay saving the cursors to share another write's fsync, because the consumer is not waiting. */
     mayDefer: z.boolean().optional(),
     copy,
+    lineage,
   }),
   /** Asks a broker for a device's rejections and traces; it is a feed request to reuse the feed's route to the brokers. */
   z.object({
@@ -121,12 +126,15 @@ export type FeedResult = { isStreamed?: true } & (
       copies?: { broker: string; epoch: string; isEnded: boolean }[];
       /** For a copy: the brokers of which at least one has every acknowledged message. Absent if that is not certain. */
       holders?: readonly string[] | undefined;
+      /** Present if the journal is replicated. */
+      lineage?: Lineage | undefined;
     }
   | {
       type: 'batch';
       advances: FeedAdvance[];
       messages: FeedMessages;
       hasMore: boolean;
+      lineage?: Lineage | undefined;
       eras?: ClockEra[];
       /** The input rules added at run time, and when each was in force; see core/inputs/added-rules.ts. */
       rules?: { version: string; spans: unknown[] };

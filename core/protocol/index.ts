@@ -155,6 +155,16 @@ export {
   HOME_ASSISTANT_STATUS_TOPIC,
 } from './home-assistant.ts';
 export { KEY_OFFER_TOPIC, type KeyOffer, keyOfferSchema, releaseKeyStatement } from './key-offer.ts';
+export {
+  appendRuns,
+  extendLineage,
+  isForked,
+  type Lineage,
+  lineageSchema,
+  type Runs,
+  runBefore,
+  tipOf,
+} from './lineage.ts';
 export { type LinkGap, linkGapSchema } from './link-gap.ts';
 export { locationKey } from './locations.ts';
 export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';

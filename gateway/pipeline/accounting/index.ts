@@ -7,7 +7,7 @@ export {
 } from './dedup-index.ts';
 export { Delivery, deliverySnapshotSchema, lostJournalSchema } from './delivery.ts';
 export { IntervalSet } from './interval-set.ts';
-export { isCaughtUp, isReadable, type Journal, type Journals, journalId } from './journals.ts';
+export { followLineage, isCaughtUp, isReadable, type Journal, type Journals, journalId } from './journals.ts';
 export type { Outcomes, Partition, Stretch } from './partition.ts';
 export { settleReading, takeReading } from './readings.ts';
 export { fingerprintOf } from './sequence-run.ts';

@@ -1,11 +1,19 @@
 import { z } from 'zod';
-import { type OriginDelivery, SHARD_COUNT } from '../../../core/protocol/index.ts';
+import {
+  extendLineage,
+  isForked,
+  type Lineage,
+  lineageSchema,
+  type OriginDelivery,
+  SHARD_COUNT,
+} from '../../../core/protocol/index.ts';
 import { Partition, partitionSchema } from './partition.ts';
 
 export const journalsSchema = z.array(
   z.object({
     broker: z.string(),
     epoch: z.string(),
+    lineage: lineageSchema.optional(),
     isLost: z.boolean(),
     hasCopies: z.boolean().optional(),
     isRecovered: z.boolean().optional(),
@@ -19,6 +27,8 @@ type JournalsSnapshot = z.infer<typeof journalsSchema>;
 export interface Journal {
   readonly broker: string;
   readonly epoch: string;
+  /** The records that the offsets refer to. Only a replicated journal reports it. */
+  lineage?: Lineage | undefined;
   state: OriginDelivery['state'];
   /** Whether other brokers may hold copies that have to be read if the journal is not up. */
   hasCopies?: boolean | undefined;
@@ -40,6 +50,13 @@ export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: num
 
 export function isReadable({ state, hasCopies = false }: Journal): boolean {
   return state !== 'lost' || hasCopies;
+}
+
+/** Call before taking offsets from a source. False if they are of another branch of the journal, and must not be used. */
+export function followLineage(journal: Journal, source: Lineage | undefined): boolean {
+  if (isForked(journal.lineage, source)) return false;
+  journal.lineage = extendLineage(journal.lineage, source);
+  return true;
 }
 
 /** Limit on remembered lost journals. Beyond it, the oldest is forgotten along with its counts. */
@@ -84,7 +101,7 @@ export class Journals {
    */
   mergeLost(saved: JournalsSnapshot[number]): Journal | undefined {
     const journal = this.find(saved.broker, saved.epoch);
-    if (journal?.state !== 'lost') return journal;
+    if (journal?.state !== 'lost' || !followLineage(journal, saved.lineage)) return journal;
     journal.caughtUpMs ??= saved.caughtUpMs;
     if (saved.hasCopies && !journal.isRecovered) journal.hasCopies = true;
     for (const theirs of saved.partitions) {
@@ -113,9 +130,10 @@ export class Journals {
   }
 
   snapshot(until?: number): JournalsSnapshot {
-    return this.all.map(({ broker, epoch, state, caughtUpMs, hasCopies, isRecovered, partitions }) => ({
+    return this.all.map(({ broker, epoch, lineage, state, caughtUpMs, hasCopies, isRecovered, partitions }) => ({
       broker,
       epoch,
+      lineage,
       caughtUpMs,
       hasCopies,
       isRecovered,

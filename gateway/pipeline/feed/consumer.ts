@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { tipOf } from '../../../core/protocol/index.ts';
 import { delay, waitAtMost } from '../../../core/time/index.ts';
 import { journalId, type Stretch } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
@@ -207,9 +208,10 @@ export class FeedConsumer {
     const { client, delivery, beforeCommit } = this.#options;
     this.settle();
     beforeCommit();
-    for (const { broker, epoch, state, partitions } of delivery.journals.all) {
+    for (const { broker, epoch, lineage, state, partitions } of delivery.journals.all) {
       const cursors = state === 'up' ? partitions.map((each) => each.takeCommit()).filter((each) => !!each) : [];
-      if (cursors.length > 0) client.send({ type: 'commit', origin: broker, epoch, cursors, mayDefer: true });
+      if (cursors.length > 0)
+        client.send({ type: 'commit', origin: broker, epoch, lineage: tipOf(lineage), cursors, mayDefer: true });
     }
   }
 }

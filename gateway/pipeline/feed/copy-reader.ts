@@ -1,6 +1,6 @@
 import { ERROR_CODES } from '../../../core/errors/index.ts';
 import type { FeedResult, FeedShardState } from '../../../core/protocol/index.ts';
-import type { Journal } from '../accounting/index.ts';
+import { followLineage, type Journal } from '../accounting/index.ts';
 import { type FeedState, type Fetch, OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
 type Copy = FeedState & { holder: string };
@@ -36,8 +36,10 @@ export class CopyReader extends OriginReader {
   override async refresh(signal: AbortSignal): Promise<Journal | undefined> {
     const { delivery, owns, clock } = this.#options;
     const journal = this.#journal;
-    const copies = await this.#findCopies(signal);
-    if (copies === undefined || signal.aborted) return undefined;
+    const found = await this.#findCopies(signal);
+    if (found === undefined || signal.aborted) return undefined;
+    // The next request shows the holder of another branch that it has to list its copy under a new epoch.
+    const copies = found.filter(({ lineage }) => followLineage(journal, lineage));
     this.#commit(copies);
     if (!this.isNeeded()) return undefined;
     const [longest] = copies;
@@ -54,11 +56,11 @@ export class CopyReader extends OriginReader {
   }
 
   protected override async fetch(request: Fetch, timeoutMs: number, signal: AbortSignal): Promise<FeedResult> {
-    const { broker, epoch } = this.#journal;
+    const { broker, epoch, lineage } = this.#journal;
     const longest = this.#longest;
     if (!this.isNeeded() || !longest || request.from.every(([shard, at]) => at >= longest.shards[shard]!.received))
       return { type: 'error', reason: 'unreachable', detail: 'The copy has no more messages.' };
-    const ofCopy = { ...request, origin: longest.holder, copy: { broker, epoch } };
+    const ofCopy = { ...request, origin: longest.holder, lineage, copy: { broker, epoch } };
     const batch = await super.fetch(ofCopy, timeoutMs, signal);
     // The end of a copy may not be the end of the journal, which must therefore not count as caught up.
     return batch.type === 'batch' ? { ...batch, hasMore: true } : batch;
@@ -67,12 +69,12 @@ export class CopyReader extends OriginReader {
   /** The copies that can be read now, longest first. Undefined if the gateway's own broker does not respond. */
   async #findCopies(signal: AbortSignal): Promise<Copy[] | undefined> {
     const { client } = this.#options;
-    const { broker, epoch } = this.#journal;
+    const { broker, epoch, lineage } = this.#journal;
     const listed = await client.request({ type: 'origins' }, TIMEOUT_MS, signal);
     if (listed.type !== 'origins') return undefined;
     const ask = async (holder: string): Promise<Copy[]> => {
       const state = await client.request(
-        { type: 'state', origin: holder, copy: { broker, epoch } },
+        { type: 'state', origin: holder, lineage, copy: { broker, epoch } },
         TIMEOUT_MS,
         signal,
       );
@@ -85,7 +87,7 @@ export class CopyReader extends OriginReader {
 
   #commit(copies: readonly Copy[]): void {
     const { client, beforeCommit } = this.#options;
-    const { broker, epoch, partitions } = this.#journal;
+    const { broker, epoch, lineage, partitions } = this.#journal;
     for (const { holder, shards } of copies) {
       const cursors = partitions
         .filter(({ shard, settledOffset }) => settledOffset > shards[shard]!.offset)
@@ -93,7 +95,7 @@ export class CopyReader extends OriginReader {
         .map(({ shard, offset, counts }) => ({ shard, offset, counts }));
       if (cursors.length === 0) continue;
       beforeCommit();
-      client.send({ type: 'commit', origin: holder, epoch, cursors, copy: { broker, epoch } });
+      client.send({ type: 'commit', origin: holder, epoch, lineage, cursors, copy: { broker, epoch } });
     }
   }
 

@@ -7,9 +7,10 @@ import {
   type FeedRequest,
   type FeedResult,
   parseMeshTopic,
+  tipOf,
 } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
+import { type Delivery, followLineage, type Journal, type Partition, type Stretch } from '../accounting/index.ts';
 import type { Readable, RecordBuffer } from '../buffer/index.ts';
 import type { Intake, ShardProgress } from '../ingest/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
@@ -125,10 +126,10 @@ export class OriginReader {
       return undefined;
     }
     const journal = before?.epoch === state.epoch ? before : this.#open(state.epoch, before);
-    const behind = state.shards.find(({ shard, received }) => received < (offsets[shard] ?? 0));
-    if (journal === before && behind !== undefined) {
-      // The broker is behind our offset, so it was restored from a backup. A fetch beyond its end makes it start a new epoch.
-      const from: [number, number][] = [[behind.shard, offsets[behind.shard] as number]];
+    const isBehind = state.shards.some(({ shard, received }) => received < (offsets[shard] ?? 0));
+    if ((journal === before && isBehind) || !followLineage(journal, state.lineage)) {
+      // The broker lacks records that we have seen, so it was restored. A fetch beyond its end makes it start a new epoch.
+      const from = state.shards.map(({ shard }): [number, number] => [shard, Number.MAX_SAFE_INTEGER]);
       client.send({ type: 'fetch', origin: this.#origin, epoch: state.epoch, from, waitMs: 0 });
       return undefined;
     }
@@ -175,6 +176,7 @@ export class OriginReader {
         type: 'fetch',
         origin: this.#origin,
         epoch: journal.epoch,
+        lineage: tipOf(journal.lineage),
         from,
         waitMs,
         rulesVersion,
@@ -191,6 +193,7 @@ export class OriginReader {
       if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
       // While a broker comes or goes, the readers of its journal and of its copy may have fetched the same messages.
       if (journal.hasCopies && owned.some(({ offset }, at) => offset !== from[at]?.[1])) return;
+      if (!followLineage(journal, batch.lineage)) return;
       this.#options.onBatch();
       await this.#ingest(journal, batch, stopped);
       this.#retryMs = RETRY_MS.min;

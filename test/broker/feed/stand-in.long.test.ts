@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
@@ -14,7 +14,7 @@ import { Consumer } from './consumer.ts';
 
 const WAIT_MS = 30_000;
 
-/** Fully linked brokers with replicated acknowledgements, and a store. Gateways connect to b2. */
+/** Fully linked brokers with replicated acknowledgements, and a store. Gateways connect to b2 by default. */
 async function startSite(count: number) {
   const [folder, ports] = [await newFolder(), await freePorts(count)];
   const addresses = ports.map((port, at) => ({ id: `b${at + 1}`, host: '127.0.0.1', port }));
@@ -39,8 +39,9 @@ async function startSite(count: number) {
     readings: () => [...store.points.values()].filter(({ measurement }) => measurement === 'reading').length,
     copiesAt: (id: string) => readdirSync(join(folder, id, 'copies')).filter((name) => name.startsWith('b1-')).length,
     wipe: (id: string) => rm(join(folder, id), { recursive: true }),
-    async gateway(options: { dataDir?: string; config?: object } = {}) {
-      const consumer = await Consumer.at(b('b2').port);
+    copyFolder: (from: string, to: string) => cp(join(folder, from), join(folder, to), { recursive: true }),
+    async gateway(options: { dataDir?: string; config?: object } = {}, at = 'b2') {
+      const consumer = await Consumer.at(b(at).port);
       return startPipeline(new TestOrigin(), [store], { ...options, request: (request) => consumer.send(request) });
     },
     /** Waits until b1 reports that every other broker has a current copy, and has sent this many reports. */
@@ -103,6 +104,64 @@ it('stores the readings of a broker that is down, returns, and is then wiped, ea
   gateway = await site.gateway({ dataDir });
   await until(exact(75));
 }, 120_000);
+
+it.each([
+  ['the new branch before the old one appears', 'new'],
+  ['the old branch, which the new one then outgrows', 'old'],
+  ['neither branch before the broker is wiped', 'neither'],
+])(
+  'stores both branches of a restored journal, if the gateway reads %s',
+  async (_, first) => {
+    const site = await startSite(3);
+    const stop = (...ids: string[]) => Promise.all(ids.map((id) => site.b(id).stop()));
+    const start = (...ids: string[]) => Promise.all(ids.map(site.start));
+    let gateway = await site.gateway();
+    const { dataDir } = gateway;
+    const untilStored = (count: number) =>
+      eventually(async () => {
+        const status = await gateway.status();
+        expect(site.readings()).toBe(count);
+        expect(status).toMatchObject({ counts: { queued: 0, duplicates: 0, dropped: 0 } });
+      }, WAIT_MS);
+    await publish(site.b('b1'), 7);
+    await untilStored(7);
+    await gateway.stop();
+    // Each branch reaches one holder only.
+    const [ofOld, ofNew] = ['b2', 'b3'];
+    await stop('b1', ofNew);
+    await site.copyFolder('b1', 'backup');
+    await start('b1');
+    await publish(site.b('b1'), 14);
+    if (first === 'old') {
+      gateway = await site.gateway({ dataDir });
+      await untilStored(21);
+      await gateway.stop();
+    }
+    await stop('b1', ofOld);
+    await site.wipe('b1');
+    await site.copyFolder('backup', 'b1');
+    await start('b1', ofNew);
+    await publish(site.b('b1'), 28);
+    if (first === 'neither') {
+      await stop('b1');
+      await site.wipe('b1');
+      await start('b1');
+    } else {
+      gateway = await site.gateway({ dataDir }, ofNew);
+      await untilStored(first === 'old' ? 49 : 35);
+      await gateway.stop();
+    }
+    await start(ofOld);
+    gateway = await site.gateway({ dataDir });
+    await untilStored(49);
+    await eventually(async () => {
+      await gateway.status();
+      expect(['b2', 'b3'].map(site.copiesAt)).toEqual([1, 1]);
+    }, WAIT_MS);
+    expect(site.readings()).toBe(49);
+  },
+  120_000,
+);
 
 it("gives the survivor of two the other's readings, rules and clock steps, and records a gap", async () => {
   const site = await startSite(2);

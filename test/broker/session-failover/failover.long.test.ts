@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
@@ -101,6 +102,30 @@ describe('with replicated acknowledgements', () => {
     },
     40_000,
   );
+
+  it('the sessions of both branches of a restored journal survive a wipe', async () => {
+    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+    const stop = (...ids: string[]) => Promise.all(ids.map((id) => site.at(id).stop()));
+    const { dataDir } = site.at('a');
+    await stop('a', 'b', 'c');
+    await cp(dataDir, `${dataDir}-backup`, { recursive: true });
+    const branches = { b: [...'0123456789'], c: ['short'] };
+    for (const [holder, payloads] of Object.entries(branches)) {
+      await cp(`${dataDir}-backup`, dataDir, { recursive: true });
+      for (const id of [holder, 'a']) await site.boot(id);
+      await subscribeAndLeave(site.at('a'), `via-${holder}`);
+      await publish(site.at('a'), 't/a', ...payloads);
+      await stop('a', holder);
+      await rm(dataDir, { recursive: true });
+    }
+    for (const id of ['b', 'c', 'a']) await site.boot(id);
+    for (const [holder, payloads] of Object.entries(branches)) {
+      const { log, port } = site.at(holder);
+      await eventually(() => expect(log.map(({ msg }) => msg).join()).toContain('adopted the persistent sessions'));
+      const client = await connect(port, kept(`via-${holder}`));
+      await eventually(() => expect(client.payloads()).toEqual(expect.arrayContaining(payloads)));
+    }
+  }, 60_000);
 
   it('a session survives a wipe, with the messages that its broker had not streamed', async () => {
     const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });

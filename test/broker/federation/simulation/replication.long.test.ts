@@ -92,6 +92,8 @@ describe('replication under crashes, wipes, restores, partitions, full disks and
     },
     60_000 + 2_000 * SEEDS,
   );
+
+  it('keeps the records of a seed that forked a journal', () => faultyRun('4-32', 4));
 });
 
 describe('without a second copy', () => {
@@ -175,6 +177,30 @@ describe('copies', () => {
     ended?.done('user');
     await site.mesh.run(1_000);
     expect(site.machine('b').copies.size).toBe(1);
+  });
+
+  it.each(['wiped', 'trimmed'])('both branches of a restored journal survive when it is then %s', async (fate) => {
+    const site = await started(3);
+    const publish = async (count: number): Promise<void> => {
+      const expected = site.acknowledged.length + count;
+      for (let n = 0; n < count; n++) site.publish('a');
+      await until(site, () => site.acknowledged.length === expected, 9_000);
+    };
+    await site.mesh.run(1_000);
+    site.kill('c');
+    await publish(2);
+    for (const id of ['a', 'b']) site.kill(id);
+    await site.revive('a', 'restore');
+    await site.revive('c', 'crash');
+    await publish(8);
+    if (fate === 'wiped') {
+      site.kill('a');
+      await site.revive('a', 'wipe');
+    } else site.checkpoint('a');
+    await heal(site);
+    await site.mesh.run(3_000);
+    const surviving = new Set([...site.ids.flatMap((id) => site.journalOf(id)), ...site.recovered]);
+    expect(site.acknowledged.filter(({ id }) => !surviving.has(id))).toEqual([]);
   });
 
   it('a power cut ends no copy', async () => {

@@ -4,6 +4,7 @@ import type { Network } from '../../../../broker/replication/protocol.ts';
 import { Replication } from '../../../../broker/replication/replication.ts';
 import type { Copy, CopyFiles, CopyLabel } from '../../../../broker/replication/types.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
+import { appendRuns, type Runs } from '../../../../core/protocol/index.ts';
 import { delay } from '../../../../core/time/index.ts';
 import type { RecordRun } from '../../../../core/wal/index.ts';
 import { SimDisk, SimLog } from './sim-disk.ts';
@@ -24,6 +25,7 @@ interface StoredCopy {
 /** What survives a crash, besides the broker's journal. */
 interface Machine {
   copies: Set<StoredCopy>;
+  runs: Runs;
   replayFrom: number;
   isFull: boolean;
 }
@@ -39,7 +41,7 @@ interface Process {
 }
 
 const idOf = (record: Uint8Array): string => JSON.parse(Buffer.from(record).toString()).id;
-const newMachine = (): Machine => ({ copies: new Set(), replayFrom: 0, isFull: false });
+const newMachine = (): Machine => ({ copies: new Set(), runs: [], replayFrom: 0, isFull: false });
 
 /** Production replication and commit queues on top of the simulated federation. */
 export class SimReplication {
@@ -55,6 +57,7 @@ export class SimReplication {
   /** Whether users finish with ended copies. */
   isRecovering = true;
   #published = 0;
+  #boots = 0;
 
   private constructor(mesh: SimMesh, ids: string[]) {
     this.mesh = mesh;
@@ -174,6 +177,7 @@ export class SimReplication {
       machine.copies.add(copy);
       return this.#open(process, machine, copy);
     };
+    machine.runs = appendRuns(machine.runs, [[`${this.#boots++}`, journal.durablePosition]]);
     process.queue = new CommitQueue(journal, mesh.clock);
     process.replication = new Replication({
       brokerId: id,
@@ -181,6 +185,7 @@ export class SimReplication {
       peers: this.ids.filter((other) => other !== id),
       source: {
         log: journal,
+        runs: machine.runs,
         incarnation: () => broker.incarnation,
         onRollback: (holder) => node.onRollback(holder),
         neededFrom: async () => process.applied,
