@@ -178,7 +178,10 @@ export class FeedOrigin {
     return this.#newEpoch;
   }
 
-  async #fetch({ from, waitMs, rulesVersion, urgent }: FetchRequest, consumer: Consumer): Promise<FeedResult> {
+  async #fetch(
+    { from, waitMs, rulesVersion, urgent, knowsBridges }: FetchRequest,
+    consumer: Consumer,
+  ): Promise<FeedResult> {
     const { inputs } = this.#options;
     // Track the backlog only for this site, so that another site's gateways, perhaps on a slow link, never throttle local
     // devices.
@@ -186,7 +189,7 @@ export class FeedOrigin {
     backlog?.requested(from, waitMs);
     if (urgent !== undefined && backlog !== undefined) this.#options.onUrgent?.(urgent, waitMs);
     if ((rulesVersion ?? inputs.version) === inputs.version) await this.#poll(from, waitMs);
-    const batch = await this.#reader.read(from, consumer);
+    const batch = await this.#reader.read(from, { ...consumer, knowsBridges });
     batch.lineage = tipOf(this.#lineage());
     backlog?.served(from, batch);
     if ((rulesVersion ?? '') !== inputs.version) batch.rules = { version: inputs.version, spans: inputs.spans };

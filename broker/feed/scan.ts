@@ -141,7 +141,7 @@ export class Scan {
     messages.payloadEnd[index] = base + cursor.payloadEnd;
     const { accounts } = messages;
     const marked = this.#names.of(cursor);
-    const account = this.#options.knowsBridges !== false ? marked : plainAccount(marked);
+    const account = this.#options.knowsBridges ? marked : plainAccount(marked);
     if (index === 0 || accounts[accounts.length - 1] !== account) accounts.push(account);
     messages.account[index] = accounts.length - 1;
     this.#bytes += cursor.topicEnd - cursor.topicStart + cursor.payloadEnd - cursor.payloadStart;

@@ -120,7 +120,11 @@ export class StandIn {
     }
     if (served === undefined) return undefined;
     const { state } = served;
-    const batch = await served.reader.read(request.from, { ...consumer, isInProcess: false });
+    const batch = await served.reader.read(request.from, {
+      ...consumer,
+      isInProcess: false,
+      knowsBridges: request.knowsBridges,
+    });
     const spans = savedSpans(state, { site, id: of.broker }, state.position + 1) ?? [];
     const version = spansVersion(spans);
     const [saved] = state.retained.matching(erasTopic(site, of.broker));

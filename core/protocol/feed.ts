@@ -66,6 +66,8 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     waitMs: count.max(FEED_WAIT_MS_MAX),
     /** The consumer's version of the origin's input rules. If it is outdated, the batch includes the rules. */
     rulesVersion: z.string().max(64).optional(),
+    /** Whether the consumer understands an account that is marked as a remote bridge's. */
+    knowsBridges: z.boolean().optional(),
     /** Shards whose QoS 0 messages should be journalled promptly, even with low wear. */
     urgent: z.array(shard).max(SHARD_COUNT).optional(),
     copy,

@@ -180,6 +180,7 @@ export class OriginReader {
         from,
         waitMs,
         rulesVersion,
+        knowsBridges: true,
         ...(urgent.length > 0 && { urgent }),
       } as const;
       const requestedMs = Math.round(clock.wallMs());
