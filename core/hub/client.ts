@@ -12,6 +12,7 @@ const REASONS: Record<number, string> = {
   403: 'access was denied, or another hub is at this address',
   410: 'the session was lost; a load balancer must keep a site on one node',
   413: 'the request is too large for the hub or its proxy',
+  426: 'the hub requires TLS, so invite this site again with an https:// address',
   429: 'the hub is busy',
   503: 'the hub is not ready',
 };

@@ -7,8 +7,15 @@ export function memberIn({ key, value }: Entry): HubMember | undefined {
   return key.startsWith(HUB_KEYS.members) ? tryParseJson<HubMember>(value) : undefined;
 }
 
-/** Expires a backup's unused token, since it may have been used or revoked since. */
-export function withoutToken<E extends Entry>(entry: E): E {
+export interface HubChoices {
+  revokeSite?: string[];
+  disconnectHub?: boolean;
+}
+
+/** Applies the operator's choices to a backup's key. An unused token expires, since it may have been used or revoked since. */
+export function withHubChoices<E extends Entry>(entry: E, { revokeSite, disconnectHub }: HubChoices): E[] {
   const member = memberIn(entry);
-  return member?.state === 'invited' ? { ...entry, value: JSON.stringify({ ...member, expiresMs: 0 }) } : entry;
+  if (member === undefined) return disconnectHub && entry.key === HUB_KEYS.uplink ? [] : [entry];
+  const state = revokeSite?.includes(member.name) ? 'revoked' : member.state;
+  return [{ ...entry, value: JSON.stringify({ ...member, state, expiresMs: 0 }) }];
 }

@@ -39,7 +39,9 @@ export async function connect(site: Site, token: string, actor: Actor, isRevoked
   const old = read(site, entry?.value);
   if (old?.id === id || hasEnded(site, id))
     throw new LatticeError('HUB_REFUSED', 'This site has already used this token.');
-  if (old && !isRevoked && !hasEnded(site, old.id) && (old.hubKey !== hubKey || old.name !== name))
+  // A hub's key changes with its site key.
+  const isSameHub = old?.hubKey === hubKey || old?.urls.some((url) => urls.includes(url));
+  if (old && !isRevoked && !hasEnded(site, old.id) && (!isSameHub || old.name !== name))
     throw new LatticeError('USAGE', `This site is already connected to a hub, as ${old.name}. Disconnect it first.`);
   const client = new HubClient(credential, { node: config.id, clock });
   await client.enrol().finally(() => client.close());

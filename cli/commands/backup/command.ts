@@ -49,11 +49,15 @@ Examples:
     .option('--dry-run', 'only verify the backup and list its contents', false)
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
     .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
+    .option('--revoke-site <name...>', 'for a hub: the sites that were revoked or replaced since the backup')
+    .option('--keep-sites', 'for a hub: confirm that all sites in the backup may still send')
+    .option('--disconnect-hub', 'for a connected site: do not send to its hub, as for a trial copy')
     .details(`
 A damaged backup changes nothing. A site of several nodes is restored as one node, which the others join again.
 
 Examples:
   $ lattice restore site.backup --dry-run
+  $ lattice restore hub.backup --revoke-site shop
   $ lattice restore site.backup --data /var/lib/lattice`)
     .run(async (options, file) => (await import('./restore.ts')).restore(file, options));
 }

@@ -21,7 +21,7 @@ import { withoutLogins } from '../../../gateway/admin/index.ts';
 import { withoutAcks } from '../../../gateway/alerts/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
-import { withoutToken } from '../../../gateway/hub/restore.ts';
+import { type HubChoices, withHubChoices } from '../../../gateway/hub/restore.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Engine, openEngine } from '../../../store/engine/index.ts';
 import { Completeness } from '../../../store/group/completeness.ts';
@@ -43,7 +43,7 @@ const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
 export async function rebuildFolder(
   dataDir: string,
   records: AsyncIterable<BackupRecord>,
-  isSingleNode: boolean,
+  options: HubChoices & { singleNode: boolean },
 ): Promise<void> {
   const write = async (name: string, data: Buffer): Promise<void> => {
     await makePrivateDirectory(dirname(join(dataDir, name)));
@@ -63,7 +63,7 @@ export async function rebuildFolder(
       keys.push(
         ...withoutLogins({ ...record, leaseId: '' })
           .map(withoutAcks)
-          .map(withoutToken),
+          .flatMap((entry) => withHubChoices(entry, options)),
       );
     if (record.type === 'revision') revision = record.revision;
   }
@@ -71,7 +71,7 @@ export async function rebuildFolder(
   // Uses a new etcd prefix or ZooKeeper path, so that the backup's keys stay apart from the original site's.
   const engines = readEngines(dataDir);
   if (coordinatorIn(engines)) await saveEngines(dataDir, withNewNamespace(engines, randomUUID()));
-  const counts = isSingleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
+  const counts = options.singleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
   await saveCounts(dataDir, counts);
   const { brokers, gateways } = planMesh({ ...counts, devices: 0, demo: false });
   for (const { id } of gateways) {

@@ -12,12 +12,14 @@ import {
   syncDirectory,
 } from '../../../core/files/index.ts';
 import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
+import type { HubChoices } from '../../../gateway/hub/restore.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { readArchive } from './archive.ts';
 import { rebuildFolder } from './rebuild.ts';
 import { Summary } from './summary.ts';
 
-interface RestoreOptions {
+interface RestoreOptions extends HubChoices {
+  keepSites?: boolean;
   data: string;
   dryRun: boolean;
   singleNode: boolean;
@@ -37,9 +39,10 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   if (options.dryRun) {
     return printResult(options.json, summary, `The backup is intact. It holds ${contents}.`);
   }
+  assertSitesChosen(summary, options);
   await fillFolder(dataDir, async (staging) => {
     if (key !== undefined) await useEncryption({ dataDir: staging, encryptionKeyFile: key.file });
-    await rebuildFolder(staging, new Summary().track('Restoring', readArchive(file, keyOf)), options.singleNode);
+    await rebuildFolder(staging, new Summary().track('Restoring', readArchive(file, keyOf)), options);
   }).catch((cause: unknown) => {
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
@@ -48,11 +51,25 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';
-  const sites = summary.hubSites
-    ? 'Sites that were revoked or replaced since the backup can send again. Check `lattice hub sites`, and revoke them again.\n'
-    : '';
-  const text = `Restored ${contents}.\n${expiry}${sites}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
+  const hub =
+    summary.hasHub && !options.disconnectHub
+      ? 'Once started, it sends its readings and deletions to its hub. For a trial copy, restore with --disconnect-hub instead.\n'
+      : '';
+  const text = `Restored ${contents}.\n${expiry}${hub}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
   return printResult(options.json, { ...summary, dataDir }, text);
+}
+
+/** A backup cannot know which sites were revoked after it. */
+function assertSitesChosen({ hubSites = [], createdAt }: Summary, { keepSites, revokeSite }: RestoreOptions): void {
+  const names = hubSites.join(', ') || 'none';
+  const unknown = revokeSite?.find((name) => !hubSites.includes(name));
+  if (unknown !== undefined)
+    throw new LatticeError('USAGE', `${unknown} is not among the backup's connected sites: ${names}.`);
+  if (hubSites.length === 0 || keepSites || revokeSite) return;
+  throw new LatticeError(
+    'REFUSED_FOR_SAFETY',
+    `The backup lets these sites send to this hub: ${names}. Name those that were revoked or replaced since ${createdAt} with --revoke-site, or add --keep-sites if none was.`,
+  );
 }
 
 /** Builds the data in a temporary subfolder, since `dataDir` may be a mount point. No mesh starts while that subfolder exists. */

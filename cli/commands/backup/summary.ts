@@ -1,5 +1,6 @@
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
+import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { alertRuleKey } from '../../../gateway/alerts/index.ts';
 import { memberIn } from '../../../gateway/hub/restore.ts';
@@ -20,7 +21,8 @@ export class Summary {
   alertRules = 0;
   retained = 0;
   /** The sites that may send to this hub. Undefined if there are none. */
-  hubSites: number | undefined;
+  hubSites: string[] | undefined;
+  hasHub: true | undefined;
   readonly files: string[] = [];
   #defaultPolicy: { name: string; durationS: number } | undefined;
 
@@ -54,7 +56,9 @@ export class Summary {
     // The restored site also applies it to an external store, which may have been given a longer one since.
     if (record.type === 'key' && record.key === SETTING_KEYS.value('retentionDays') && this.externalStore)
       this.retentionDays = Number(record.value) || undefined;
-    if (record.type === 'key' && memberIn(record)?.state === 'connected') this.hubSites = (this.hubSites ?? 0) + 1;
+    if (record.type === 'key' && record.key === HUB_KEYS.uplink) this.hasHub = true;
+    const member = record.type === 'key' ? memberIn(record) : undefined;
+    if (member?.state === 'connected') this.hubSites = [...(this.hubSites ?? []), member.name];
     if (record.type === 'retained') this.retained++;
     if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault);
     // Counts only the default retention policy; the others hold rollups of the same readings.

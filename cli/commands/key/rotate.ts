@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { EXIT } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
@@ -18,6 +19,8 @@ interface Options {
 
 const WAIT_MS = 120_000;
 const POLL_MS = 500;
+const HUB_NOTE =
+  'Links between sites and their hub keep working, and still rely on the old key. After a theft, renew each: lattice hub invite NAME --replace';
 
 export function rotateKey(options: Options & { grace: number }): Promise<number> {
   const graceMs = options.grace;
@@ -38,6 +41,7 @@ async function changeKeys(
   const dataDir = resolve(data);
   const endpoints = loadEndpoints(dataDir);
   const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
+  const status = await callGateways(endpoints, GATEWAY.status).catch(() => undefined);
   const summary = await auditedOrDeferred(data, { act: op.audit, details }, async () =>
     isContext(dataDir)
       ? callGateways(endpoints, op, { body: details as { graceMs: number } })
@@ -55,7 +59,8 @@ async function changeKeys(
   else {
     const waiting = names.length === 0 ? [] : [`Not applied yet on ${names.join(', ')}; each catches up when it runs.`];
     const next = '`lattice key status` lists the devices that are still on old credentials.';
-    process.stdout.write(`${[...summaryLines(summary), ...waiting, next].join('\n')}\n`);
+    const hub = status?.sites || status?.uplink ? [HUB_NOTE] : [];
+    process.stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, next].join('\n')}\n`);
   }
   return pending.some(isLate) ? EXIT.failed : EXIT.ok;
 }

@@ -11,7 +11,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
 import { hub as hubFeature } from '../../../gateway/features/hub.ts';
 import type { Receiver } from '../../../gateway/hub/receiver.ts';
-import { withoutToken } from '../../../gateway/hub/restore.ts';
+import { withHubChoices } from '../../../gateway/hub/restore.ts';
 import { cleanup, SITE } from '../../broker/support/harness.ts';
 import { eventually } from '../../support/eventually.ts';
 import { startHub, startNode, type TestNode } from '../../support/hub.ts';
@@ -101,7 +101,7 @@ it('admits one site for a token, also after the KV store returns to an older sta
     );
   };
   await expect(clientOf(token, 'one', { secret: 'mistyped' }).enrol()).rejects.toThrow('does not know');
-  await kvOf(hub).put(key, withoutToken({ key, value: JSON.stringify(unused) }).value);
+  await kvOf(hub).put(key, withHubChoices({ key, value: JSON.stringify(unused) }, {})[0]!.value);
   await expect(clientOf(token).enrol()).rejects.toThrow('expired');
   await rollBack(0);
   const race = await Promise.allSettled(['one', 'two'].map((each) => clientOf(token, each).enrol()));
@@ -140,4 +140,22 @@ it('fails over among URLs, and refuses bad requests and sections one by one', as
   await expect(send(randomBytes(SECTIONS_BYTES_MAX + 2_000))).rejects.toThrow('HTTP 413');
   for (const body of ['', 'x'.repeat(100)])
     expect((await fetch(hub.url + HUB.receive.path, { method: 'POST', body })).status).toBe(400);
+});
+
+it('keeps the link when both sides rotate their site keys, and renews it with a new invitation', async () => {
+  const rotated = async (node: TestNode, newKey: string) => {
+    await node.stop();
+    const { dataDir, agreement, siteKey } = node.site.config;
+    const [http, previousSiteKeys] = [{ port: Number(new URL(node.url).port) }, [{ siteKey, replacedMs: 1e12 }]];
+    const config = { dataDir, agreement, http, previousSiteKeys, uplink: { intervalMs: 60_000 } };
+    return startNode({ receivers, sources: [], config }, newKey);
+  };
+  let [hub, site] = await Promise.all([startHub({ receivers }), startNode({ sources: [] })]);
+  await site.call(HUB.connect, { token: await hub.invite('shop') });
+  hub = await rotated(hub, 'the-second-key-of-the-hub');
+  site = await rotated(site, 'the-second-key-of-the-site');
+  const connects = () => eventually(async () => expect((await site.call(HUB.uplink)).state).toBe('connected'));
+  await connects();
+  await site.call(HUB.connect, { token: await hub.invite('shop', { replace: true }) });
+  await connects();
 });

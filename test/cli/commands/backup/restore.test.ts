@@ -9,6 +9,8 @@ import { type BackupRecord, readArchive, writeArchive } from '../../../../cli/co
 import { restore } from '../../../../cli/commands/backup/restore.ts';
 import { codeOf } from '../../../../core/errors/index.ts';
 import { loadSecrets, RESTORE_FOLDER } from '../../../../core/local-mesh/index.ts';
+import { HUB_KEYS } from '../../../../core/operations/hub.ts';
+import { readSeed } from '../../../../gateway/cluster/bootstrap/seed.ts';
 
 const RECORDS: BackupRecord[] = [
   { type: 'file', name: 'settings.yaml', data: 'e30=' },
@@ -19,8 +21,8 @@ let folder: string;
 let file: string;
 let intact: Buffer;
 
-const attempt = () =>
-  restore(file, { data: join(folder, 'data'), dryRun: false, singleNode: false, json: true }).catch(codeOf);
+const attempt = (more = {}) =>
+  restore(file, { data: join(folder, 'data'), dryRun: false, singleNode: false, json: true, ...more }).catch(codeOf);
 const edited = (from: string | RegExp, to: string): Buffer => gzipSync(gunzipSync(intact).toString().replace(from, to));
 
 beforeEach(async () => {
@@ -80,4 +82,29 @@ it('keeps the previous backup when the source fails', async () => {
 it('starts no site in a folder with an interrupted restore', async () => {
   mkdirSync(join(folder, RESTORE_FOLDER));
   await expect(loadSecrets(folder)).rejects.toMatchObject({ code: 'REFUSED_FOR_SAFETY' });
+});
+
+it('makes the operator decide which sites a hub still admits', async () => {
+  await loadSecrets(folder);
+  const secrets = { type: 'file', name: 'secrets.json', data: readFileSync(join(folder, 'secrets.json'), 'base64') };
+  const entry = (key: string, value: string) => ({
+    type: 'key',
+    key,
+    value,
+    createRevision: 1,
+    modRevision: 1,
+    version: 1,
+  });
+  const sites = ['shop', 'barn'].map((name) =>
+    entry(HUB_KEYS.members + name, JSON.stringify({ name, state: 'connected' })),
+  );
+  await writeArchive(file, Readable.from([secrets, ...sites, entry(HUB_KEYS.uplink, 'credential')]));
+  expect(await attempt()).toBe('REFUSED_FOR_SAFETY');
+  expect(await attempt({ revokeSite: ['shpo'] })).toBe('USAGE');
+  const restored = async (name: string, choices: object) => {
+    expect(await attempt({ data: join(folder, name), ...choices })).toBe(0);
+    return String(readSeed(join(folder, name, 'gateway-1'))).match(/connected|revoked|credential/g);
+  };
+  expect(await restored('all', { keepSites: true })).toEqual(['connected', 'connected', 'credential']);
+  expect(await restored('some', { revokeSite: ['shop'], disconnectHub: true })).toEqual(['revoked', 'connected']);
 });
