@@ -40,6 +40,8 @@ export const ITEMS = {
     heartbeatMs: z.number().positive().max(3_600_000),
     /** All gateways of the site; empty while unknown. */
     nodes: z.array(text),
+    /** Whether this node holds the site's floating address. */
+    holdsAddress: z.boolean().optional(),
     problems: z.array(text).max(STATE_LIMITS.problems),
   }),
   alert: z.object({
@@ -84,7 +86,10 @@ export const LAST_KEY = '~';
 
 export const stateSectionSchema = z.object({
   /** null removes an item. */
-  set: z.array(z.tuple([key, z.unknown()])).default([]),
+  set: z
+    .array(z.tuple([key, z.unknown()]))
+    .max(3 * STATE_LIMITS.items)
+    .default([]),
   /** `set` has every item whose key is above the first and up to the second. */
   range: z.tuple([z.string(), z.string()]).optional(),
   figures: siteFiguresSchema.optional(),

@@ -135,8 +135,9 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
         storesDown: readings.replicator
           .status()
           .flatMap(({ name, isUp }) => (isUp ? [] : (EMBEDDED.exec(name)?.[1] ?? name))),
-        singleCopy: [...readings.singleCopyMs]
-          .filter(([, atMs]) => Math.abs(clock.wallMs() - atMs) < 3 * HEALTH_INTERVAL_MS)
+        singleCopy: [...readings.brokerHealth]
+          .filter(([, { replication }]) => replication?.state === 'single')
+          .filter(([, { atMs }]) => Math.abs(clock.wallMs() - atMs) < 3 * HEALTH_INTERVAL_MS)
           .map(([broker]) => `${broker} acknowledges with one copy`),
         diskPercent: percent,
         isDiskFull: isDiskFull(),

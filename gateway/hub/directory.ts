@@ -143,6 +143,9 @@ export class SiteDirectory {
     const alerts = new Map(reporting.flatMap((node) => [...nodes.items(node, 'alert')]));
     const offline = [...devices].flatMap(([name, { state, label }]) => (state === 'online' ? [] : (label ?? name)));
     const problems = [...new Set(reporting.flatMap(({ about }) => about?.problems ?? []))];
+    const holders = reporting.filter(({ about }) => about?.holdsAddress).length;
+    if (holders !== 1 && reporting.some(({ about }) => about?.holdsAddress !== undefined))
+      problems.push(`${holders === 0 ? 'No node in contact holds' : 'Several nodes hold'} the floating address.`);
     if (offline.length > 0)
       problems.push(`${offline[0]} ${offline.length > 1 ? `and ${offline.length - 1} more are` : 'is'} not reporting.`);
     if (reporting.some((node) => nodes.hasInvalid(node)))

@@ -52,7 +52,7 @@ export class Hub implements ReceiverContext {
   }
 
   async #deliver(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]> {
-    for (const part of this.parts) part.onContact?.(from);
+    for (const part of this.parts) await part.onContact?.(from);
     const results: (Uint8Array | Error)[] = [];
     for (const { kind, body } of sections) {
       try {

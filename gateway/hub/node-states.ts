@@ -40,6 +40,8 @@ export class NodeStates {
   readonly #shared: Pick<SharedState, 'state' | 'write'>;
   readonly #clock: Clock;
   readonly #sites = new Map<string, Map<string, NodeState>>();
+  /** By site, including the documents of removed nodes, which may still hold tombstones. */
+  readonly #docKeys = new Map<string, Set<string>>();
   #revision = 0;
 
   constructor(shared: Pick<SharedState, 'state' | 'write'>, clock: Clock) {
@@ -81,8 +83,10 @@ export class NodeStates {
       if (value === null) after.delete(key);
       else after.set(key, validated(key, value));
     }
-    const all = this.of(site).flatMap((each) => [...(each.node === node ? after : this.#saved(site, each.node))]);
-    if (all.reduce((sum, [, [, json]]) => sum + LEAF_BYTES + json.length, 0) > SITE_BYTES_MAX)
+    let growthBytes = 0;
+    for (const [key, [, json]] of after) growthBytes += json.length - (before.get(key)?.[1].length ?? -LEAF_BYTES);
+    for (const [key, [, json]] of before) if (!after.has(key)) growthBytes -= json.length;
+    if (growthBytes > 0 && this.#bytesOf(site) + growthBytes > SITE_BYTES_MAX)
       throw new LatticeError('STATE_FULL', `A site's labels and alerts may take ${SITE_BYTES_MAX} bytes.`);
     for (const key of new Set([...before.keys(), ...after.keys()]))
       if (String(before.get(key)) !== String(after.get(key))) this.#write(site, node, ITEM + key, after.get(key));
@@ -95,6 +99,16 @@ export class NodeStates {
     if (wholeMs !== undefined || range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, contactMs);
     for (const other of nodes.includes(node) ? this.of(site) : []) if (!nodes.includes(other.node)) this.#remove(other);
     return digestOf([...after.values()].map(([hash]) => hash));
+  }
+
+  /** Removed items count until they are pruned, which waits for every node of the hub. */
+  #bytesOf(site: string): number {
+    let bytes = 0;
+    for (const key of this.#docKeys.get(site) ?? []) {
+      for (const { value } of this.#shared.state.doc(COLLECTION, key)?.leaves() ?? [])
+        bytes += LEAF_BYTES + (Array.isArray(value) ? (value as Saved)[1].length : 0);
+    }
+    return bytes;
   }
 
   #saved(site: string, node: string): Map<string, Saved> {
@@ -117,6 +131,7 @@ export class NodeStates {
     const read = <T>(leaf: string) => this.#shared.state.doc(COLLECTION, key)?.leaf(leaf)?.value as T | undefined;
     const [site = '', node = ''] = key.split('/');
     const [nodes, contactMs] = [getOrCreate(this.#sites, site, () => new Map()), read<number>(CONTACT)];
+    getOrCreate(this.#docKeys, site, () => new Set<string>()).add(key);
     const known: NodeState | undefined = nodes.get(node);
     if (contactMs === undefined) return void nodes.delete(node);
     const ageMs = this.#clock.wallMs() - contactMs;

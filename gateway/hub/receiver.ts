@@ -17,7 +17,7 @@ export interface Receiver extends Pick<Running, 'findings' | 'limits' | 'status'
   /** Resolves with the acknowledgement, after the sync. An error fails only this section, and the site gets its code. */
   receive(from: Sender, body: Uint8Array): Promise<Uint8Array>;
   /** Called for each authenticated request, also for a heartbeat without sections. */
-  onContact?(from: Sender): void;
+  onContact?(from: Sender): unknown;
 }
 
 export interface ReceiverContext {

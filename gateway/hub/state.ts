@@ -10,6 +10,7 @@ import { SiteDirectory } from './directory.ts';
 import { latestValues, withValues } from './latest-values.ts';
 import { NodeStates } from './node-states.ts';
 import type { Receiver, ReceiverContext, Sender } from './receiver.ts';
+import { TimeShare } from './time-share.ts';
 
 const SYNC_TIMEOUT_MS = 10_000;
 /** How long a live reading may take from a site to the hub's store. */
@@ -22,26 +23,31 @@ export class StateReceiver implements Receiver {
   readonly #site: Site;
   readonly #members: ReceiverContext['members'];
   readonly #nodes: NodeStates;
+  readonly #share: TimeShare;
 
   constructor(site: Site, context: ReceiverContext) {
     const [{ clock }, { members }] = [site, context];
     [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
+    this.#share = new TimeShare(clock);
     this.directory = new SiteDirectory({ nodes: this.#nodes, members, clock });
   }
 
-  onContact({ site, node }: Sender): void {
+  async onContact({ site, node }: Sender): Promise<void> {
     try {
       this.#nodes.noteContact(site, node);
     } catch (error) {
       // This must not hold up the site's readings. Its state section fails with the same error, which is reported.
       if (codeOf(error) !== 'STATE_FULL') throw error;
     }
-    this.directory.contentsOf(site);
+    await this.#share.run(site, () => this.directory.contentsOf(site));
   }
 
   async receive({ site, node }: Sender, body: Uint8Array): Promise<Uint8Array> {
-    const digest = this.#nodes.apply(site, node, stateSectionSchema.parse(decodeJson(body)));
-    this.directory.contentsOf(site);
+    const digest = await this.#share.run(site, () => {
+      const applied = this.#nodes.apply(site, node, stateSectionSchema.parse(decodeJson(body)));
+      this.directory.contentsOf(site);
+      return applied;
+    });
     await this.#site.state.shared.flushed(SYNC_TIMEOUT_MS);
     return digest;
   }

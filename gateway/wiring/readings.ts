@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { createInputRouter, forAddedRules } from '../../core/inputs/index.ts';
-import type { InputDecoder } from '../../core/protocol/index.ts';
+import type { BrokerHealth, InputDecoder } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { DeviceMatcher } from '../../core/trace/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
@@ -84,10 +84,8 @@ export class Readings {
   readonly retimer: Retimer;
   readonly checkpoints: Checkpoints;
   readonly delivery: Delivery;
-  /** The brokers that have no replica for the messages they acknowledge, each with the time of its last health report. */
-  readonly singleCopyMs = new Map<string, number>();
-  /** The faults in each broker's last health report. */
-  readonly brokerProblems = new Map<string, string[]>();
+  /** Each broker's last health report, with its monotonic time of arrival. Only the owner of the broker's shard gets them. */
+  readonly brokerHealth = new Map<string, BrokerHealth & { heardMs: number }>();
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
   readonly #maintenance: BufferMaintenance;
@@ -147,11 +145,9 @@ export class Readings {
       {
         observer: this.watch,
         guard: options.boot ? new CrashGuard(join(config.dataDir, 'decoder-crashes'), options.boot) : undefined,
-        onBrokerHealth: (site, { node, atMs, replication, journalFault, problems = [] }) => {
-          const faults = journalFault ? [`${node} cannot write its journal (${journalFault}).`] : [];
-          if (site === config.site) this.brokerProblems.set(node, [...faults, ...problems.map(({ reason }) => reason)]);
-          if (site === config.site && replication?.state === 'single') this.singleCopyMs.set(node, atMs);
-          else if (site === config.site) this.singleCopyMs.delete(node);
+        onBrokerHealth: (site, health) => {
+          if (site === config.site)
+            this.brokerHealth.set(health.node, { ...health, heardMs: options.deps.clock.monotonicMs() });
         },
         table: this.table,
         names: devices.names,

@@ -11,7 +11,7 @@ import type { ReadingsSource } from '../readings/source.ts';
 import { INTERVALS } from '../send-loop.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { alertItems, deviceItems, type Encoded } from './items.ts';
-import { problemsOf } from './problems.ts';
+import { holdsFloatingAddress, problemsOf } from './problems.ts';
 
 const WATCH_MS = 1_000;
 /** A large site is not scanned again for each piece or alert. */
@@ -57,7 +57,7 @@ export class StateSource implements Source {
     const problems = isDue ? found : sent.problems;
     const timeZone = site.settings.state === 'unloaded' ? undefined : site.settings.current.timeZone;
     const about = { version: VERSION, timeZone, heartbeatMs, nodes: engine.gateways, problems };
-    items.set('about', JSON.stringify(ITEMS.about.parse(about)));
+    items.set('about', JSON.stringify(ITEMS.about.parse({ ...about, holdsAddress: holdsFloatingAddress(site) })));
     const piece = this.#sender.next(items, bytesMax, isDue ? figures : undefined);
     const onAck = (ack: Uint8Array): void => {
       if (isDue) this.#sent = { atMs, figures, problems };

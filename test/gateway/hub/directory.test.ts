@@ -90,3 +90,26 @@ it('limits the nodes and the state of one site', () => {
   expect(() => hub.report('shop', items)).toThrow(/may take/);
   expect(hub.directory.devices('shop').size).toBe(0);
 });
+
+it("counts removed items against a site's limit until they are pruned", () => {
+  const hub = new TestHub();
+  const large = { ...DEVICE, guessed: Array(90).fill('x'.repeat(300)) };
+  const many = (prefix: string, length: number, item: object) =>
+    Object.fromEntries(Array.from({ length }, (_, at) => [`device/${prefix}${at}`, item]));
+  hub.report('shop', many('d', 890, large), 'b');
+  hub.report('shop', many('x', 1_500, DEVICE));
+  expect(() => hub.report('shop', many('y', 1_500, DEVICE))).toThrow(/may take/);
+  expect(hub.report('shop')).toBe(true);
+});
+
+it('warns unless exactly one node holds the floating address', () => {
+  const hub = new TestHub();
+  const headline = (...nodes: boolean[]) => {
+    for (const [at, holdsAddress] of nodes.entries())
+      hub.report('shop', { about: { ...ABOUT, holdsAddress } }, `n${at}`);
+    return hub.describe('shop').site.headline;
+  };
+  expect(headline(false, false)).toContain('No node');
+  expect(headline(true, true)).toContain('Several');
+  expect(headline(false, true)).toBeUndefined();
+});
