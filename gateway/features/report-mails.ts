@@ -9,6 +9,7 @@ import { MAILS_KEY, mailsIn, ReportMails } from '../reports/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
 import { alerts } from './alerts.ts';
 import { reportOf } from './report.ts';
+import { connectedSites } from './sites.ts';
 
 const NAME = 'report-mails';
 
@@ -21,7 +22,7 @@ function start(site: Site): Running {
   const deps = {
     random: site.deps.random.fork(NAME),
     stopped: stopping.signal,
-    timeZone: () => site.settings.current.timeZone,
+    timeZone: (name?: string) => (name && connectedSites(site)?.timeZone(name)) || site.settings.current.timeZone,
   };
   const mails = audit && new ReportMails({ ...audit, ...deps, clock, send: (mail) => send(site, mail) });
   const all = (): ReportMails => adminAccess(config).required(mails, 'agreement');

@@ -17,7 +17,8 @@ export interface ReportMailsOptions extends AuditLogOptions {
   group: Coordinator;
   random: Random;
   stopped: AbortSignal;
-  timeZone(): string;
+  /** `site` names a connected site, whose months may end much later. */
+  timeZone(site?: string): string;
   /** Sends the record of `nextMonth`. Resolves with a reason if only some recipients were accepted. */
   send(mail: ReportMail): Promise<string | undefined>;
 }
@@ -41,7 +42,7 @@ export class ReportMails {
 
   /** A new e-mail starts with last month, which also tests the mail server. Throws USAGE. */
   async add(contact: string, subject: ReportMail['subject'], actor: Act['details']): Promise<void> {
-    const month = addMonths(this.#openMonth(), -1);
+    const month = addMonths(this.#openMonth(subject.site), -1);
     const isSame = (mail: ReportMail): boolean =>
       mail.contact === contact &&
       (['site', 'device', 'metric'] as const).every((key) => mail.subject[key] === subject[key]);
@@ -85,14 +86,14 @@ export class ReportMails {
   }
 
   async #sendIfDue(id: string): Promise<void> {
-    const [open, nowMs] = [this.#openMonth(), this.#options.clock.wallMs()];
+    const nowMs = this.#options.clock.wallMs();
     const change = (next: (mail: ReportMail) => Partial<ReportMail>) =>
       this.#update((mails) => mails.map((mail) => (mail.id === id ? { ...mail, ...next(mail) } : mail)));
     let isClaimed = false;
-    const mails = await change(({ firstMonth, nextMonth, sendingSinceMs = 0 }) => {
-      isClaimed = nextMonth < open && Math.abs(nowMs - sendingSinceMs) > CLAIM_MS;
+    const mails = await change(({ subject: { site }, firstMonth, nextMonth, sendingSinceMs = 0 }) => {
+      isClaimed = nextMonth < this.#openMonth(site) && Math.abs(nowMs - sendingSinceMs) > CLAIM_MS;
       // A month that a fast clock sent before its end is sent again.
-      const month = monthAt(nowMs, this.#options.timeZone());
+      const month = monthAt(nowMs, this.#options.timeZone(site));
       if (nextMonth > month && month >= firstMonth) return { nextMonth: month };
       return isClaimed ? { sendingSinceMs: nowMs } : {};
     });
@@ -109,8 +110,8 @@ export class ReportMails {
   }
 
   /** The first month that is not due yet. */
-  #openMonth(): string {
-    return monthAt(this.#options.clock.wallMs() - SETTLE_MS, this.#options.timeZone());
+  #openMonth(site: string | undefined): string {
+    return monthAt(this.#options.clock.wallMs() - SETTLE_MS, this.#options.timeZone(site));
   }
 
   async #update(next: (mails: ReportMail[]) => ReportMail[], act?: Act): Promise<ReportMail[]> {

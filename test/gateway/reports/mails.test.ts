@@ -7,6 +7,8 @@ import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
 import { ReportMails } from '../../../gateway/reports/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
+const timeZone = (site?: string): string => (site === 'west' ? 'America/Los_Angeles' : 'Europe/Berlin');
+
 /** A site that has sent October on 15 November. Each run is on another gateway. */
 async function open() {
   const clock = new VirtualClock();
@@ -19,8 +21,7 @@ async function open() {
   await beginAuditLog(log);
   const { signal } = new AbortController();
   const send = vi.fn(async (_mail: ReportMail): Promise<string | undefined> => undefined);
-  const gateway = () =>
-    new ReportMails({ ...log, send, random: seededRandom(1), stopped: signal, timeZone: () => 'Europe/Berlin' });
+  const gateway = () => new ReportMails({ ...log, send, random: seededRandom(1), stopped: signal, timeZone });
   await gateway().add('office', { device: 'room' }, {});
   const run = async (...times: string[]): Promise<void> => {
     for (const time of times) {
@@ -39,6 +40,15 @@ it('sends a month once, after 06:00 local time, also with two leaders', async ()
   await Promise.all([run('2026-12-01T06'), run('2026-12-01T06')]);
   await run('2026-12-01T07');
   expect(months()).toBe('2026-10 2026-11');
+});
+
+it("waits for the end of a connected site's own month", async () => {
+  const { mails, run, months } = await open();
+  await mails.add('office', { site: 'west', device: 'room' }, {});
+  await run('2026-12-01T14');
+  expect(months()).toBe('2026-10 2026-10 2026-11');
+  await run('2026-12-01T15');
+  expect(months()).toBe('2026-10 2026-10 2026-11 2026-11');
 });
 
 it('shows a failure, and catches up on every month under the new name', async () => {
