@@ -8,6 +8,8 @@ import { isMeshName, type Point } from '../protocol/index.ts';
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 export const SUSPECTS_MAX = 5_000;
+/** Starts the problem that a site reports, and that the hub repeats in exports and records. */
+export const DIFFERS = 'The site and its hub have different readings';
 const HASHES = 2 ** 48;
 const METADATA = new Set(['seq', 'boot', 'tq']);
 

@@ -14,12 +14,12 @@ export async function siteViewOf(site: Site, name = site.config.site, scope?: Sc
   if (!directory || !member || !seesSite(scope, name, site.config.site))
     throw new LatticeError('SITE_NOT_FOUND', `No connected site is named ${JSON.stringify(name)}.`);
   const { describeDevices, shortfallsOf } = await import('../hub/site-view.ts');
-  const { site: summary, timeZone } = directory.describe(member);
+  const { site: summary, timeZone, problems } = directory.describe(member);
   if (timeZone === undefined || summary.health === 'unknown')
     throw new LatticeError('SETTINGS_NOT_LOADED', `${name} has not sent its time zone and units yet.`, {
       remedy: '`lattice hub sites` shows whether the site is in contact.',
     });
-  const [{ clock, config }, warnings] = [site, shortfallsOf(summary, timeZone)];
+  const [{ clock, config }, warnings] = [site, shortfallsOf(summary, timeZone, problems)];
   return { ...describeDevices(name, directory.devices(name)), timeZone, warnings, clock, store: config.store };
 }
 

@@ -1,3 +1,4 @@
+import { DIFFERS } from '../../core/hub/history.ts';
 import type { Item } from '../../core/hub/state.ts';
 import type { SiteSummary } from '../../core/operations/sites.ts';
 import { minuteAt } from '../../core/report/index.ts';
@@ -30,11 +31,13 @@ export function describeDevices(site: string, devices: Devices): Omit<SiteView, 
 export function shortfallsOf(
   { name, isStale, lastContactMs, backlog, missing }: SiteSummary,
   timeZone: string,
+  problems: readonly string[],
 ): string[] {
   const since = lastContactMs === undefined ? '' : ` since ${minuteAt(lastContactMs, timeZone)}`;
   return [
     isStale ? `${name} has not been in contact${since}, so its newer readings are missing.` : [],
     backlog ? `${name} has yet to send ${backlog} readings.` : [],
     missing ? `${missing} readings of ${name} have not reached the hub.` : [],
+    problems.filter((text) => text.startsWith(DIFFERS)),
   ].flat();
 }

@@ -8,7 +8,7 @@ export type Build = (bytesMax: number) => [HistoryRequest, Point[]];
 /** Holds one request until the hub has run it. */
 export class Outbox {
   readonly #wake: () => void;
-  #pending: ({ build: Build; isEdit: boolean } & PromiseWithResolvers<Uint8Array>) | undefined;
+  #pending: ({ build: Build; isEdit: boolean; busyBytes?: number } & PromiseWithResolvers<Uint8Array>) | undefined;
   /** Whether the send loop will ask again after its pause, which limits the rate. */
   #isPaced = false;
 
@@ -28,15 +28,19 @@ export class Outbox {
     this.#pending = undefined;
   }
 
-  take(isEdit: boolean, bytesMax: number): Outgoing | undefined {
+  take(isEdit: boolean, roomBytes: number): Outgoing | undefined {
     const pending = this.#pending;
     if (pending === undefined) this.#isPaced = false;
     if (pending?.isEdit !== isEdit) return undefined;
+    // The hub recognises a running request by its bytes, so one of another size would start over.
+    const bytesMax = pending.busyBytes ?? roomBytes;
+    delete pending.busyBytes;
     try {
       const [request, points] = pending.build(bytesMax);
       const outgoing: Outgoing = {
         body: Buffer.concat([Buffer.from(`${JSON.stringify(request)}\n`), encodePoints(points)]),
         onAck: (ack) => {
+          if (ack[0] === VERDICT.busy) pending.busyBytes = bytesMax;
           if (ack[0] === VERDICT.busy || this.#pending !== pending) return;
           [this.#pending, this.#isPaced, outgoing.hasMore] = [undefined, true, true];
           pending.resolve(ack);

@@ -92,6 +92,13 @@ export class Reconciler {
     this.plan.again = union(this.plan.again, spans);
   }
 
+  /** Reports the part of a gap that has expired at the site, which no comparison can fill. */
+  async noteMissed(spans: Span[]): Promise<void> {
+    if (spans.length === 0) return;
+    const floorMs = await this.#options.archive.floorMs(this.#options.nowMs());
+    this.plan.differing = union(this.plan.differing, minus(spans, [[floorMs, ALL_TIME.toMs]]));
+  }
+
   /** Resolves with whether the hub still has everything that it has acknowledged. If not, all is due again. */
   async probe(): Promise<boolean> {
     await this.#ask(() => [{ type: 'compare', windows: [] }]).catch(ignoreOutdated);

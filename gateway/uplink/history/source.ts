@@ -1,6 +1,6 @@
 import { messageOf } from '../../../core/errors/index.ts';
 import { ALL_TIME } from '../../../core/history/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../core/hub/history.ts';
+import { DAY_MS, DIFFERS, HOUR_MS } from '../../../core/hub/history.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import type { HistoryProgress } from '../../../core/operations/hub-history.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
@@ -25,6 +25,7 @@ interface Notes {
   version: number;
   retimings: Retiming[];
   spans?: Span[];
+  missed?: Span[];
   fromMs?: number;
   accepted?: Span[];
 }
@@ -83,10 +84,12 @@ export class HistorySource implements Source {
     return this.outbox.take(false, bytesMax);
   }
 
-  /** Has a range compared soon. */
-  recheck([fromMs, toMs]: Span): void {
-    this.#note(({ spans = [] }) => ({
-      spans: union(spans, [[Math.max(0, Math.floor(fromMs)), Math.min(ALL_TIME.toMs, Math.ceil(toMs) + 1)]]),
+  /** Has a range compared soon. `isMissed` if the hub is known to lack readings in it. */
+  recheck([fromMs, toMs]: Span, isMissed = false): void {
+    const added: Span[] = [[Math.max(0, Math.floor(fromMs)), Math.min(ALL_TIME.toMs, Math.ceil(toMs) + 1)]];
+    this.#note(({ spans = [], missed = [] }) => ({
+      spans: union(spans, added),
+      missed: union(missed, isMissed ? added : []),
     }));
   }
 
@@ -128,7 +131,7 @@ export class HistorySource implements Source {
     );
     const hours = Math.ceil(differing.reduce((sum, [fromMs, toMs]) => sum + toMs - fromMs, 0) / HOUR_MS);
     const reasons = [
-      hours > 0 && `The site and its hub have different readings in ${hours} h between ${from}Z and ${to}Z.`,
+      hours > 0 && `${DIFFERS} in ${hours} h between ${from}Z and ${to}Z.`,
       fault && `The site cannot compare its readings with the hub's: ${fault}`,
     ];
     return reasons.flatMap((reason) => (reason ? { code: 'HUB_DIFFERS', reason } : []));
@@ -174,7 +177,7 @@ export class HistorySource implements Source {
             plan,
             plan.token !== undefined && (await reconciler.probe()) ? { id: this.#context.id } : this.#newPlan,
           );
-        if (this.#absorb(reconciler)) roundMs = 0;
+        if (await this.#absorb(reconciler)) roundMs = 0;
         save();
         if (clock.monotonicMs() >= roundMs) {
           await reconciler.probe();
@@ -208,10 +211,11 @@ export class HistorySource implements Source {
   }
 
   /** Takes the nodes' requests into the plan. Returns whether one is a backfill. */
-  #absorb(reconciler: Reconciler): boolean {
+  async #absorb(reconciler: Reconciler): Promise<boolean> {
     const plan: Saved = reconciler.plan;
     const { edits } = this.#site.fleet;
     const unseen = this.#unseen(plan);
+    await reconciler.noteMissed(unseen.flatMap(([, { missed = [] }]) => missed));
     for (const [leaf, { version, spans = [], fromMs, accepted = [] }] of unseen) {
       reconciler.recheck(spans);
       plan.fromMs = Math.min(plan.fromMs, fromMs ?? plan.fromMs);

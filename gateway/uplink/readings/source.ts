@@ -122,7 +122,11 @@ export class ReadingsSource implements Source {
     const { progress } = this.#backlog;
     const [{ gap }, repairs] = [progress, this.#context.source<HistorySource>(SECTION.digests)];
     if (gap === undefined || repairs === undefined) return;
-    if (gap !== this.#recheckedGap) repairs.recheck(gap);
+    if (gap !== this.#recheckedGap) {
+      repairs.recheck(gap, progress.missed > 0);
+      // Comparisons would never reach the timestamps of a clock that was far ahead.
+      gap[1] = Math.min(gap[1], this.#site.clock.wallMs());
+    }
     this.#recheckedGap = gap;
     const { isBusy, comparedMs, differing } = repairs.progress;
     const isCompared = !isBusy && comparedMs >= gap[1];

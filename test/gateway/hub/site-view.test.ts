@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { HubClient } from '../../../core/hub/client.ts';
+import { DIFFERS } from '../../../core/hub/history.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import { LAST_KEY } from '../../../core/hub/state.ts';
 import { credentialOf, parseToken } from '../../../core/hub/token.ts';
@@ -15,7 +16,8 @@ import { startHub } from '../../support/hub.ts';
 import { OPERATOR } from '../lone-gateway.ts';
 
 const START_MS = new Date(Date.now() - 3 * 86_400_000).setUTCHours(1, 0, 0, 0);
-const ABOUT = { version: '1', timeZone: 'Asia/Tokyo', heartbeatMs: 3_600_000, nodes: [], problems: [] };
+const problems = [`${DIFFERS} in <b>Dairy`, 'n2 is down.'];
+const ABOUT = { version: '1', timeZone: 'Asia/Tokyo', heartbeatMs: 3_600_000, nodes: [], problems };
 const ROOM = {
   state: 'online',
   staleAfterMs: 60_000,
@@ -71,7 +73,7 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
   expect(await consumption('shop')).toMatchObject({
     amounts: ['30 kWh', '20 L'],
     timeZone: 'Asia/Tokyo',
-    warnings: ['shop has yet to send 7 readings.'],
+    warnings: ['shop has yet to send 7 readings.', problems[0]],
   });
 
   vi.spyOn(features.get(alerts)!.service!, 'limitsOf').mockResolvedValue([{ operator: '>', value: 2, rule: 'warm' }]);

@@ -98,6 +98,17 @@ it("takes the hub's shorter retention for no gap", async () => {
   expect(pair.plan).toMatchObject({ resent: 0, differing: [], due: [] });
 });
 
+it('reports a gap that has expired at the site', async () => {
+  const pair = await pairOf(engine, engine);
+  await pair.site.store.query(
+    `CREATE RETENTION POLICY short ON ${pair.site.config.database} DURATION 1d REPLICATION 1 DEFAULT`,
+  );
+  pair.nowMs = Date.now();
+  await pair.reconciler().noteMissed([START_MS, pair.nowMs - HOUR_MS].map((ms) => [ms, ms + HOUR_MS]));
+  await pair.round();
+  expect(pair.plan.differing).toEqual([[START_MS, START_MS + HOUR_MS]]);
+});
+
 it("keeps a bridge's devices out of a deletion's pattern", async () => {
   const pair = await synced();
   pair.plan.tags.push('barn');

@@ -17,3 +17,14 @@ it('repeats a request while the hub is busy, and leaves the next one to the pace
   void outbox.send(build, false);
   expect(wake).toHaveBeenCalledOnce();
 });
+
+it('repeats a running request unchanged, and resizes it after a failure', () => {
+  const [outbox, sizes] = [new Outbox(() => {}), [] as number[]];
+  void outbox.send(
+    (bytesMax) => [{ task: { type: 'write', span: [0, 1] }, token: sizes.push(bytesMax), isNumeric: false }, []],
+    false,
+  );
+  outbox.take(false, 900)?.onAck(Uint8Array.of(VERDICT.busy));
+  for (const roomBytes of [800, 700]) outbox.take(false, roomBytes);
+  expect(sizes).toEqual([900, 900, 700]);
+});

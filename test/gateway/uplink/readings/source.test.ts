@@ -5,6 +5,7 @@ import { uplink } from '../../../../gateway/features/uplink.ts';
 import { type ReadingsSource, readingsSources } from '../../../../gateway/uplink/readings/source.ts';
 import { lateFromMs, noteLateWrite } from '../../../../gateway/wiring/late-writes.ts';
 import { connect } from '../../../broker/support/harness.ts';
+import { freePort } from '../../../support/free-port.ts';
 import { startHub, startSite } from '../../../support/hub.ts';
 import { embeddedStore } from '../../pipeline/retime/site.ts';
 
@@ -13,13 +14,17 @@ const PATIENT = { timeout: 60_000 };
 
 it("stores a site's readings under its name, apart from the hub's own", async () => {
   const { target, client } = await embeddedStore();
-  const hub = await startHub({ config: { store: target } });
+  const copy = await embeddedStore();
+  const offline = { ...target, url: `http://127.0.0.1:${await freePort()}` };
+  const hub = await startHub({ config: { store: target, copies: [offline, copy.target] } });
   const shop = await startSite(hub, 'shop', { sources: [readingsSources] });
   const { mqtt } = await connect(shop.broker.port);
   await mqtt.publishAsync('mesh/v1/home/pump/state', '{"level":1.5,"mode":"eco","seq":1,"boot":"a"}', { qos: 1 });
   await mqtt.publishAsync('mesh/v1/barn/pump/state', '{"level":2}', { qos: 1 });
   const counts = () => shop.site.features.get(uplink)?.current?.source<ReadingsSource>(SECTION.live)?.counts();
   await expect.poll(counts, PATIENT).toEqual({ sent: 2, stored: 2, rejected: 0, backlog: 0, missed: 0 });
+
+  await expect.poll(() => copy.client.query('SELECT level FROM reading GROUP BY *'), PATIENT).toHaveLength(2);
 
   const local = await connect(hub.broker.port);
   for (const site of ['shop', 'home'])
