@@ -1,15 +1,20 @@
-import { DEVICE_SCOPE } from '../../core/inputs/index.ts';
-import { deviceKey } from '../../core/protocol/index.ts';
 import type { ClaimEvidence } from '../pipeline/ingest/index.ts';
 import type { Site } from './site.ts';
 
-/** A document with the time at which each gateway first ran a version that tells bridges from local clients. */
+/** A document with the time from which each gateway can tell bridges from local clients. */
 const MARKED = { collection: 'bridges', key: 'marked-since' };
+/** The time allowed for upgrading the brokers that do not share a process with a gateway. */
+const UPGRADE_MS = 7 * 86_400_000;
 
-export function noteMarkedSince({ config, clock, state: { shared } }: Site): void {
-  const place = { ...MARKED, leaf: `=${config.id}` };
+export function noteMarkedSince({ config: { id, machines }, clock, state: { shared, devices } }: Site): void {
+  const place = { ...MARKED, leaf: `=${id}` };
+  if (shared.state.leaf(place)?.value !== undefined) return;
+  const newestMs = [...devices.known()].reduce((ms, { lastSeenMs = 0 }) => Math.max(ms, lastSeenMs), 0);
+  const isPaired = machines && Object.keys(machines).every((part) => part.replace('broker', 'gateway') in machines);
+  // The clock may be behind after a reboot.
+  const sinceMs = Math.max(clock.wallMs(), newestMs + 1) + (newestMs > 0 && !isPaired ? UPGRADE_MS : 0);
   try {
-    if (shared.state.leaf(place)?.value === undefined) shared.write(place, Math.round(clock.wallMs()));
+    shared.write(place, Math.round(sinceMs));
   } catch {
     // A full state must not prevent the start. Without the time, no earlier reading counts as local.
   }
@@ -33,11 +38,9 @@ export function claimEvidence(own: Site): ClaimEvidence {
     originOf(site, device, login) {
       const name = own.devices.nameOf(device, site);
       const seenMs = own.devices.entryIn(site, name)?.lastSeenMs;
-      if (seenMs && seenMs >= markedSinceMs(login)) return 'local';
-      const isCreator =
-        login === device || own.declarations.get(DEVICE_SCOPE + deviceKey(site, name), 'account') === login;
-      if (!isCreator && hasLogin(own, site, own.devices.ownName(name, site))) return 'local';
-      return seenMs ? 'unknown' : 'new';
+      // An earlier device with a login may always have reported over the bridge. If not, its next reading takes the name back.
+      if (seenMs) return seenMs >= markedSinceMs(login) && login !== device ? 'local' : 'unknown';
+      return login !== device && hasLogin(own, site, own.devices.ownName(name, site)) ? 'local' : 'new';
     },
   };
 }
