@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { build } from 'hdr-histogram-js';
 import { messageOf } from '../../core/errors/index.ts';
 import { HubClient } from '../../core/hub/client.ts';
-import { credentialOf, parseToken } from '../../core/hub/token.ts';
+import type { Credential } from '../../core/hub/token.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { SimSite, type SiteShape } from './sim-site.ts';
@@ -22,9 +22,9 @@ export interface SitesSummary {
   latencyMs: { p50: number; p99: number; max: number };
 }
 
-/** Runs a site for each token, spread evenly over the interval, until `durationMs` has passed or `signal` aborts. */
+/** Runs a site for each credential, spread evenly over the interval, until `durationMs` has passed or `signal` aborts. */
 export async function runSites(
-  tokens: readonly string[],
+  credentials: readonly Credential[],
   shape: SiteShape & { durationMs: number },
   { clock, random, signal }: { clock: Clock; random: Random; signal: AbortSignal },
 ): Promise<SitesSummary> {
@@ -35,10 +35,14 @@ export async function runSites(
     errors.lastError = messageOf(error);
   };
   setMaxListeners(0, signal);
-  const run = async (token: string, at: number): Promise<SimSite['counts']> => {
-    const client = new HubClient(credentialOf(parseToken(token)), { node: 'sim', clock });
+  const run = async (credential: Credential, at: number): Promise<SimSite['counts']> => {
+    const client = new HubClient(credential, { node: 'sim', clock });
     const site = new SimSite(client, shape, random.fork(`site-${at}`));
-    for (let dueMs = (at * shape.intervalMs) / tokens.length; dueMs < shape.durationMs; dueMs += shape.intervalMs) {
+    for (
+      let dueMs = (at * shape.intervalMs) / credentials.length;
+      dueMs < shape.durationMs;
+      dueMs += shape.intervalMs
+    ) {
       const lateMs = (): number => clock.monotonicMs() - startMs - dueMs;
       await delay(clock, Math.max(0, -lateMs()), signal);
       if (signal.aborted) break;
@@ -52,7 +56,7 @@ export async function runSites(
     client.close();
     return site.counts;
   };
-  const counts = await Promise.all(tokens.map(run));
+  const counts = await Promise.all(credentials.map(run));
   const sum = (key: keyof SimSite['counts']): number => counts.reduce((total, each) => total + each[key], 0);
   const [readings, stored, rejected] = [sum('taken'), sum('stored'), sum('rejected')];
   const latencyMs = {
@@ -61,7 +65,7 @@ export async function runSites(
     max: latency.maxValue,
   };
   return {
-    sites: tokens.length,
+    sites: credentials.length,
     readings,
     stored,
     rejected,

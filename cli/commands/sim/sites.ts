@@ -1,5 +1,7 @@
 import { count, printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { HubClient } from '../../../core/hub/client.ts';
+import { type Credential, credentialOf, parseToken } from '../../../core/hub/token.ts';
 import { HUB } from '../../../core/operations/hub.ts';
 import { SITES } from '../../../core/operations/sites.ts';
 import { seededRandom } from '../../../core/random/index.ts';
@@ -35,15 +37,19 @@ export async function simulateSites(options: Options, scenario?: string): Promis
     .slice(0, options.sites);
   const stopping = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.abort());
-  const tokens = new Map<string, string>();
+  const credentials = new Map<string, Credential>();
   try {
-    await forEach('Inviting', names, async (name) => {
+    await forEach('Connecting', names, async (name) => {
       if (stopping.signal.aborted) return;
-      tokens.set(name, (await callSite(options, HUB.invite, { body: { name, replace: true } })).token);
+      const { token } = await callSite(options, HUB.invite, { body: { name, replace: true } });
+      const credential = credentialOf(parseToken(token));
+      credentials.set(name, credential);
+      const client = new HubClient(credential, { node: 'sim', clock });
+      await client.enrol().finally(() => client.close());
     });
     process.stderr.write(`Sending ${devices} readings from each site every ${intervalMs / 1_000} s. Ctrl-C stops.\n`);
     const summary = await runSites(
-      names.flatMap((name) => tokens.get(name) ?? []),
+      names.flatMap((name) => credentials.get(name) ?? []),
       { devices, intervalMs, durationMs: durationS * 1_000 },
       { clock, random: seededRandom(options.seed ?? String(clock.wallMs())), signal: stopping.signal },
     );
@@ -56,7 +62,7 @@ export async function simulateSites(options: Options, scenario?: string): Promis
     printResult(options.json, summary, lines.join('\n'));
     return stored === readings ? 0 : 1;
   } finally {
-    await forEach('Revoking', [...tokens.keys()], (name) => callSite(options, HUB.revoke, { params: { name } }));
+    await forEach('Revoking', [...credentials.keys()], (name) => callSite(options, HUB.revoke, { params: { name } }));
   }
 }
 

@@ -13,7 +13,7 @@ import { endWithParent } from '../processes.ts';
 import { startVictoriaMetrics } from '../store/contenders.ts';
 import { figureOf, type OwnFigure } from '../tell.ts';
 
-/** The sites enrol in the first interval. CPU is measured in the second, and the page in the third. */
+/** The sites describe their devices in the first interval. CPU is measured in the second, and the page in the third. */
 export async function measureCapacity(
   folder: string,
   engine: 'embedded' | 'victoriametrics',
