@@ -63,6 +63,8 @@ export const ITEMS = {
   device: z.object({
     state: z.enum(['online', 'silent', 'offline']),
     staleAfterMs: timeMs,
+    /** It has never reported, but its imported readings need its settings. */
+    isHistoryOnly: z.boolean().optional(),
     /** The values themselves travel as readings. */
     types: byMetric(z.enum(['number', 'boolean', 'string', 'unavailable'])),
     label: text.optional(),

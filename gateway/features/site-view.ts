@@ -20,7 +20,7 @@ export async function siteViewOf(site: Site, name = site.config.site, scope?: Sc
       remedy: '`lattice hub sites` shows whether the site is in contact.',
     });
   const [{ clock, config }, warnings] = [site, shortfallsOf(summary, timeZone, problems)];
-  return { ...describeDevices(name, directory.devices(name)), timeZone, warnings, clock, store: config.store };
+  return { ...describeDevices(name, directory.allDevices(name)), timeZone, warnings, clock, store: config.store };
 }
 
 function ownView({ config: { site, store }, clock, decoding, devices, settings, state }: Site): SiteView {

@@ -65,12 +65,18 @@ export class SiteDirectory {
     );
   }
 
-  /** By name. In a partition, each node knows best about the devices that it still receives. */
+  /** The devices that have reported, by name. */
   devices(site: string): Map<string, Item<'device'>> {
+    return new Map([...this.allDevices(site)].filter(([, { isHistoryOnly }]) => !isHistoryOnly));
+  }
+
+  /** Also those that have only history. In a partition, each node knows best about the devices that it still receives. */
+  allDevices(site: string): Map<string, Item<'device'>> {
     const devices = new Map<string, Item<'device'>>();
     for (const node of this.#reporting(site).sort((one, other) => one.revision - other.revision)) {
       for (const [name, item] of this.#options.nodes.items(node, 'device'))
-        if (item.state !== 'silent' || devices.get(name)?.state !== 'online') devices.set(name, item);
+        if (item.isHistoryOnly ? !devices.has(name) : item.state !== 'silent' || devices.get(name)?.state !== 'online')
+          devices.set(name, item);
     }
     return devices;
   }

@@ -49,7 +49,20 @@ export async function deviceItems(site: Site): Promise<Encoded[]> {
       items.push([key, JSON.stringify(ITEMS.device.safeParse(describe(site, entry)).data)]);
     }
   }
-  return items.sort(([one], [other]) => (one < other ? -1 : 1));
+  const byKey = ([one]: Encoded, [other]: Encoded): number => (one < other ? -1 : 1);
+  return [...items.sort(byKey), ...historyItems(site, new Map(items)).sort(byKey)];
+}
+
+/** The settings of devices that have never reported. Without them, the hub would guess the units and kinds of imported readings. */
+function historyItems(site: Site, reported: ReadonlyMap<string, unknown>): Encoded[] {
+  return [...site.state.settings.keys()].flatMap((owner): Encoded[] => {
+    const [tag = '', device = ''] = owner.split('/');
+    const key = `device/${deviceAtHub(site.config.site, tag, device)}`;
+    const settings = reported.has(key) ? undefined : site.state.settings.latest(owner)?.settings;
+    if (!settings?.size) return [];
+    const entry = { site: tag, device, metrics: {}, settings: Object.fromEntries(settings) } as DeviceEntry;
+    return [[key, JSON.stringify(ITEMS.device.safeParse({ ...describe(site, entry), isHistoryOnly: true }).data)]];
+  });
 }
 
 function describe({ config, clock, state, devices }: Site, entry: DeviceEntry): object {

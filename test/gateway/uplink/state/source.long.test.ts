@@ -7,6 +7,7 @@ import { EDITS } from '../../../../core/operations/edits.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import { HUB } from '../../../../core/operations/hub.ts';
 import { SITES } from '../../../../core/operations/sites.ts';
+import { siteViewOf } from '../../../../gateway/features/site-view.ts';
 import { withoutUrls } from '../../../../gateway/uplink/state/problems.ts';
 import { cleanup, connect, credentials, SITE } from '../../../broker/support/harness.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
@@ -66,6 +67,14 @@ it('sends an alert and its recovery without waiting for the interval', async () 
   await shows({ site: { health: 'alert' }, alerts: [{ device: 'cold', text: expect.stringContaining('9.5 °C') }] });
   await send('state', '{"temperature":3}');
   await shows({ alerts: [] });
+});
+
+it('sends the settings of a device that has only history, without counting it as silent', async () => {
+  const { hub, shop, shows } = await start(200);
+  const setting = { kind: 'amount', unit: 'Wh' } as const;
+  await shop.site.state.settings.change([[`${SITE}/bill`, 'energy', setting]]);
+  await eventually(async () => expect((await siteViewOf(hub.site, 'shop')).setting('bill', 'energy')).toEqual(setting));
+  await shows({ site: { health: 'ok', devices: 0 }, devices: [] });
 });
 
 it('removes URLs from problems', () =>
