@@ -71,7 +71,7 @@ function detailText({ site, problems, alerts, nodes, devices }: SiteDetail): str
       problems.map((text) => [text]),
     ),
     section(
-      ['ALERT', 'SINCE', 'TEXT'],
+      ['ALERT', 'SINCE', 'WHEN IT FIRED'],
       alerts.map(({ rule, sinceMs, text }) => [rule, ago(sinceMs), text]),
     ),
     section(

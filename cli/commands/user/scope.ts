@@ -4,6 +4,7 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { SITES } from '../../../core/operations/sites.ts';
 
 export interface ScopeOptions {
   location?: string[] | undefined;
@@ -25,12 +26,17 @@ export function accessText({ role, scope }: { role: string; scope?: Scope | unde
   return scope ? `${role}, ${scopeText(scope)}` : role;
 }
 
-/** Warns of each location that no device has, since it may be misspelled. Says nothing without a gateway. */
+/** Warns of each location that no device has and each unknown site, since it may be misspelled. Says nothing without a gateway. */
 export async function warnOfLocations(endpoints: Endpoints, scope: Scope | undefined): Promise<void> {
   if (scope?.sites?.includes(endpoints.site))
     process.stderr.write(
       `Warning: --site covers only connected sites. For all of ${endpoints.site}, use --device '*'.\n`,
     );
+  for (const site of scope?.sites?.filter((each) => each !== endpoints.site && !each.includes('*')) ?? []) {
+    const list = await callGateways(endpoints, SITES.list, { query: { query: site } }).catch(() => undefined);
+    if (list?.sites.every(({ name }) => name !== site))
+      process.stderr.write(`Warning: This hub has no site named ${site}; \`lattice hub sites\` lists them.\n`);
+  }
   if (!scope?.locations.length) return;
   const labels = (await callGateways(endpoints, DEVICES.labels).catch(() => undefined))?.labels;
   if (labels === undefined) return;
