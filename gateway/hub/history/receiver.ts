@@ -24,7 +24,7 @@ const COST = { request: 500, valueRead: 0.05, change: 5_000 };
 /** Runs one task at a time for each site, and a few for all. The site repeats a request until it gets the result. */
 export function historyReceivers(site: Site, context: ReceiverContext): Receiver[] {
   const { config, clock, cluster, deps } = site;
-  const { writer, usage, copies } = context.receiver(SECTION.live) as ReadingsReceiver;
+  const { writer, usage, drained } = context.receiver(SECTION.live) as ReadingsReceiver;
   const tasks = outputOf(config.store).language && new HistoryTasks(config, site.store, clock);
   const [reads, changes] = [4, 8].map((atOnceMax) => new BoundedSemaphore({ atOnceMax, waitingMax: 32 }));
   const jobs = new Map<string, { key: string; isOver: boolean; ack: Promise<number[]> }>();
@@ -36,7 +36,7 @@ export function historyReceivers(site: Site, context: ReceiverContext): Receiver
     // The request's token is written later, so a store that loses these readings loses it too.
     write: (points) => writer.write(from, points, { mustFlush: false }),
     charge: (values) => charge(from, values * COST.valueRead),
-    drained: async () => copies?.drained(),
+    drained,
     onChanged([fromMs, toMs]) {
       for (let ms = bucketStart(fromMs, MINUTE_MS); ms < toMs; ms += MINUTE_MS)
         site.readings.recovered.touched.note(ms);

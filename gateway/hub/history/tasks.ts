@@ -112,7 +112,7 @@ export class HistoryTasks {
       if (devices.length > 0) {
         const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
         for (const count of days.values()) caller.charge(count);
-        await this.#inEach(caller, (editor) => editor.apply(site, edit, signal));
+        await this.#inEach((editor) => editor.apply(site, edit, signal), caller.drained?.());
         const [fromMs, toMs] = edit.kind === 'delete' ? [edit.fromMs, edit.toMs] : [0, edit.atMs + 1];
         for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
       }
@@ -142,9 +142,9 @@ export class HistoryTasks {
     if (points.length === 0) return;
     const tags = { site: [caller.site], device: [...new Set(points.map((one) => one.tags['device'] as string))] };
     if (this.#archive.victoria) caller.charge(await this.#archive.count({ tags }, ALWAYS));
-    await this.#change(caller, (signal) =>
-      this.#inEach(caller, (editor) => editor.remove(caller.site, points, signal)),
-    );
+    // A retry would not find these readings in the main store, so nothing is removed while a queue may hold them.
+    await caller.drained?.();
+    await this.#change(caller, (signal) => this.#inEach((editor) => editor.remove(caller.site, points, signal)));
     caller.onChanged(span);
   }
 
@@ -159,9 +159,9 @@ export class HistoryTasks {
   }
 
   /** Changes each store that is reachable, and rejects unless all were. A second pass removes what a repair copied during the first. */
-  async #inEach(caller: Caller, change: (editor: Editor) => Promise<void>): Promise<void> {
+  async #inEach(change: (editor: Editor) => Promise<void>, drained?: Promise<void>): Promise<void> {
     const errors: unknown[] = [];
-    await caller.drained?.().catch((error) => errors.push(error));
+    await drained?.catch((error) => errors.push(error));
     for (let pass = 0; pass < Math.min(2, this.#editors.length); pass++) {
       for (const editor of this.#editors) await change(editor).catch((error) => errors.push(error));
       if (errors.length > 0) throw errors[0];

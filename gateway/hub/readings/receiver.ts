@@ -10,6 +10,7 @@ import { hasPolicies, outputOf } from '../../../core/store-client/index.ts';
 import { repeat } from '../../../core/time/index.ts';
 import { type Finding, noteLateWrite, type Site } from '../../wiring/index.ts';
 import type { Receiver } from '../receiver.ts';
+import { copyBarrier } from './copy-barrier.ts';
 import { COPY_QUEUE, CopyQueue } from './copy-queue.ts';
 import { HubOutputs } from './outputs.ts';
 import { Usage } from './usage.ts';
@@ -19,7 +20,8 @@ import { HubWriter } from './writer.ts';
 export interface ReadingsReceiver extends Receiver {
   writer: HubWriter;
   usage: Usage;
-  copies: CopyQueue | undefined;
+  /** Waits for the readings that any node has queued for extra outputs. */
+  drained(): Promise<void>;
 }
 
 const SAVE_MS = 60_000;
@@ -49,11 +51,21 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
     noteLateWrite(site, Math.min(...times));
     return Promise.all([touch(times), copies?.append(from.site, points)]);
   });
+  let peers: string[] = [];
+  const stopListening = cluster.agreement?.onMembers((names) => (peers = names));
   const live: ReadingsReceiver = {
     ...sectionReceiver(SECTION.live, writer),
     writer,
     usage,
-    copies,
+    drained: copyBarrier({
+      id: config.id,
+      shared: site.state.shared,
+      queue: copies,
+      peers: () => peers,
+      isUp: (peer) => cluster.agreement?.transport.isUp(peer) === true,
+      clock,
+      signal: stopping.signal,
+    }),
     findings() {
       const found: Finding[] = copies?.findings() ?? [];
       const note = (reason: string, code = 'HUB_LACKS_READINGS') => found.push({ code, reason });
@@ -78,6 +90,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
       })),
     stop() {
       timer.cancel();
+      stopListening?.();
       stopping.abort();
       return Promise.all([save(), copies?.close()]);
     },
