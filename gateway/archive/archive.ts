@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../core/collections/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
 import { msOf } from '../../core/history/index.ts';
-import { DAY_MS } from '../../core/hub/history.ts';
+import { DAY_MS, HOUR_MS } from '../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
 import {
   createReader,
@@ -14,6 +15,7 @@ import { literal, sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 
 export const PAGE_VALUES = 50_000;
+const OVER_LIMIT = /max-select-|gatherBytesMax|maxSamplesPer/;
 
 export interface Series {
   /** The allowed values of each tag; at least one. */
@@ -48,9 +50,22 @@ export class Archive {
     return Math.max(0, Math.ceil(nowMs - keptMs) + 600_000);
   }
 
-  /** The number or sum of the values of each UTC day that has any. */
+  /** The number or sum of the values of each UTC day that has any. A range beyond the store's query limits is split. */
   async days(series: Series, span: Span, call: 'count' | 'sum' = 'count'): Promise<Map<number, number>> {
     if (span[0] >= span[1]) return new Map();
+    try {
+      return await this.#days(series, span, call);
+    } catch (error) {
+      if (span[1] - span[0] < HOUR_MS || !OVER_LIMIT.test(messageOf(error))) throw error;
+      const middleMs = Math.floor((span[0] + span[1]) / 2);
+      const days = await this.days(series, [span[0], middleMs], call);
+      for (const [ms, value] of await this.days(series, [middleMs, span[1]], call))
+        days.set(ms, (days.get(ms) ?? 0) + value);
+      return days;
+    }
+  }
+
+  async #days(series: Series, span: Span, call: 'count' | 'sum'): Promise<Map<number, number>> {
     if (this.victoria) return this.victoria.totalsByDay(call, this.selector(series), ...span);
     const statement = `SELECT ${call}(*) ${clauseOf(series, span)} GROUP BY time(1d) fill(none)`;
     const rows = (await this.#any(({ client }) => client.query(statement)))[0]?.values ?? [];

@@ -14,6 +14,8 @@ const ATTEMPTS = 3;
 /** Each round also compares this much of the older history. */
 const SWEEP_MS = 2 * HOUR_MS;
 const DAYS_WATCHED = 2_000;
+/** A round sums the recent days, and then older ones in steps until it has read this many values. */
+const SUMMED = { recentMs: DAY_MS, stepMs: 7 * DAY_MS, values: 5_000_000 };
 const BYTES = { value: 4, suspect: 56 };
 
 /** The leader's progress. An older copy only repeats work. */
@@ -23,6 +25,8 @@ export interface Plan {
   fromMs: number;
   comparedMs: number;
   sweptMs: number;
+  /** Where the next round continues to sum older days, going back. */
+  summedMs?: number | undefined;
   /** The last edit before the site connected, the last that the hub has, and the last that it ever had. */
   edits: { before: string; sent: string; everSent: string };
   /** Sent edits that were still waiting for a node. */
@@ -105,20 +109,21 @@ export class Reconciler {
     return this.plan.token !== undefined;
   }
 
-  /** Makes the time up to `toMs` due, with the days that have changed and a part of the older history. */
-  async beginRound(toMs: number): Promise<void> {
+  /** Makes the time up to `toMs` due, with the days that have changed and a part of the older history. A backfill sums all days. */
+  async beginRound(toMs: number, isBackfill = false): Promise<void> {
     const { plan } = this;
     const [startMs] = await this.#wanted();
-    const checksums = await this.#checksums([plan.fromMs, plan.comparedMs]);
+    const { checksums, summedMs } = await this.#refreshedDays(isBackfill);
     const known = new Map(plan.days);
     const changed = [...checksums]
+      .sort(([a], [b]) => a - b)
       .slice(-DAYS_WATCHED)
       .filter(([day, sum]) => Math.abs(sum - (known.get(day) ?? 0)) > 1e-13 * Math.abs(sum))
       .map(([day]): Span => [day * DAY_MS, (day + 1) * DAY_MS])
       // The day that is expiring changes all the time.
       .filter(([dayMs]) => dayMs >= startMs || startMs === plan.fromMs);
     const added: Span = [Math.max(plan.fromMs, plan.comparedMs), toMs];
-    for (const [day, sum] of await this.#checksums(added)) checksums.set(day, (checksums.get(day) ?? 0) + sum);
+    await this.#addChecksums(checksums, added);
     const days = [...checksums].sort(([a], [b]) => a - b);
     const older = days.findLast(([day]) => Math.max(startMs, day * DAY_MS) < plan.sweptMs)?.[0];
     const sweptMs = older === undefined ? toMs : Math.min(plan.sweptMs, (older + 1) * DAY_MS);
@@ -128,7 +133,7 @@ export class Reconciler {
       plan.again.map((span) => overlap(span, added)),
       [],
     );
-    Object.assign(plan, { comparedMs: toMs, sweptMs: sweptMs - SWEEP_MS, days: days.slice(-DAYS_WATCHED) });
+    Object.assign(plan, { comparedMs: toMs, summedMs, sweptMs: sweptMs - SWEEP_MS, days: days.slice(-DAYS_WATCHED) });
   }
 
   /** Sends one edit, or compares a day. Resolves with false if nothing can be done now. */
@@ -158,12 +163,35 @@ export class Reconciler {
     return [Math.max(this.plan.fromMs, await archive.floorMs(nowMs())), this.plan.comparedMs];
   }
 
-  async #checksums(span: Span): Promise<Map<number, number>> {
+  /** The plan's checksums, with this round's share of them read again. */
+  async #refreshedDays(isWhole: boolean): Promise<{ checksums: Map<number, number>; summedMs: number | undefined }> {
+    const { fromMs, comparedMs, days, summedMs } = this.plan;
+    const checksums = new Map(days);
+    const refresh = (span: Span): Promise<number> => {
+      for (const [day] of days) if (day * DAY_MS >= span[0] && day * DAY_MS < span[1]) checksums.delete(day);
+      return this.#addChecksums(checksums, overlap(span, [fromMs, comparedMs]));
+    };
+    let toMs = bucketStart(comparedMs - SUMMED.recentMs, DAY_MS);
+    await refresh([toMs, ALL_TIME.toMs]);
+    if (!isWhole) toMs = Math.min(toMs, summedMs ?? toMs);
+    for (let left = SUMMED.values, { stepMs } = SUMMED; toMs > fromMs && (left > 0 || isWhole); ) {
+      const values = await refresh([toMs - stepMs, toMs]);
+      left -= values;
+      toMs -= stepMs;
+      stepMs = values === 0 ? 2 * stepMs : SUMMED.stepMs;
+    }
+    return { checksums, summedMs: toMs > fromMs ? toMs : undefined };
+  }
+
+  /** Resolves with the number of values in the range. */
+  async #addChecksums(checksums: Map<number, number>, span: Span): Promise<number> {
     const [{ archive }, series] = [this.#options, { tags: { site: this.plan.tags } }];
     // A sum can overflow.
     const sums = await archive.days(series, span, 'sum').catch(() => undefined);
     const counts = [...(await archive.days(series, span))];
-    return new Map(counts.map(([ms, count]) => [ms / DAY_MS, count * Math.PI + (sums?.get(ms) ?? 0)]));
+    for (const [ms, count] of counts)
+      checksums.set(ms / DAY_MS, (checksums.get(ms / DAY_MS) ?? 0) + count * Math.PI + (sums?.get(ms) ?? 0));
+    return counts.reduce((sum, [, count]) => sum + count, 0);
   }
 
   async #sendEdit(given: Edit): Promise<void> {

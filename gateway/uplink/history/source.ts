@@ -6,6 +6,7 @@ import type { HistoryProgress } from '../../../core/operations/hub-history.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { delay, minus, type Span, union } from '../../../core/time/index.ts';
 import { Archive } from '../../archive/archive.ts';
+import type { Edit } from '../../edits/index.ts';
 import type { Finding, Site } from '../../wiring/index.ts';
 import type { ReadingsSource } from '../readings/source.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
@@ -46,6 +47,8 @@ export class HistorySource implements Source {
   readonly #context: SourceContext;
   readonly #archive: Archive;
   readonly #stops: (() => void)[] = [];
+  /** The edits that this node knew at its last request. */
+  #edits: readonly Edit[];
   #term = new AbortController();
   #woken = new AbortController();
   #running: Promise<void> = Promise.resolve();
@@ -53,6 +56,7 @@ export class HistorySource implements Source {
   constructor(site: Site, context: SourceContext) {
     this.#site = site;
     this.#context = context;
+    this.#edits = site.fleet.edits.edits;
     this.#archive = new Archive(site.config.store, site.deps);
     this.outbox = new Outbox(() => context.wake());
   }
@@ -79,6 +83,7 @@ export class HistorySource implements Source {
   }
 
   async next(bytesMax: number): Promise<Outgoing | undefined> {
+    this.#recheckLateEdits();
     // A comparison would find the readings that the buffer is about to send.
     if (this.#context.source<ReadingsSource>(SECTION.live)?.counts().backlog) return undefined;
     return this.outbox.take(false, bytesMax);
@@ -137,6 +142,19 @@ export class HistorySource implements Source {
     return reasons.flatMap((reason) => (reason ? { code: 'HUB_DIFFERS', reason } : []));
   }
 
+  /** This node's earlier batches lack the edits that are new to it, and may have arrived after the leader's comparisons. */
+  #recheckLateEdits(): void {
+    const { fleet, clock, config } = this.#site;
+    const { edits } = fleet.edits;
+    if (edits === this.#edits) return;
+    const known = new Set(this.#edits.map(({ id }) => id));
+    for (const edit of edits) {
+      const isLate = Math.abs(clock.wallMs() - edit.atMs) > INTERVALS.inFlight * config.uplink.intervalMs;
+      if (isLate && !known.has(edit.id)) this.recheck(spanOf(edit));
+    }
+    this.#edits = edits;
+  }
+
   #onLeadership(isLeader: boolean): void {
     this.#term.abort();
     this.#woken.abort();
@@ -190,7 +208,7 @@ export class HistorySource implements Source {
             this.#context.connectedMs,
             clock.wallMs() - INTERVALS.inFlight * intervalMs - 1_000,
           );
-          await reconciler.beginRound(Math.floor(Math.min(settledMs, clock.wallMs())));
+          await reconciler.beginRound(Math.floor(Math.min(settledMs, clock.wallMs())), roundMs === 0);
           roundMs = clock.monotonicMs() + INTERVALS.round * intervalMs;
         }
         const hasWorked = await reconciler.step();

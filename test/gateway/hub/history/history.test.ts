@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { DAY_MS, digestOf, HOUR_MS } from '../../../../core/hub/history.ts';
 import { newPlan } from '../../../../gateway/uplink/history/reconciler.ts';
 import { startEmbedded, type TestServer } from '../../../store/servers.ts';
@@ -85,6 +85,42 @@ it('sends earlier history only on request, and in pages', async () => {
   await pair.round();
   expect(await pair.hub.read()).toHaveLength(1_706);
   expect(pair.plan).toMatchObject({ resent: 1_706, differing: [] });
+});
+
+it('sums a bounded part of a long history in each round, and finds a change in any day', async () => {
+  const pair = await pairOf(engine, engine);
+  const today = Math.floor(START_MS / DAY_MS);
+  const counts = new Map(Array.from({ length: 1_000 }, (_, ago) => [(today - ago) * DAY_MS, 100_000]));
+  let daysRead = 0;
+  vi.spyOn(pair.site.archive, 'days').mockImplementation(async (_, [fromMs, toMs], call) => {
+    const found = [...counts].filter(([ms]) => ms >= fromMs && ms < toMs);
+    if (call === 'sum') daysRead += found.length;
+    return new Map(found);
+  });
+  pair.plan.fromMs = 0;
+  await pair.reconciler().beginRound(START_MS, true);
+  expect(pair.plan.days).toHaveLength(1_000);
+  for (const ago of [999, 400]) {
+    const dayMs = (today - ago) * DAY_MS;
+    counts.set(dayMs, 100_001);
+    pair.plan.due = [];
+    for (let round = 0; round < 20; round++) {
+      daysRead = 0;
+      await pair.reconciler().beginRound(START_MS);
+      expect(daysRead).toBeLessThan(60);
+    }
+    expect(pair.plan.due.filter(([ms]) => ms < START_MS - 5 * DAY_MS)).toEqual([[dayMs, dayMs + DAY_MS]]);
+  }
+});
+
+it('sums more readings than one query may read', async () => {
+  const small = await startEmbedded({ limits: { queryPointsMax: 50 } });
+  onTestFinished(() => small.stop());
+  const { site } = await pairOf({ driver: 'embedded', url: small.url }, engine);
+  await site.write(Array.from({ length: 240 }, (_, at) => reading('a', START_MS - (at - 1) * HOUR_MS, { t: 2 })));
+  await expect(site.store.query('SELECT sum(*) FROM reading GROUP BY time(1d) fill(none)')).rejects.toThrow('limit');
+  const days = await site.archive.days({ tags: { site: ['home'] } }, [0, 9e12], 'sum');
+  expect([...days.values()]).toEqual(Array(10).fill(48));
 });
 
 it("takes the hub's shorter retention for no gap", async () => {
