@@ -24,8 +24,10 @@ export const progressSchema = z.object({
   stored: count,
   rejected: count,
   missed: count,
-  /** Readings that a crash made the gateway buffer again. They are sent, but not counted. */
+  /** Readings that were buffered again after a crash or failover. They are sent, but not counted. */
   repeats: count.optional(),
+  /** By node: how many of its inherited readings have been looked up. */
+  takeovers: z.record(z.string(), count).optional(),
   reason: z.string().optional(),
   /** The times for which only a comparison of the stores can complete the hub. */
   gap: span.optional(),
@@ -40,6 +42,8 @@ const READ_BYTES = 64 * 1024;
 /** How many records before and after a start are searched for repeats. */
 const RECENT_RECORDS = 10_000;
 
+export const identityOf = ({ site, device, tsMs, tieBreak, seq }: StampedReading): string =>
+  [site, device, tsMs, tieBreak ?? seq].join();
 const hull = (one: Span | undefined, other: Span): Span =>
   one ? [Math.min(one[0], other[0]), Math.max(one[1], other[1])] : other;
 const readingsIn = (runs: readonly Run[]): number => runs.reduce((sum, { readings }) => sum + readings, 0);
@@ -72,10 +76,15 @@ export class Backlog {
     this.progress.gap = hull(this.progress.gap, times);
   }
 
+  recent(): AsyncGenerator<Entry> {
+    const { scanned } = this.progress;
+    return this.read(Math.max(0, scanned - RECENT_RECORDS), scanned);
+  }
+
   /** Rereads the last records from before a start, and reports those that may be unsent. */
   async recall(onReading: (reading: StampedReading) => void): Promise<void> {
     const { runs, scanned } = this.progress;
-    for await (const { position, reading } of this.read(Math.max(0, scanned - RECENT_RECORDS), scanned)) {
+    for await (const { position, reading } of this.recent()) {
       this.#isRepeat(reading);
       if (position >= (runs[0]?.from ?? scanned)) onReading(reading);
     }
@@ -180,12 +189,12 @@ export class Backlog {
     else this.progress.runs.push(run);
   }
 
-  #isRepeat({ site, device, tsMs, tieBreak, seq }: StampedReading): boolean {
+  #isRepeat(reading: StampedReading): boolean {
     const recent = this.#recent;
     if (recent === undefined) return false;
     const { size } = recent;
     if (size >= 2 * RECENT_RECORDS) this.#recent = undefined;
-    return recent.add([site, device, tsMs, tieBreak ?? seq].join()).size === size;
+    return recent.add(identityOf(reading)).size === size;
   }
 
   #isOneSegment(first: number, last: number): boolean {

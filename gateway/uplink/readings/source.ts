@@ -6,11 +6,13 @@ import type { ReadingCounts } from '../../../core/hub/readings.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import { MEASUREMENTS, type Point, type StampedReading } from '../../../core/protocol/index.ts';
 import type { Span } from '../../../core/time/index.ts';
+import type { ReadingBatch } from '../../series/index.ts';
 import type { Finding, Site } from '../../wiring/index.ts';
 import type { HistorySource } from '../history/source.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { Backlog, progressSchema } from './backlog.ts';
 import { ReadingsSender } from './sender.ts';
+import { Takeovers } from './takeovers.ts';
 
 /** A large site needs several requests in every interval; only readings older than this are from an outage. */
 const LATE_INTERVALS = 5;
@@ -36,6 +38,7 @@ export class ReadingsSource implements Source {
   readonly #context: SourceContext;
   readonly #backlog: Backlog;
   readonly #sender: ReadingsSender;
+  readonly #takeovers: Takeovers;
   #queue: Promise<unknown> = Promise.resolve();
   #recheckedGap: Span | undefined;
   #rejected: { count: number; shownUntilMs: number };
@@ -46,6 +49,7 @@ export class ReadingsSource implements Source {
     this.#site = site;
     this.#context = context;
     this.#backlog = backlog;
+    this.#takeovers = new Takeovers(site.state.shared, site.config);
     this.#sender = new ReadingsSender(
       backlog,
       (reading) => this.#pointOf(reading),
@@ -65,6 +69,10 @@ export class ReadingsSource implements Source {
     await this.#save();
   }
 
+  observe(batch: ReadingBatch, from: number, to: number): void {
+    this.#takeovers.observe(batch, from, to);
+  }
+
   /** Readings that only wait for the next regular request are not a backlog. */
   counts(): ReadingCounts {
     const counts = this.#backlog.counts();
@@ -76,7 +84,7 @@ export class ReadingsSource implements Source {
     return this.#inTurn(async () => {
       // A crash reuses the positions of unsynced records, so only synced ones are sent.
       await readings.buffer.sync();
-      await this.#backlog.scan(clock.wallMs(), this.#sender.noteReading);
+      await this.#scan();
       const outgoing = await this.#sender.live(bytesMax);
       const noteCurrent = (): void => {
         if (!this.#sender.isBehind) this.#currentUntilMs = clock.monotonicMs() + 1.5 * config.uplink.intervalMs;
@@ -111,6 +119,11 @@ export class ReadingsSource implements Source {
     ].flatMap((text) => (text ? { code: 'HUB_LACKS_READINGS', reason: text } : []));
   }
 
+  async #scan(): Promise<void> {
+    await this.#backlog.scan(this.#site.clock.wallMs(), this.#sender.noteReading);
+    await this.#takeovers.exchange(this.#backlog);
+  }
+
   #pointOf(reading: StampedReading): Point | undefined {
     const { filter } = this.#site.fleet;
     const point = filter.pointOf(filter.concerns(reading, reading.tsMs) ? filter.withReceipt(reading) : reading);
@@ -136,10 +149,10 @@ export class ReadingsSource implements Source {
 
   /** Resolves with the first position that the hub may still need. */
   #save(): Promise<number> {
-    const { readings, clock, log } = this.#site;
+    const { readings, log } = this.#site;
     return this.#inTurn(async () => {
       const { progress } = this.#backlog;
-      await this.#backlog.scan(clock.wallMs(), this.#sender.noteReading);
+      await this.#scan();
       const position = progress.runs[0]?.from ?? progress.scanned;
       await writeProtectedFile(readings.checkpoints.hold.path, JSON.stringify(progressSchema.parse(progress)));
       return position;

@@ -7,11 +7,14 @@ import { ReadingPoint, type StampedReading } from '../../../../core/protocol/ind
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
+import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { sectionReceiver } from '../../../../gateway/hub/readings/receiver.ts';
 import { encodeRecord } from '../../../../gateway/pipeline/buffer/index.ts';
 import { BufferHold } from '../../../../gateway/pipeline/checkpoint/index.ts';
+import { DeviceRow, FLAGS, ReadingBatch } from '../../../../gateway/series/index.ts';
 import { Backlog, progressSchema } from '../../../../gateway/uplink/readings/backlog.ts';
 import { ReadingsSender } from '../../../../gateway/uplink/readings/sender.ts';
+import { Takeovers } from '../../../../gateway/uplink/readings/takeovers.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 import { SEED } from '../../../support/seed.ts';
 import { FLUSH_MS, from, hubOn, ModelStore } from '../../hub/readings/support.ts';
@@ -141,4 +144,28 @@ it('counts readings once that a crash made the gateway buffer again', async () =
   await add(6);
   await send();
   expect(now.backlog.counts()).toMatchObject({ sent: 12, stored: 12, backlog: 0 });
+});
+
+it("counts readings once that a shard's new owner has read again", async () => {
+  const [old, heir] = [await pair(new ModelStore()), await pair(new ModelStore())];
+  const state = new State({ replica: 'home/a', stampMs: () => START_MS });
+  const takeoversOf = (id: string) =>
+    new Takeovers({ state, write: (place, value) => void state.write(place, value) }, { site: 'home', id });
+  heir.now.count = 6;
+  for (const { add, send } of [old, heir]) await add(10).then(() => send());
+  const [batch, takeovers] = [new ReadingBatch(), takeoversOf('heir')];
+  for await (const { reading } of heir.now.backlog.recent())
+    batch.append(new DeviceRow(reading.site, reading.device).shapeOf(reading.metrics), reading);
+  batch.flags.fill(FLAGS.inherited, 0, 7);
+  for (let at = 0; at < batch.count; at += 2) {
+    takeovers.observe(batch, at, at + 2);
+    await takeovers.exchange(heir.now.backlog);
+    await takeoversOf('old').exchange(old.now.backlog);
+    await old.trim();
+    old.restartSite();
+  }
+  expect([old, heir].map(({ now }) => now.backlog.counts())).toMatchObject([
+    { sent: 6, stored: 6 },
+    { sent: 10, stored: 10 },
+  ]);
 });
