@@ -42,6 +42,8 @@ export const ITEMS = {
     nodes: z.array(text),
     /** Whether this node holds the site's floating address. */
     holdsAddress: z.boolean().optional(),
+    /** Whether the site has stored readings or edits left to send. */
+    isSendingHistory: z.boolean().optional(),
     problems: z.array(text).max(STATE_LIMITS.problems),
   }),
   alert: z.object({

@@ -22,6 +22,7 @@ const summary = z.object({
   offline: count.describe('Devices that are offline or silent.'),
   firing: count,
   headline: z.string().optional().describe('The worst alert or problem.'),
+  isSendingHistory: z.boolean().optional().describe('Earlier readings or edits have yet to arrive.'),
   ...siteFiguresSchema.shape,
 });
 export type SiteSummary = z.infer<typeof summary>;

@@ -120,9 +120,19 @@ export class SiteDirectory {
     if (alerts.some(({ severity, isSilenced }) => severity === 'critical' && !isSilenced)) health = 'alert';
     if (isStale) health = state === 'connected' ? 'silent' : state;
     const headline = health === 'alert' ? alerts[0]?.text : (problems[0] ?? alerts[0]?.text);
+    const isSendingHistory = reporting.some(({ about }) => about?.isSendingHistory) || undefined;
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
     return {
-      site: { name, health, isStale, lastContactMs: all.at(-1)?.contactMs, headline, ...counts, ...figures },
+      site: {
+        name,
+        health,
+        isStale,
+        lastContactMs: all.at(-1)?.contactMs,
+        headline,
+        isSendingHistory,
+        ...counts,
+        ...figures,
+      },
       timeZone: this.timeZone(name),
       nodes: all.map((each) => ({
         node: each.node,

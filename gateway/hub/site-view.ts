@@ -29,7 +29,7 @@ export function describeDevices(site: string, devices: Devices): Omit<SiteView, 
 
 /** The reasons why the hub may have fewer readings than the site. */
 export function shortfallsOf(
-  { name, isStale, lastContactMs, backlog, missing }: SiteSummary,
+  { name, isStale, lastContactMs, backlog, missing, isSendingHistory }: SiteSummary,
   timeZone: string,
   problems: readonly string[],
 ): string[] {
@@ -37,6 +37,7 @@ export function shortfallsOf(
   return [
     isStale ? `${name} has not been in contact${since}, so its newer readings are missing.` : [],
     backlog ? `${name} has yet to send ${backlog} readings.` : [],
+    isSendingHistory ? `${name} has yet to send earlier readings or edits, so these figures may change.` : [],
     missing ? `${missing} readings of ${name} have not reached the hub.` : [],
     problems.filter((text) => text.startsWith(DIFFERS)),
   ].flat();

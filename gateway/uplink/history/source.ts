@@ -30,7 +30,7 @@ interface Notes {
   fromMs?: number;
   accepted?: Span[];
 }
-type Saved = Plan & { seen?: Record<string, number>; fault?: string | undefined };
+type Saved = Plan & { seen?: Record<string, number>; fault?: string | undefined; isSending?: boolean };
 
 export async function historySources(site: Site, context: SourceContext): Promise<Source[]> {
   if (outputOf(site.config.store).language === undefined) return [];
@@ -129,6 +129,13 @@ export class HistorySource implements Source {
     };
   }
 
+  /** Whether the hub waits for a backfill, a repair or an edit. A routine comparison does not count. */
+  get isSending(): boolean {
+    const plan = this.#plan;
+    const isAsked = this.#unseen(plan).some(([, { fromMs }]) => fromMs !== undefined);
+    return isAsked || plan.isSending === true || this.progress.editsLeft > 0;
+  }
+
   findings(): Finding[] {
     const { differing, fault } = this.progress;
     const [from, to] = [differing[0]?.[0], differing.at(-1)?.[1]].map((ms) =>
@@ -184,7 +191,10 @@ export class HistorySource implements Source {
       retimings: () => this.#notes.flatMap(([, { retimings }]) => retimings),
       send: (build, isEdit) => (signal.aborted ? Promise.reject(signal.reason) : this.outbox.send(build, isEdit)),
       settle: () => delay(clock, SETTLE_MS, signal),
-      onProgress: save,
+      onProgress: () => {
+        plan.isSending = true;
+        save();
+      },
     });
     while (!signal.aborted) {
       this.#woken = new AbortController();
@@ -195,7 +205,7 @@ export class HistorySource implements Source {
             plan,
             plan.token !== undefined && (await reconciler.probe()) ? { id: this.#context.id } : this.#newPlan,
           );
-        if (await this.#absorb(reconciler)) roundMs = 0;
+        if (await this.#absorb(reconciler)) [roundMs, plan.isSending] = [0, true];
         save();
         if (clock.monotonicMs() >= roundMs) {
           await reconciler.probe();
@@ -213,6 +223,7 @@ export class HistorySource implements Source {
         }
         const hasWorked = await reconciler.step();
         [failures, plan.fault] = [0, undefined];
+        if (plan.due.length === 0) plan.isSending = false;
         if (hasWorked) continue;
         if (plan.again.length > 0)
           roundMs = Math.min(roundMs, clock.monotonicMs() + INTERVALS.soon * intervalMs + 1_000);

@@ -7,6 +7,7 @@ import { repeat, type Timer } from '../../../core/time/index.ts';
 import { VERSION } from '../../../core/version.ts';
 import type { AlertService } from '../../alerts/index.ts';
 import { type Finding, type Site, wholeStatus } from '../../wiring/index.ts';
+import type { HistorySource } from '../history/source.ts';
 import type { ReadingsSource } from '../readings/source.ts';
 import { INTERVALS } from '../send-loop.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
@@ -56,7 +57,8 @@ export class StateSource implements Source {
       outline([figures, found]) !== outline([sent.figures, sent.problems]);
     const problems = isDue ? found : sent.problems;
     const timeZone = site.settings.state === 'unloaded' ? undefined : site.settings.current.timeZone;
-    const about = { version: VERSION, timeZone, heartbeatMs, nodes: engine.gateways, problems };
+    const isSendingHistory = this.#context.source<HistorySource>(SECTION.digests)?.isSending || undefined;
+    const about = { version: VERSION, timeZone, heartbeatMs, nodes: engine.gateways, isSendingHistory, problems };
     items.set('about', JSON.stringify(ITEMS.about.parse({ ...about, holdsAddress: holdsFloatingAddress(site) })));
     const piece = this.#sender.next(items, bytesMax, isDue ? figures : undefined);
     const onAck = (ack: Uint8Array): void => {

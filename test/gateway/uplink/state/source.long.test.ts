@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { hubLines } from '../../../../cli/views/hub-lines.ts';
 import type { Operation } from '../../../../core/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
@@ -6,8 +6,10 @@ import { DEVICES } from '../../../../core/operations/devices.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import { HUB } from '../../../../core/operations/hub.ts';
+import { HUB_HISTORY } from '../../../../core/operations/hub-history.ts';
 import { SITES } from '../../../../core/operations/sites.ts';
 import { siteViewOf } from '../../../../gateway/features/site-view.ts';
+import { Outbox } from '../../../../gateway/uplink/history/outbox.ts';
 import { withoutUrls } from '../../../../gateway/uplink/state/problems.ts';
 import { cleanup, connect, credentials, SITE } from '../../../broker/support/harness.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
@@ -75,6 +77,18 @@ it('sends the settings of a device that has only history, without counting it as
   await shop.site.state.settings.change([[`${SITE}/bill`, 'energy', setting]]);
   await eventually(async () => expect((await siteViewOf(hub.site, 'shop')).setting('bill', 'energy')).toEqual(setting));
   await shows({ site: { health: 'ok', devices: 0 }, devices: [] });
+});
+
+it("warns in the hub's exports until a backfill has ended", async () => {
+  const { hub, shop } = await start(200);
+  const warns = (texts: unknown[]) =>
+    eventually(async () => expect((await siteViewOf(hub.site, 'shop')).warnings).toEqual(texts));
+  const held = vi.spyOn(Outbox.prototype, 'take').mockReturnValue(undefined);
+  cleanup(() => held.mockRestore());
+  await shop.call(HUB_HISTORY.backfill, {});
+  await warns([expect.stringContaining('earlier readings')]);
+  held.mockRestore();
+  await warns([]);
 });
 
 it('removes URLs from problems', () =>
