@@ -11,6 +11,9 @@ export const HUB_KEYS = {
   uplink: 'lattice/hub/v1/uplink',
 };
 
+/** The CRDT collection with a document for each site that has connected or was revoked. */
+export const HUB_MEMBERS = 'hub-member';
+
 const name = z
   .string()
   .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, 'must be up to 64 letters, digits, dots, hyphens or underscores');
@@ -33,6 +36,7 @@ export const hubMemberSchema = z.object({
   invitedMs: z.number(),
   expiresMs: z.number().describe('When the token expires, if it is unused.'),
   connectedMs: z.number().optional(),
+  wasConnected: z.boolean().optional().describe('The invitation replaced a connected site, which is expected back.'),
   quota,
 });
 export type HubMember = z.infer<typeof hubMemberSchema>;

@@ -85,7 +85,9 @@ export class SiteDirectory {
   contacts(): SiteContacts {
     const { members, clock } = this.#options;
     const listenedMs = clock.monotonicMs() - this.#startedMs;
-    const connected = members.list().filter(({ state }) => state === 'connected');
+    const connected = members
+      .list()
+      .filter(({ state, wasConnected }) => state === 'connected' || (state === 'invited' && wasConnected));
     return new Map(connected.map((member) => [member.name, { ...this.#silence(member), listenedMs }]));
   }
 

@@ -29,7 +29,17 @@ export async function invite(
       refuse(`Devices of this hub already report under the site name ${name}; choose another.`);
     if (old !== undefined && !replace) throw new LatticeError('HUB_SITE_EXISTS', `${name} is already ${old.state}.`);
     const id = idOf(secret);
-    return { name, id, state: 'invited', invitedMs, expiresMs, quota: { ...old?.quota, ...quota }, replaces: old?.id };
+    const wasConnected = old?.state === 'invited' ? old.wasConnected : old?.state === 'connected';
+    return {
+      name,
+      id,
+      state: 'invited',
+      wasConnected,
+      invitedMs,
+      expiresMs,
+      quota: { ...old?.quota, ...quota },
+      replaces: old?.id,
+    };
   });
   const token = formatToken({ name, urls, secret, hubKey: hubKeyOf(config.siteKey).publicKey.toString('base64url') });
   return { name, token, urls, expiresMs, warnings: warningsOf(urls, config.http.host) };

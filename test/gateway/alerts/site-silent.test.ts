@@ -51,6 +51,15 @@ it('ignores heartbeat pauses, clock steps, and invited or revoked sites', async 
   expect(site.sent).toEqual([]);
 });
 
+it('watches a site that was invited again, but not a new invitation', async () => {
+  const { site, hub, alive, beat } = await start();
+  alive.delete('shop');
+  for (const name of ['shop', 'kiosk']) hub.admit(name, 'invited');
+  hub.members.get('shop')!.wasConnected = true;
+  await beat(4);
+  expect(site.sent).toMatchObject([{ device: 'shop', state: 'firing' }]);
+});
+
 it("fires once, and only for the site that died during the hub's downtime", async () => {
   const { site, hub, alive, beat } = await start();
   alive.delete('shop');
