@@ -35,13 +35,14 @@ function buildView(record: AccountRecord, scope: Scope): ScopeView | undefined {
   if (facts === undefined) return undefined;
   const sees = visibility(scope, facts);
   const names = new Map(facts.renamed);
+  const sites = new Set(facts.sites);
   const hidden = new Map<string, string[]>();
   for (const [device, metric] of facts.formulas)
     if (sees(device) && !sees(device, metric)) hidden.set(device, [...(hidden.get(device) ?? []), metric]);
   return {
     sees,
     hasSites: scope.sites !== undefined,
-    seesSite: (site, ownSite) => seesSite(scope, site, ownSite),
+    seesSite: (site, ownSite) => sites.has(site) && seesSite(scope, site, ownSite),
     nameOf: (own) => names.get(own) ?? own,
     hiddenMetrics: (device) => hidden.get(device) ?? [],
     located: facts.locations.flatMap(([device]) => (sees(device) ? device : [])),

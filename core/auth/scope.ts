@@ -39,6 +39,7 @@ export const scopeFactsSchema = z.object({
     .array(z.tuple([z.string(), z.string(), z.array(pair)]))
     .describe('Device, metric, and the devices and metrics that a present or past formula for it reads.'),
   renamed: z.array(pair).describe("The name in a device's topics, and its present name."),
+  sites: z.array(z.string()).optional().describe("A hub's sites. Any other site tag belongs to its own devices."),
 });
 export type ScopeFacts = z.infer<typeof scopeFactsSchema>;
 

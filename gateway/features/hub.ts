@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../core/errors/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
-import { HUB, HUB_KEYS, type HubMember, hubMemberSchema } from '../../core/operations/hub.ts';
+import { HUB, HUB_KEYS, HUB_MEMBERS, type HubMember, hubMemberSchema } from '../../core/operations/hub.ts';
 import { actorOf, adminAccess, router } from '../api/index.ts';
 import type { Hub } from '../hub/hub.ts';
 import type { ReceiverFactory } from '../hub/receiver.ts';
@@ -17,7 +17,7 @@ export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDeman
     );
     // The shared state knows the connected sites before the hub has loaded.
     const isRemoteSite = (name: string): boolean =>
-      (loaded.current?.members.get(name) ?? site.state.shared.state.doc('hub-member', name)) !== undefined;
+      (loaded.current?.members.get(name) ?? site.state.shared.state.doc(HUB_MEMBERS, name)) !== undefined;
     return Object.assign(loaded, { isRemoteSite, routes: (app: FastifyInstance) => serve(app, site, loaded) });
   },
 });

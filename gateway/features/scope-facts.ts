@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { FACTS_ACCOUNT, type ScopeFacts } from '../../core/auth/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { HUB_MEMBERS } from '../../core/operations/hub.ts';
 import { OnDemandTimer } from '../../core/time/index.ts';
 import { changeAccount } from '../admin/index.ts';
 import { brokersOf } from '../config.ts';
@@ -29,8 +30,20 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
     await changeAccount(site, FACTS_ACCOUNT, { role: 'client', isRemoved: true, updatedMs, facts });
     written = facts;
   };
-  const timer = new OnDemandTimer(clock, SETTLE_MS, async () => {
-    const facts = scoped.size > 0 ? await scopes.facts().catch(() => undefined) : undefined;
+  let unwatch: (() => void) | undefined;
+  const withSites = (facts: ScopeFacts): ScopeFacts => {
+    if (![...scoped].some((name) => directory.users.get(name)?.scope?.sites)) return facts;
+    unwatch ??= state.shared.state.onChange(({ collection }) => void (collection === HUB_MEMBERS && timer.arm()));
+    return { ...facts, sites: Array.from(state.shared.state.docs(HUB_MEMBERS), ({ key }) => key).sort() };
+  };
+  const timer: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS, async () => {
+    const facts =
+      scoped.size > 0
+        ? await scopes
+            .facts()
+            .then(withSites)
+            .catch(() => undefined)
+        : undefined;
     // A gateway that was down must not replace the record with its saved copy.
     const isBehind = !facts || state.shared.isCatchingUp || (cluster.agreement && !devices.labels.isLoaded);
     if (scoped.size > 0 && isBehind) return retry.arm();
@@ -65,6 +78,6 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
   return {
     onMoved: update,
     findings: () => (failures < FAILURES_MAX ? [] : [{ code: 'PUBLISH_REFUSED', reason: reason() }]),
-    stop: () => [timer.cancel(), retry.cancel()],
+    stop: () => [timer.cancel(), retry.cancel(), unwatch?.()],
   };
 }

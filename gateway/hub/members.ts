@@ -3,7 +3,7 @@ import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Greeting } from '../../core/hub/handshake.ts';
 import { idOf } from '../../core/hub/token.ts';
-import { HUB_KEYS, hubMemberSchema } from '../../core/operations/hub.ts';
+import { HUB_KEYS, HUB_MEMBERS, hubMemberSchema } from '../../core/operations/hub.ts';
 import { adminAccess, auditLogOf } from '../api/index.ts';
 import { type Act, auditedTransaction } from '../cluster/audit-log/index.ts';
 import { type Followed, follow } from '../cluster/coordination/index.ts';
@@ -15,7 +15,7 @@ export type Member = z.infer<typeof recordSchema>;
 
 const parse = (value = ''): Member | undefined => tryParseJson(value, recordSchema);
 const placeOf = (name: string, id: string, mark: 'key' | 'revoked') => ({
-  collection: 'hub-member',
+  collection: HUB_MEMBERS,
   key: name,
   leaf: `=${mark}-${id}`,
 });

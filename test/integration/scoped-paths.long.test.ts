@@ -52,7 +52,7 @@ it('shows no trace of a hidden device on any route of a broker or a store', asyn
   const { setFacts, setScope } = await scopeWriter(port);
   await setScope({ ...GREENHOUSE, sites: ['*ho*'] });
   await eventually(async () => expect(await query(url, 'SHOW SERIES')).toContain('no gateway has reported'));
-  await setFacts(FACTS);
+  await setFacts({ ...FACTS, sites: ['shop', 'barn'] });
 
   // The model: a scoped user's results are those of a database that never had the hidden data.
   const lines = (tags: string, at: number): string[] => [
@@ -65,6 +65,7 @@ it('shows no trace of a hidden device on any route of a broker or a store', asyn
   visible.push('reading,site=home,device=mixed temperature=5 70', ...lines('site=shop,device=till', 9));
   visible.push('lattice_sensors,site=shop list_device="till" 60');
   const hidden = [
+    ...lines('site=hothouse,device=vault', 50),
     ...['home', 'barn'].map((site) => `lattice_sensors,site=${site} list_device="vault" 60`),
     ...['site=home,device=vault,vault=1', 'site=home,device=vault2', 'site=vault,device=bench', 'site=home'].flatMap(
       (tags) => lines(tags, 50),

@@ -1,12 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import {
-  type AccountDirectory,
-  admitsScope,
-  type Scope,
-  type Sees,
-  scopeViewOf,
-  seesSite,
-} from '../../../core/auth/index.ts';
+import { type AccountDirectory, admitsScope, type Scope, type Sees, scopeViewOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 
@@ -44,12 +37,13 @@ export function applyScopes(
     const rule = request.routeOptions.config.scope;
     if (scope === undefined || rule === 'open') return;
     if (!admitsScope(rule)) throw new LatticeError('OUT_OF_SCOPE', 'This covers the whole site.');
-    if (scopeViewOf(directory, scope) === undefined)
+    const view = scopeViewOf(directory, scope);
+    if (view === undefined)
       throw new LatticeError('SETTINGS_NOT_LOADED', "No gateway has reported the devices' locations yet.");
     request.sees = seesOf(scope);
     const { site, device, metric } = request.query as Record<string, unknown>;
     if (rule !== 'device') return;
-    if (!(site === undefined ? request.sees(String(device), String(metric)) : seesSite(scope, String(site), ownSite)))
+    if (!(site === undefined ? request.sees(String(device), String(metric)) : view.seesSite(String(site), ownSite)))
       throw new LatticeError('OUT_OF_SCOPE', 'None of your devices has that metric.');
   });
 }
