@@ -26,6 +26,7 @@ const quota = z.strictObject({
   seriesMax: z.int().positive().optional().describe('How many metrics the site may store, over all its devices.'),
   valuesPerDayMax: z.int().positive().optional().describe('How many values the site may send in a day.'),
 });
+export const QUOTA_DEFAULTS = { seriesMax: 2_000, valuesPerDayMax: 20_000_000 } as const;
 /** An absent limit has its default. */
 export type HubQuota = z.infer<typeof quota>;
 

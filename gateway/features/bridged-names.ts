@@ -29,15 +29,13 @@ function start(own: Site): Running {
   const all = () =>
     [...claims.keys].sort().flatMap((key) => {
       const [site = '', device = ''] = key.split('/');
-      return claims
-        .of(key)
-        .map((claim) => ({
-          ...claim,
-          key,
-          site,
-          device,
-          name: claim.isSeparate ? separateName(claim.source, device) : device,
-        }));
+      return claims.of(key).map((claim) => ({
+        ...claim,
+        key,
+        site,
+        device,
+        name: claim.isSeparate ? separateName(claim.source, device) : device,
+      }));
     });
   let [failures, cause] = [0, ''];
   let separate: ReturnType<typeof all> = [];

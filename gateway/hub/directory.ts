@@ -121,7 +121,8 @@ export class SiteDirectory {
     if (problems.length > 0 || alerts.some(({ severity }) => severity !== 'info')) health = 'warning';
     if (alerts.some(({ severity, isSilenced }) => severity === 'critical' && !isSilenced)) health = 'alert';
     if (isStale) health = state === 'connected' ? 'silent' : state;
-    const headline = health === 'alert' ? alerts[0]?.text : (problems[0] ?? alerts[0]?.text);
+    const worst = alerts[0] && `${alerts[0].text}${alerts[0].value === undefined ? '' : ' (when it fired)'}`;
+    const headline = health === 'alert' ? worst : (problems[0] ?? worst);
     const isSendingHistory = reporting.some(({ about }) => about?.isSendingHistory) || undefined;
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
     return {

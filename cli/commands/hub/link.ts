@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers';
 import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { HUB, type HubQuota } from '../../../core/operations/hub.ts';
+import { HUB, type HubQuota, QUOTA_DEFAULTS } from '../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
@@ -52,6 +52,6 @@ export async function revoke(options: Options, name: string): Promise<number> {
 
 export async function setQuota(options: Options, name: string): Promise<number> {
   const member = await callSite(options, HUB.quota, { params: { name }, body: quotaOf(options) });
-  const { seriesMax = 'default', valuesPerDayMax = 'default' } = member.quota;
+  const { seriesMax, valuesPerDayMax } = { ...QUOTA_DEFAULTS, ...member.quota };
   return printResult(options.json, member, `Quota of ${name}: series ${seriesMax}, values a day ${valuesPerDayMax}.`);
 }

@@ -69,7 +69,12 @@ export function userSet(
     await warnOfLocations(admin.endpoints, given);
     const sinceMs = admin.directory.records.get(username)?.bridgeSinceMs;
     const bridgeSinceMs = bridge === false ? undefined : (sinceMs ?? (bridge && Math.round(admin.clock.wallMs())));
-    const details = { username, role, scope: scopeText(scope), ...(bridge !== undefined && { bridge: String(bridge) }) };
+    const details = {
+      username,
+      role,
+      scope: scopeText(scope),
+      ...(bridge !== undefined && { bridge: String(bridge) }),
+    };
     await audited(options.data, { act: 'user.set', details }, () =>
       admin.write(username, { role, scope, passwordHash, bridgeSinceMs, isRemoved: false }),
     );

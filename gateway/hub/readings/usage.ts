@@ -2,10 +2,9 @@ import { z } from 'zod';
 import { getOrCreate, Quota } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { HEADER_FIELDS, msOf } from '../../../core/history/index.ts';
+import { QUOTA_DEFAULTS } from '../../../core/operations/hub.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { Sender } from '../receiver.ts';
-
-export const QUOTA_DEFAULTS = { seriesMax: 2_000, valuesPerDayMax: 20_000_000 } as const;
 
 const DAY_MS = 86_400_000;
 /** Readings that are not live may use only this part of a day's quota, so that they cannot block live ones. */

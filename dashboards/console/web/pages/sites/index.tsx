@@ -38,11 +38,12 @@ const COLUMNS: Column<SiteSummary>[] = [
   {
     label: 'Needs attention',
     class: 'wide',
-    cell: ({ headline, firing, missing = 0, isStale }) => (
+    cell: ({ headline, firing, missing = 0, isStale, isSendingHistory }) => (
       <>
         {missing > 0 && <Badge tone="bad">{count(missing)} missing</Badge>}
         {headline && ` ${isStale ? 'At the last contact: ' : ''}${headline}`}
         {firing > 0 && <span class="hint"> ({firing === 1 ? '1 alert' : `${count(firing)} alerts`})</span>}
+        {isSendingHistory && <span class="hint"> Earlier readings are still to come.</span>}
       </>
     ),
   },
