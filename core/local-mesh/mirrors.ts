@@ -11,6 +11,8 @@ export const SECRETS_MIRROR: MirrorOptions = {
   isEdit: ({ before, to, isOneBit }) => /"(password|consoleToken)": *"[^"]*$/.test(before) && to !== '' && !isOneBit,
 };
 
+export const versionsOf = (file: string): number[] => (file === 'secrets.json' ? [1, 2] : [1]);
+
 export const SETTINGS_MIRROR: MirrorOptions = {
   isPlain: true,
   isDeletable: true,
@@ -48,7 +50,7 @@ export async function repairSettings(dataDir: string, log: Log): Promise<void> {
 function check(name: string, content: Buffer): unknown {
   if (name.endsWith('.key')) return createPrivateKey(content);
   if (!name.endsWith('.json')) return new X509Certificate(content);
-  const unknown = unknownVersion(JSON.parse(content.toString()).version ?? 1, [1]);
+  const unknown = unknownVersion(JSON.parse(content.toString()).version ?? 1, versionsOf(name));
   if (unknown !== undefined) throw new Error(unknown);
   return content;
 }

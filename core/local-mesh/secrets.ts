@@ -99,7 +99,9 @@ export function newSiteKey(): string {
 }
 
 export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promise<void> {
-  await writeMirrored(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
+  // An earlier release must refuse a named site: it would run it as `home`, without its users and revocations.
+  const file = secrets.site === undefined ? secrets : { version: 2, ...secrets };
+  await writeMirrored(secretsPath(dataDir), `${JSON.stringify(file, null, 2)}\n`);
 }
 
 async function settled(username: string, known: MeshSecrets['reader']): Promise<MeshSecrets['operator']> {

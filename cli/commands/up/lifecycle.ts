@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { checkJsonVersion, lockDirectory, MIRROR_SUFFIX, makePrivateDirectory } from '../../../core/files/index.ts';
-import { repairMeshFiles } from '../../../core/local-mesh/index.ts';
+import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
 import { encryptMeshFolder } from '../encryption/mesh-folder.ts';
 
 /** Runs `work` while holding the data folder's lock. Throws DATA_LOCKED, DATA_UNUSABLE, FORMAT_UNSUPPORTED, and for a wrong or missing key. */
@@ -10,7 +10,8 @@ export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, e
   const unlock = await takeDirectory(dataDir);
   try {
     await encryptMeshFolder(dataDir, encryptionKeyFile);
-    for (const name of ['layout.json', 'network.json', 'secrets.json']) await checkJsonVersion(join(dataDir, name));
+    for (const name of ['layout.json', 'network.json', 'secrets.json'])
+      await checkJsonVersion(join(dataDir, name), versionsOf(name));
     const secretsFile = join(dataDir, 'secrets.json');
     if (existsSync(secretsFile) && !existsSync(secretsFile + MIRROR_SUFFIX)) {
       const { correctSiteKey } = await import('./site-key-check.ts');

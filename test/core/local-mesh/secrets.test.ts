@@ -2,7 +2,9 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { inDataFolder } from '../../../cli/commands/up/lifecycle.ts';
 import { verifyPassword } from '../../../core/auth/index.ts';
+import { checkJsonVersion } from '../../../core/files/index.ts';
 import { loadSecrets, readSecrets } from '../../../core/local-mesh/index.ts';
 
 let directory: string;
@@ -14,6 +16,12 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('loadSecrets', () => {
+  it('saves a named site in a version that earlier releases refuse', async () => {
+    await loadSecrets(directory, 'shop');
+    await expect(checkJsonVersion(path, [1])).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
+    expect(await inDataFolder(directory, () => loadSecrets(directory))).toMatchObject({ site: 'shop' });
+  });
+
   it('creates them once, owner-only', async () => {
     expect(readSecrets(directory)).toBeUndefined();
     const made = await loadSecrets(directory);
