@@ -32,7 +32,10 @@ export class SimSite {
     this.#client = client;
     const types = Object.fromEntries(Object.keys(DEFAULT_METRICS).map((metric) => [metric, 'number']));
     const heartbeatMs = Math.max(HEARTBEAT_MS, intervalMs);
-    this.#items.set('about', JSON.stringify({ version: SIMULATOR, heartbeatMs, nodes: [], problems: [] }));
+    this.#items.set(
+      'about',
+      JSON.stringify({ version: SIMULATOR, timeZone: 'UTC', heartbeatMs, nodes: [], problems: [] }),
+    );
     this.#sensors = Array.from({ length: devices }, (_, at) => {
       const device = `sensor-${at + 1}`;
       this.#items.set(`device/${device}`, JSON.stringify({ state: 'online', staleAfterMs: heartbeatMs, types }));
