@@ -24,16 +24,6 @@ export {
   alertsViewSchema,
   alertTestResultSchema,
 } from './alert-rules.ts';
-export {
-  BRIDGED_NAMES_ACCOUNT,
-  type BridgedName,
-  LOCAL_SOURCE,
-  plainAccount,
-  REMOTE_BRIDGE,
-  separateName,
-  sourceName,
-  sourceOfAccount,
-} from './bridged.ts';
 export { type BrokerCommand, type BrokerReply, brokerCommandSchema, brokerReplySchema } from './broker-command.ts';
 export {
   BROKER_URLS_MAX,
@@ -188,6 +178,16 @@ export {
   type NumberKind,
   statedKindOf,
 } from './number-kinds.ts';
+export {
+  BRIDGED_NAMES_ACCOUNT,
+  type BridgedName,
+  LOCAL_SOURCE,
+  plainAccount,
+  REMOTE_BRIDGE,
+  separateName,
+  sourceName,
+  sourceOfAccount,
+} from './payload/bridged.ts';
 export { countWork, spend } from './payload/budget.ts';
 export { DECLARE_KEY, type Declared, withIssues } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';

@@ -1,6 +1,6 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
-import { plainAccount } from '../bridged.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
+import { plainAccount } from './bridged.ts';
 import { withBudget } from './budget.ts';
 import { removeMarkers } from './markers.ts';
 import { deviceId } from './names.ts';

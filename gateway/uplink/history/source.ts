@@ -1,6 +1,7 @@
 import { messageOf } from '../../../core/errors/index.ts';
 import { ALL_TIME } from '../../../core/history/index.ts';
 import { DAY_MS, DIFFERS, HOUR_MS } from '../../../core/hub/history.ts';
+import type { ReadingCounts } from '../../../core/hub/readings.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import type { HistoryProgress } from '../../../core/operations/hub-history.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
@@ -8,7 +9,6 @@ import { delay, minus, type Span, union } from '../../../core/time/index.ts';
 import { Archive } from '../../archive/archive.ts';
 import type { Edit } from '../../edits/index.ts';
 import type { Finding, Site } from '../../wiring/index.ts';
-import type { ReadingsSource } from '../readings/source.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { Outbox } from './outbox.ts';
 import { newPlan, type Plan, Reconciler, spanOf, wrongSpanOf } from './reconciler.ts';
@@ -85,7 +85,7 @@ export class HistorySource implements Source {
   async next(bytesMax: number): Promise<Outgoing | undefined> {
     this.#recheckLateEdits();
     // A comparison would find the readings that the buffer is about to send.
-    if (this.#context.source<ReadingsSource>(SECTION.live)?.counts().backlog) return undefined;
+    if (this.#context.source<Source & { counts(): ReadingCounts }>(SECTION.live)?.counts().backlog) return undefined;
     return this.outbox.take(false, bytesMax);
   }
 

@@ -4,7 +4,7 @@ import { FormDialog, SelectField, TextField } from '../../components/index.ts';
 import { useLocations } from '../../components/locations.tsx';
 import { FieldError } from '../../input.ts';
 import { Checklist } from '../alerts/pickers.tsx';
-import { useHasSites } from '../sites/chooser.tsx';
+import { useHasSites } from '../chosen-site/chooser.tsx';
 
 const ROLES = [
   ['staff', 'Staff: view, switch and answer alerts'],

@@ -10,7 +10,7 @@ import { useGateway } from '../../hooks.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator, useIsScoped, useMayOperate } from '../../session.ts';
 import { unitSystem } from '../../units.ts';
-import { useHasSites } from '../sites/chooser.tsx';
+import { useHasSites } from '../chosen-site/chooser.tsx';
 import { Acknowledge } from './acknowledge.tsx';
 import { Contacts } from './contacts.tsx';
 import { Heartbeat } from './heartbeat.tsx';

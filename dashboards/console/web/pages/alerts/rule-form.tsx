@@ -9,7 +9,7 @@ import { FormDialog, SelectField, TextField, useDeviceRows } from '../../compone
 import { useLocations } from '../../components/locations.tsx';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, nameFor, numberOf, optional } from '../../input.ts';
-import { useHasSites } from '../sites/chooser.tsx';
+import { useHasSites } from '../chosen-site/chooser.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
 import { AddPicker, Checklist, ComparisonPicker, ConditionField } from './pickers.tsx';
 import { usePolicy } from './policy.tsx';

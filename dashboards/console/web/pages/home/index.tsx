@@ -11,11 +11,11 @@ import { useDebounced, useResource, useWidth } from '../../hooks.ts';
 import { useDevices, useOverview } from '../../live.ts';
 import { navigate, useUrl } from '../../router.ts';
 import { useSite } from '../../site.ts';
+import { SiteDetailContext } from '../chosen-site/chooser.tsx';
+import { SiteAttention } from '../chosen-site/health.tsx';
 import { useDeviceSearch } from '../devices/search.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
 import { Attention, FirstDevice, OVERVIEW_URL } from '../overview/index.tsx';
-import { SiteDetailContext } from '../sites/chooser.tsx';
-import { SiteAttention } from '../sites/health.tsx';
 import { DeviceTile } from './tile.tsx';
 
 const PAGE_TILES = 60;

@@ -19,8 +19,8 @@ import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { atSite, SITE_REFRESH_MS } from '../../site.ts';
 import { unitSystem } from '../../units.ts';
+import { HEALTHS, HealthBadge } from '../chosen-site/health.tsx';
 import { useDeviceSearch } from '../devices/search.tsx';
-import { HEALTHS, HealthBadge } from './health.tsx';
 import { InviteDialog } from './invite.tsx';
 
 const PAGE_ROWS = 50;

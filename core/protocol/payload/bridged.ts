@@ -1,4 +1,4 @@
-import { deviceId } from './payload/names.ts';
+import { deviceId } from './names.ts';
 
 /* A message's account in the journal also says whether the message arrived over a bridge. */
 
