@@ -145,4 +145,11 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['gap ack --all', /Acknowledged/],
   ['store compact', /points in/],
   ['store backup store-backup', /Backed up 2 stores/],
+  ['hub invite shop', /lattice hub connect hub1\./],
+  ['hub quota shop --series-max 50', /series 50, values a day 20000000/],
+  ['hub sites', /shop +invited/i],
+  ['hub revoke shop', /Revoked shop/],
+  ['hub connect no-token', /not a hub's token/, 2],
+  ['hub backfill', /not connected to a hub/, 2],
+  ['hub disconnect', /not connected to a hub/, 2],
 ];
