@@ -65,6 +65,8 @@ export const ITEMS = {
   device: z.object({
     state: z.enum(['online', 'silent', 'offline']),
     staleAfterMs: timeMs,
+    /** Changes each time that the device's account is removed, which distinguishes a later device of the same name. */
+    removal: z.number().nonnegative().optional(),
     /** It has never reported, but its imported readings need its settings. */
     isHistoryOnly: z.boolean().optional(),
     /** The values themselves travel as readings. */

@@ -28,7 +28,7 @@ export interface BoardsOptions extends AuditLogOptions {
   devices: {
     ownName(device: string): string;
     /** Changes each time that the account is removed. */
-    removalOf(ownName: string): number;
+    removalOf(ownName: string, site?: string): number;
     isKnown(device: string, site?: string): boolean;
     isSimulated(device: string): boolean;
   };
@@ -112,6 +112,8 @@ export class Boards {
     const moved = (pins: Pin[]): Pin[] =>
       pins.reduce((result: Pin[], pin) => {
         if (!follows(pin)) return indexOf(result, pin.item) < 0 ? withPin(result, pin) : result;
+        // A site may describe the new name only later.
+        if (site) return withPin(result, { ...pin, item: { ...pin.item, device: to }, ownName: to });
         return withPin(result, { ...this.#pinOf({ ...pin.item, device: to }), isSimulated: pin.isSimulated });
       }, []);
     for (const { id, pins } of (await this.#load()).boards)
@@ -119,9 +121,9 @@ export class Boards {
   }
 
   #pinOf(item: BoardItem): Pin {
-    // The hub has no account of a connected site's device, so such a pin goes by name.
-    if (item.site) return { item, ownName: item.device, removal: 0, isSimulated: false };
     const { devices } = this.#options;
+    if (item.site)
+      return { item, ownName: item.device, removal: devices.removalOf(item.device, item.site), isSimulated: false };
     const ownName = devices.ownName(item.device);
     return { item, ownName, removal: devices.removalOf(ownName), isSimulated: devices.isSimulated(item.device) };
   }

@@ -19,7 +19,12 @@ function start({ config, features, admin, authenticator: { directory }, devices:
   };
   const devices = {
     ownName,
-    removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
+    removalOf(ownName: string, site?: string): number {
+      if (!site) return recordOf(ownName)?.removedIssue ?? 0;
+      const item = connectedSites({ features })?.devices(site).get(ownName);
+      // No pin matches a device that its site does not list.
+      return item ? (item.removal ?? 0) : -1;
+    },
     isKnown: (device: string, site?: string) =>
       site
         ? connectedSites({ features })?.devices(site).has(device) === true

@@ -65,7 +65,7 @@ function historyItems(site: Site, reported: ReadonlyMap<string, unknown>): Encod
   });
 }
 
-function describe({ config, clock, state, devices }: Site, entry: DeviceEntry): object {
+function describe({ config, clock, state, devices, authenticator }: Site, entry: DeviceEntry): object {
   const { site, device, meta, lastSeenMs = 0 } = entry;
   const set = site === config.site ? devices.labels.labelOf(device) : undefined;
   const [limitMs = staleAfterMs(0)] = state.devices.latest(site, device, undefined)?.freshness ?? [];
@@ -86,6 +86,7 @@ function describe({ config, clock, state, devices }: Site, entry: DeviceEntry): 
     ...entry,
     state: entry.availability === 'offline' ? 'offline' : isSilent ? 'silent' : 'online',
     staleAfterMs: staleMs,
+    removal: authenticator.directory.records.get(devices.ownName(device, site))?.removedIssue,
     label: set?.label ?? meta?.name,
     location: set?.location ?? meta?.area,
     types: each((metric, value) => metric in entry.metrics && (value === null ? 'unavailable' : typeof value)) ?? {},

@@ -19,7 +19,7 @@ async function open(...pinned: string[]) {
   const [ownNames, removals, simulated] = [new Map<string, string>(), new Map<string, number>(), new Set(['sim'])];
   const devices = {
     ownName: (device: string) => ownNames.get(device) ?? device,
-    removalOf: (ownName: string) => removals.get(ownName) ?? 0,
+    removalOf: (ownName: string, site?: string) => removals.get(site ? `${site}/${ownName}` : ownName) ?? 0,
     isKnown: (device: string) => device !== 'nobody',
     isSimulated: (device: string) => simulated.has(device),
   };
@@ -31,6 +31,15 @@ async function open(...pinned: string[]) {
   const dump = async () => JSON.stringify(await group.range({ prefix: '' }));
   return { boards, id, first, pins, dump, ownNames, removals, simulated };
 }
+
+it("follows a site's renamed device, but not a new one with a removed device's name", async () => {
+  const { boards, id, pins, removals } = await open('a');
+  removals.set('shop/b', 3);
+  for (const device of ['a', 'b']) await boards.pin(id, { ...tile(device), site: 'shop' }, ADA);
+  await boards.moveDevice('b', 'c', 'site shop', 'shop');
+  removals.set('shop/a', 7).set('shop/c', 3);
+  expect(await pins()).toEqual(['a', 'a gone', 'c']);
+});
 
 it('pins once, moves and unpins', async () => {
   const { boards, id, pins } = await open('a', 'b', 'c', 'a');
