@@ -25,6 +25,7 @@ import { addFleetCommands } from './commands/fleet/command.ts';
 import { addGapCommands } from './commands/gap/command.ts';
 import { addGatewayCommands } from './commands/gateway/command.ts';
 import { addGrafanaCommands } from './commands/grafana/command.ts';
+import { addHelpCommand } from './commands/help.ts';
 import { addHubCommands } from './commands/hub/command.ts';
 import { addInputCommands } from './commands/input/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
@@ -57,19 +58,6 @@ import { addTraceCommand } from './commands/trace/command.ts';
 import { addUpCommand } from './commands/up/command.ts';
 import { addUserCommands } from './commands/user/command.ts';
 
-const HELP = `
-Examples:
-  $ lattice serve               run this machine as a node
-  $ lattice up                  try a demo mesh on this machine
-  $ lattice device add kitchen  create MQTT credentials for a device
-  $ lattice sub                 stream readings
-  $ lattice status              check health and delivery
-  $ lattice doctor              find where readings get stuck
-  $ lattice trace kitchen       follow a device's next message
-
-Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
-4 refused for safety or lock held, 5 lock lost or card partly written.`;
-
 const audited: Audited = async (data, act, operation) =>
   (await import('./clients/audit-log.ts')).auditedOrDeferred(data, act, operation);
 
@@ -78,8 +66,7 @@ export function createProgram(entry: string): Command {
   const program = new Command('lattice')
     .description('An IoT sensor mesh: federated MQTT brokers, edge gateways and a time-series store for Grafana.')
     .version(VERSION)
-    .showHelpAfterError('See --help.')
-    .details(HELP);
+    .showHelpAfterError('See --help.');
   // A command that polls gets the same warning with each response.
   let warned = '';
   gatewayWarnings.report = (warning) => {
@@ -157,5 +144,6 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Help:');
   addCompletionCommand(program);
-  return program.helpCommand(true);
+  addHelpCommand(program);
+  return program;
 }

@@ -1,3 +1,5 @@
+import { execFileSync } from 'node:child_process';
+import { SOURCE_ENTRY } from '../../support/mesh.ts';
 import { ERROR_CODES, type ErrorCode, EXIT, exitCodeOf, LatticeError } from '../../../core/errors/index.ts';
 import { type CommandNode, commandTree } from '../command-tree.ts';
 import { code, linkTo, page, table } from './page.ts';
@@ -13,6 +15,7 @@ const EXIT_MEANINGS: Record<(typeof EXIT)[keyof typeof EXIT], string> = {
 
 export function cliPage(): string {
   const root = commandTree();
+  root.help = execFileSync(process.execPath, [SOURCE_ENTRY, 'help', '--all'], { encoding: 'utf8' }).trim();
   const visible = ({ commands }: CommandNode): CommandNode[] => commands.filter(({ isHidden }) => !isHidden);
   const sections = (command: CommandNode, path: string[]): string[] => [
     `${path.length > 2 ? '###' : '##'} ${path.join(' ')}`,
@@ -21,7 +24,7 @@ export function cliPage(): string {
   ];
   return page(
     'CLI reference',
-    'The `--help` of every command. See also the [exit codes](errors.md#exit-codes).',
+    'The output of `lattice help --all`, and the `--help` of every command. See also the [exit codes](errors.md#exit-codes).',
     table(
       ['Command', 'Purpose'],
       visible(root).map(({ names, summary }) => [linkTo(`lattice ${names[0]}`), summary]),

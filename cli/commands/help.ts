@@ -1,0 +1,66 @@
+import type { Command as Commander } from 'commander';
+import type { Command } from '../arguments/lattice-command.ts';
+
+/** Must fit a terminal of 80 by 24, with the next prompt. */
+const OVERVIEW = `Usage: lattice [options] [command]
+
+Store your sensors' readings, get alerts, and switch devices.
+
+Common commands:
+  serve       run Lattice on this machine, for real devices
+  up          try the demo, with simulated devices
+  status      check health and delivery
+  device      add, inspect and remove devices
+  sub         print readings as they arrive
+  alert       notify people about thresholds and silent devices
+  automation  switch devices on readings and schedules
+  data        export readings, and show consumption and monthly records
+  user        manage accounts
+  site        set the time zone, units and retention
+  backup      back up a running site into one file
+  doctor      find where readings get stuck
+
+More help:
+  lattice help COMMAND  the options and examples of a command
+  lattice help --all    every command, the global options and the exit codes
+`;
+
+const DETAILS = `
+Examples:
+  $ lattice serve               run this machine as a node
+  $ lattice up                  try a demo mesh on this machine
+  $ lattice device add kitchen  create MQTT credentials for a device
+  $ lattice sub                 stream readings
+  $ lattice status              check health and delivery
+  $ lattice doctor              find where readings get stuck
+  $ lattice trace kitchen       follow a device's next message
+
+Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
+4 refused for safety or lock held, 5 lock lost or card partly written.`;
+
+/**
+ * Adds `lattice help`, and shortens the program's own help to the overview. The other commands are not marked as hidden,
+ * because Commander would then omit them from completion and typo suggestions.
+ */
+export function addHelpCommand(program: Command): void {
+  const fullHelp = program.helpInformation.bind(program);
+  program.helpInformation = (): string => OVERVIEW;
+  program
+    .command('help [command...]')
+    .description('show the help of a command')
+    .option('--all', 'list every command')
+    // `help` may be put in front of a whole command line.
+    .allowUnknownOption()
+    .action((words: string[], { all }: { all?: true }) => {
+      const command = commandAt(program, words);
+      if (command === program && /^[^-]/.test(words[0] ?? '')) program.error(`error: unknown command '${words[0]}'`);
+      if (command === program && all) process.stdout.write(`${fullHelp()}${DETAILS}\n`);
+      else command.outputHelp();
+    });
+}
+
+/** The deepest command that the leading words name. */
+function commandAt(parent: Commander, [word = '', ...rest]: string[]): Commander {
+  const child = parent.commands.find((command) => [command.name(), ...command.aliases()].includes(word));
+  return child === undefined ? parent : commandAt(child, rest);
+}
