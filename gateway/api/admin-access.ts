@@ -9,7 +9,7 @@ export function adminAccess(config: GatewayConfig) {
   const { id } = config;
   const required = <T>(value: T | undefined, key: string): T => {
     if (value !== undefined) return value;
-    const what = `This needs \`${key}\` in the configuration of ${id}; see docs/remote.md.`;
+    const what = `This needs \`${key}\` in the configuration of ${id}; see docs/hand-written.md.`;
     throw new LatticeError('CONFIG_INVALID', what);
   };
   const assertAdmin = (request: FastifyRequest): void => {

@@ -35,7 +35,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
     throw new LatticeError('USAGE', `This site has hand-written configurations; ${advice}.`);
   };
   const changeKeys = async (change: (keys: mesh.MeshKeys) => mesh.MeshKeys): Promise<object> => {
-    const changed = await mesh.updateKeys(managedDir('docs/keys.md says how to edit them'), change);
+    const changed = await mesh.updateKeys(managedDir('docs/encryption.md says how to edit them'), change);
     return admin.summarizeKeys(changed, clock.wallMs());
   };
 

@@ -51,7 +51,7 @@ Exit code 1 if an acknowledged reading is missing, duplicated or mistimed, or if
 store. Readings that only a wiped broker or a damaged journal record held are counted separately; with --ack replicated,
 a wipe excuses nothing. With --json, progress goes to standard error.
 
-With --model, exit code 1 if a stored value, login, alert or switch differs from the model; see docs/operating.md.
+With --model, exit code 1 if a stored value, login, alert or switch differs from the model.
 
 Examples:
   $ lattice chaos

@@ -20,7 +20,7 @@ export function addKeyCommands(program: Command): void {
     )
     .details(`
 During the grace period, whoever has the old key can log in as any device and fetch its new password. After a theft,
-remove the node first, and follow docs/keys.md.
+remove the node first, and follow docs/encryption.md.
 
 Examples:
   $ lattice key rotate

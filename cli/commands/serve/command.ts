@@ -44,7 +44,7 @@ export function addServeCommand(program: Command): void {
     .details(`
 Without --join, an empty data folder starts a new site. --json prints one line with addresses and credentials when
 ready. Warnings go to standard error; LATTICE_LOG_LEVEL=info logs more.
-Settings are in settings.yaml in the data folder; see \`lattice config check\` and docs/deployment.md.
+Settings are in settings.yaml in the data folder; see \`lattice config check\` and docs/operating.md.
 
 ${ENGINES_HELP}
 

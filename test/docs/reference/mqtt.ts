@@ -133,7 +133,7 @@ export const OTHERS: Record<string, Topic> = {
   ],
   '$SYS/lattice/key': [
     'broker',
-    'After a [key rotation](../keys.md), answers a device that subscribes with its new password and release key. Sent on that connection only.',
+    'After a [key rotation](../encryption.md#replace-the-site-key), answers a device that subscribes with its new password and release key. Sent on that connection only.',
   ],
   '$SYS/lattice/broker': ['broker', 'Health without `links`, `streams` and `bridges`.', 'Broker health'],
   '$SYS/lattice/links/{peer}': ['broker', 'One item of `links`; empty when removed.', 'Broker health'],
