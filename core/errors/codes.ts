@@ -413,11 +413,11 @@ export const ERROR_CODES = {
   },
   ZOOKEEPER_UNAVAILABLE: {
     what: 'The ZooKeeper ensemble given with --zookeeper is unreachable or refused access.',
-    remedy: 'Check its hosts, path and credentials; see docs/zookeeper.md.',
+    remedy: 'Check its hosts, path and credentials; see docs/coordination.md.',
   },
   COORDINATION_ROLLED_BACK: {
     what: 'etcd or ZooKeeper went back to an earlier state, as after the restore of a snapshot.',
-    remedy: 'Repeat the lost changes, then run `lattice gap ack damage`; see docs/etcd.md.',
+    remedy: 'Repeat the lost changes, then run `lattice gap ack damage`; see docs/coordination.md.',
   },
   STORE_MEMBER_AWAY: {
     what: 'The request needs a member of the store group that is offline.',

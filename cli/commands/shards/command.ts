@@ -17,9 +17,9 @@ Examples:
     .description("show each shard's owner and standby")
     .option('--each', 'a line for each of the 64 shards', false)
     .details(`
-Devices are hashed onto 64 shards. The OWNER stores a shard's readings; the STANDBY keeps a replica until they are
-stored and takes over on failure. NEXT is an incoming owner or standby. LAG counts readings not yet stored; STANDBY
-LOG is disk space used for other owners.
+Devices are hashed onto 64 shards. The OWNER stores a shard's readings; on failure, the STANDBY reads them from the
+brokers' journals. NEXT is an incoming owner or standby. LAG counts readings not yet stored; STANDBY
+LOG is always 0.
 
 Exit code 1 if a shard has no standby in a cluster of two or more.
 

@@ -139,7 +139,7 @@ level = "error"
   };
 }
 
-/** VictoriaMetrics with the deduplication that docs/scaling.md recommends. It acknowledges writes from memory. */
+/** VictoriaMetrics with the deduplication that docs/external-stores.md recommends. It acknowledges writes from memory. */
 export async function startVictoriaMetrics(folder: string): Promise<Contender> {
   const home = join(folder, 'victoria');
   const address = `127.0.0.1:${await freePort()}`;

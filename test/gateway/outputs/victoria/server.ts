@@ -12,7 +12,7 @@ export interface CrashableVictoria {
   stop(): Promise<void>;
 }
 
-/** Debian's victoria-metrics, with the deduplication that docs/scaling.md recommends. */
+/** Debian's victoria-metrics, with the deduplication that docs/external-stores.md recommends. */
 export async function startCrashableVictoria(...flags: string[]): Promise<CrashableVictoria> {
   const folder = tempFolder();
   const address = `127.0.0.1:${await freePort()}`;

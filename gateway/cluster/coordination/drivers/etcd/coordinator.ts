@@ -162,7 +162,7 @@ export class EtcdCoordinator implements Coordinator {
     this.#client.close();
   }
 
-  /** Never rejects. Some releases reserve these calls for the root role (see docs/etcd.md), so a denied one is not repeated. */
+  /** Never rejects. Some releases reserve these calls for the root role (see docs/coordination.md), so a denied one is not repeated. */
   async #detail<T>(what: string, options: CallOptions, call: (deadline: number) => Promise<T>): Promise<T | undefined> {
     if (this.#denied.has(what)) return undefined;
     return this.#caller.read(what, options, call).catch((error: unknown) => {

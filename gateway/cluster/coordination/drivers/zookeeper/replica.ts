@@ -6,7 +6,8 @@ import type { Znodes } from './znodes.ts';
 
 const READS_IN_FLIGHT = 32;
 
-const dataLoss = ({ root }: Znodes): Error => new Error(`${root} has lost data: it was deleted; see docs/zookeeper.md`);
+const dataLoss = ({ root }: Znodes): Error =>
+  new Error(`${root} has lost data: it was deleted; see docs/coordination.md`);
 
 export interface ReplicaListener {
   applied(applied: ReturnType<GroupMachine['apply']>): void;
