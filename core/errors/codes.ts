@@ -12,7 +12,7 @@ export const ERROR_CODES = {
   },
   FILE_INVALID: {
     what: 'A data file is malformed, ambiguous or too large.',
-    remedy: 'See docs/files.md for formats and options.',
+    remedy: 'See docs/import.md for formats and options.',
   },
   USAGE: { what: 'The command-line arguments are invalid.', remedy: 'Run the command with --help.' },
   UNREACHABLE: {

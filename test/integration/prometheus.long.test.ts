@@ -11,7 +11,7 @@ import { freePort } from '../support/free-port.ts';
 import { ROOT, TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
-const DOCUMENTED = /```yaml external\n(.*?)```/s.exec(readFileSync(join(ROOT, 'docs/prometheus.md'), 'utf8'))?.[1];
+const DOCUMENTED = /```yaml external\n(.*?)```/s.exec(readFileSync(join(ROOT, 'docs/grafana.md'), 'utf8'))?.[1];
 
 describeWithPeers('Prometheus', ['prometheus'], () => {
   it('scrapes calibrated values as documented, and sees a probe and then its device expire', async () => {

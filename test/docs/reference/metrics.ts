@@ -43,7 +43,7 @@ const anyStatus = new Proxy(() => {}, {
 
 const INTRO = `Brokers, gateways and stores serve Prometheus metrics at \`/metrics\` of their [HTTP API](http-api.md), along with the standard
 \`process_*\` and \`nodejs_*\` metrics. The simulator serves its own with \`lattice sim --metrics-port 9464\`.
-A metric is absent while its feature is disabled or its value is unknown. Sensor values are at [\`/metrics/readings\`](../prometheus.md).
+A metric is absent while its feature is disabled or its value is unknown. Sensor values are at [\`/metrics/readings\`](../grafana.md#prometheus).
 
 On a broker, a link connects two neighbors, a stream carries messages to one broker over any number of links, and a bridge
 connects to a third-party broker.`;
