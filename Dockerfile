@@ -1,4 +1,4 @@
-# NOT BUILT OR TESTED: the project's CI has no Docker engine. See docs/install.md.
+# No image has been built from this file; `npm run check:deb` runs its steps in a Debian root. See docs/install.md.
 FROM node:24-bookworm-slim AS build
 WORKDIR /source
 COPY . .
@@ -12,7 +12,9 @@ USER node
 # The data folder is /data/.lattice, where `docker exec CONTAINER lattice ...` finds it by default.
 WORKDIR /data
 VOLUME /data
-# MQTT, console, store. OTA downloads and the time service need --network host.
-EXPOSE 1883 1884 8080 8086
+# MQTT, MQTT over TLS, console, store, node API. OTA downloads and the time service need --network host.
+EXPOSE 1883 8883 8080 8086 7443
+# Healthy while the site responds. `status` exits with 1 for findings that a restart would not fix, such as a rejected reading.
+HEALTHCHECK --interval=60s --timeout=30s --start-period=120s CMD lattice status || [ $? -eq 1 ]
 ENTRYPOINT ["lattice"]
-CMD ["up", "--listen", "0.0.0.0"]
+CMD ["serve", "--listen", "0.0.0.0"]

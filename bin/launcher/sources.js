@@ -41,13 +41,14 @@ export function condaSources() {
 
 /**
  * The official release. Nothing is unpacked unless its SHA-256 matches, so a mirror need not be trusted.
- * @param {{ mirror?: string, platform?: string, sha256?: string | undefined }} [options]
+ * @param {{ mirror?: string, platform?: string, sha256?: string | undefined, withLicense?: boolean }} [options]
  * @returns {Source}
  */
 export function officialSource({
   mirror = process.env['LATTICE_NODE_MIRROR'] || 'https://nodejs.org/dist',
   platform = `${process.platform}-${process.arch}`,
   sha256 = SHA256[platform],
+  withLicense = false,
 } = {}) {
   const name = `node-${RELEASE}-${platform}`;
   const url = `${mirror.replace(/\/+$/, '')}/${RELEASE}/${name}.tar.gz`;
@@ -59,7 +60,8 @@ export function officialSource({
       const archive = join(folder, 'node.tar.gz');
       const actual = await download(url, archive, signal);
       if (actual !== sha256) throw new Error(`SHA-256 mismatch: expected ${sha256}, got ${actual}`);
-      await runProgram('tar', ['-xzf', archive, '--no-same-owner', '-C', folder, `${name}/bin/node`], signal);
+      const files = [`${name}/bin/node`, ...(withLicense ? [`${name}/LICENSE`] : [])];
+      await runProgram('tar', ['-xzf', archive, '--no-same-owner', '-C', folder, ...files], signal);
       rmSync(archive);
       return join(folder, name, 'bin/node');
     },

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { serviceFolder } from '../files/service-folder.ts';
 
-/* Shared command options. Imports only commander, so that every command starts fast. */
+/* Shared command options. Imports little besides commander, so that every command starts fast. */
 
 export const whole =
   (min: number, max: number) =>
@@ -25,7 +26,8 @@ export function decimal(text: string): number {
   throw new InvalidArgumentError('Give a number, such as -0.5.');
 }
 
-export const dataOption = (): Option => new Option('--data <dir>', 'data folder of the mesh').default('.lattice');
+export const dataOption = (): Option =>
+  new Option('--data <dir>', 'data folder of the mesh').default(serviceFolder() ?? '.lattice');
 export const jsonOption = (): Option => new Option('--json', 'machine-readable output').default(false);
 export const meshOptions = <C extends Command>(command: C): C =>
   command.addOption(dataOption()).addOption(jsonOption());

@@ -1,6 +1,7 @@
-import { mkdir, open, readdir, rename, unlink } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { lchown, mkdir, open, readdir, rename, unlink } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
 import { errnoOf } from '../errors/index.ts';
+import { serviceOwnerOf } from './service-folder.ts';
 
 /** Makes temporary names unique, so that concurrent writes of one file do not collide. */
 let writes = 0;
@@ -22,8 +23,11 @@ export async function writeFileAtomic(
   }
   const temporary = `${path}.${process.pid}-${++writes}.tmp`;
   try {
-    const file = await open(temporary, 'w', mode);
+    const owner = serviceOwnerOf(path);
+    // Root must not follow a link that the service's user made.
+    const file = await open(temporary, owner ? 'wx' : 'w', mode);
     try {
+      if (owner) await file.chown(owner.uid, owner.gid);
       await file.writeFile(data);
       await file.datasync();
     } finally {
@@ -37,8 +41,11 @@ export async function writeFileAtomic(
   await syncDirectory(dirname(path));
 }
 
-export async function makePrivateDirectory(path: string): Promise<void> {
-  await mkdir(path, { recursive: true, mode: 0o700 });
+export async function makePrivateDirectory(path: string, owner = serviceOwnerOf(path)): Promise<void> {
+  const first = await mkdir(path, { recursive: true, mode: 0o700 });
+  if (first === undefined || owner === undefined) return;
+  for (let made = resolve(path); made.startsWith(resolve(first)); made = dirname(made))
+    await lchown(made, owner.uid, owner.gid);
 }
 
 export async function removeIfThere(path: string): Promise<void> {

@@ -57,3 +57,4 @@ export {
   streamProtectedFile,
   writeProtectedFile,
 } from './protected-file.ts';
+export { serviceFolder, serviceOwnerOf } from './service-folder.ts';

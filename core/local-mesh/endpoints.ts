@@ -110,7 +110,8 @@ export function loadEndpoints(dataDir: string): Endpoints {
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     if (errnoOf(cause) === 'ENOENT' || errnoOf(cause) === 'ENOTDIR') {
-      throw new LatticeError('UNREACHABLE', `No mesh has run in ${dataDir}.`, { cause });
+      const hint = process.env['LATTICE_SERVICE_DATA'] && process.getuid?.() ? ' For the service, use sudo.' : '';
+      throw new LatticeError('UNREACHABLE', `No mesh has run in ${dataDir}.${hint}`, { cause });
     }
     throw new LatticeError('CONFIG_UNREADABLE', `${endpointsPath(dataDir)}: ${messageOf(cause)}.`, { cause });
   }

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { bytes, oneLine, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { makePrivateDirectory, serviceOwnerOf } from '../../../core/files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { BACKUPS, type BackupsChange, type BackupsView } from '../../../core/operations/backups.ts';
@@ -26,7 +26,7 @@ export async function backups(
   if (folder !== undefined && isLocal && at !== undefined) {
     folder = resolve(folder);
     // The gateway reports what is wrong with a folder that cannot be created.
-    await makePrivateDirectory(folder).catch(() => {});
+    await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
   }
   const isChange = (schedule ?? folder ?? keep) !== undefined;
   const view = isChange

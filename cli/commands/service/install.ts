@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { findKeyNote, readKeyFile, requireKey, writeFileAtomic } from '../../../core/files/index.ts';
+import { findKeyNote, readKeyFile, requireKey, serviceFolder, writeFileAtomic } from '../../../core/files/index.ts';
 import { checkSiteName, LOOPBACK, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type Ipv4Address, ipv4Addresses, subnetOf } from '../../../core/net/index.ts';
 import { whyCannotHold } from '../../../server/floating-setting.ts';
@@ -74,6 +74,7 @@ async function install(options: InstallOptions): Promise<void> {
     dataDir,
     keyFile,
     serial: options.serial,
+    isPackaged: resolve(options.data) === serviceFolder(),
     command: [
       process.execPath,
       resolve(packageRoot(entry), 'bin/lattice.js'),

@@ -13,6 +13,8 @@ export interface UnitOptions {
   readOnlyPaths: readonly string[];
   /** Whether the service may open serial ports. */
   serial?: boolean | undefined;
+  /** Whether this is the Debian package's service. */
+  isPackaged?: boolean;
 }
 
 /** By major number, since systemd cannot resolve the name of a driver that is not loaded yet. */
@@ -21,8 +23,21 @@ SupplementaryGroups=dialout
 DevicePolicy=closed
 ${[4, 166, 188, 204].map((major) => `DeviceAllow=char-${major} rw`).join('\n')}`;
 
+/** The packaged service's standard output: empty until the node is ready, and readable only by root. */
+export const BANNER_FILE = '/run/lattice.banner';
+
+const packagedLines = (user: string, dataDir: string): string => `# Takes over files that were restored or copied in.
+ExecStartPre=-+/bin/chown -R ${user}: ${dataDir}/
+# Keeps the passwords out of the journal.
+ExecStopPost=+/bin/rm -f ${BANNER_FILE}
+StandardOutput=file:${BANNER_FILE}
+StandardError=journal
+# For scheduled backups.
+ReadWritePaths=-/mnt -/media -/var/backups
+`;
+
 /** See systemd.exec(5). Throws USAGE. */
-export function unitText({ user, command, dataDir, keyFile, readOnlyPaths, serial }: UnitOptions): string {
+export function unitText({ user, command, dataDir, keyFile, readOnlyPaths, serial, isPackaged }: UnitOptions): string {
   const unsafe = [...command, ...readOnlyPaths, dataDir, keyFile ?? ''].find((word) =>
     /[\p{Cc}"'\\$]|^\/.*:/u.test(word),
   );
@@ -40,13 +55,13 @@ Description=Lattice node
 Wants=network-online.target
 After=network-online.target
 RequiresMountsFor=${quoted(dataDir)}
-StartLimitIntervalSec=0
+${isPackaged ? 'ConditionPathExists=/usr/bin/lattice\n' : ''}StartLimitIntervalSec=0
 
 [Service]
 Type=exec
 User=${user}
 ExecStart=${command.map(quoted).join(' ')}
-${credential}SyslogIdentifier=lattice
+${credential}${isPackaged ? packagedLines(user, dataDir) : ''}SyslogIdentifier=lattice
 Restart=always
 RestartSec=5
 # The node was removed from its site, or refuses its data folder.

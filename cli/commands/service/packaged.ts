@@ -1,0 +1,62 @@
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, statSync } from 'node:fs';
+import { printResult } from '../../../core/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
+import { banner } from '../up/banner.ts';
+import { BANNER_FILE } from './unit.ts';
+
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const POLL_MS = 250;
+const START_MS_MAX = 120_000;
+
+const systemctl = (...args: string[]): string =>
+  spawnSync('systemctl', [...args, 'lattice'], { encoding: 'utf8', stdio: ['ignore', 'pipe', 2] }).stdout.trim();
+
+/**
+ * `sudo lattice serve` with the Debian package: applies any options, starts the service, prints the banner and returns.
+ * The data folder remembers options, so one run outside the service applies them, and shows its questions and errors.
+ */
+export async function serveAsService(dataDir: string, json: boolean): Promise<number> {
+  const args = process.argv.slice(2);
+  await makePrivateDirectory(dataDir);
+  // Its result is ignored, since a running node may remove a file meanwhile.
+  spawnSync('chown', ['-R', 'lattice:', `${dataDir}/`]);
+  if (!existsSync('/run/systemd/system')) return runNode([...args, '--data', dataDir], 'inherit');
+  if (args.some((word) => /^--(?!json$|data\b)/.test(word))) {
+    const wasActive = systemctl('is-active') !== 'inactive';
+    // Neither Ctrl-C nor a lost terminal may leave the service stopped.
+    for (const signal of SIGNALS) process.on(signal, () => {});
+    systemctl('stop');
+    const code = await runNode([...args, '--data', dataDir, '--json'], 'pipe');
+    if (wasActive) systemctl('start');
+    for (const signal of SIGNALS) process.removeAllListeners(signal);
+    if (code !== EXIT.ok) return code;
+  }
+  systemctl('start');
+  const deadlineMs = systemClock.monotonicMs() + START_MS_MAX;
+  while (!statSync(BANNER_FILE, { throwIfNoEntry: false })?.size) {
+    if (systemctl('is-active') !== 'active' || systemClock.monotonicMs() > deadlineMs)
+      throw new LatticeError('UNREACHABLE', 'The service has not started; see `sudo journalctl -eu lattice`.');
+    await delay(systemClock, POLL_MS);
+  }
+  const endpoints = loadEndpoints(dataDir);
+  const text = banner(endpoints)
+    .replace('logs go to standard error', 'log: sudo journalctl -u lattice')
+    .replace('sudo sudo', 'sudo')
+    .replace('Ctrl-C', 'sudo systemctl stop lattice');
+  return printResult(json, endpoints, text);
+}
+
+/** Runs the node as the service's user. With a pipe, it is stopped as soon as it reports that it is ready. */
+async function runNode(args: string[], stdout: 'inherit' | 'pipe'): Promise<number> {
+  const group = execFileSync('id', ['-g', 'lattice'], { encoding: 'utf8' }).trim();
+  const asUser = ['--reuid=lattice', `--regid=${group}`, '--init-groups', '--pdeathsig=TERM'];
+  const child = spawn('setpriv', [...asUser, '/usr/bin/lattice', ...args], { stdio: [0, stdout, 2] });
+  for (const signal of SIGNALS) process.on(signal, () => child.kill(signal));
+  child.stdout?.once('data', () => child.kill());
+  return (await once(child, 'exit'))[0] ?? EXIT.failed;
+}
