@@ -40,6 +40,10 @@ export const gatewayConfigSchema = z.strictObject({
         .array(meshName)
         .optional()
         .describe('Ids of brokers that are gone for good; their journals count as lost.'),
+      drained: z
+        .array(meshName)
+        .optional()
+        .describe('Those of `removed` whose readings were all stored first; they leave no gap.'),
     })
     .refine(({ url, urls }) => url !== undefined || urls.length > 0, 'url or urls must name a broker')
     .describe('Brokers to consume from; more are discovered through them.'),

@@ -23,6 +23,8 @@ const stateSchema = z
     joinedWith: z.string().optional(),
     /** The set of stores (see storeSetOf) for which this node's store has finished copying older readings from the others. */
     seededFor: z.string().optional(),
+    /** The brokers of `lattice up` whose readings were all stored before this node took over the folder. */
+    drainedBrokers: z.array(z.string()).optional(),
     floating: floatingSchema.optional(),
   })
   .refine(({ own, nodes }) => nodes.some(({ number }) => number === own), 'this node is not among the nodes');

@@ -131,7 +131,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
       ...(own.roles.includes('gateway') && { time: { servers: [timeServer] } }),
     },
     gateway: {
-      broker: { removed: removedParts(nodes, 'broker') },
+      broker: { removed: removedParts(nodes, 'broker'), drained: setup.state.drainedBrokers },
       // `members` omits this gateway if there are others, so that it joins their Raft cluster instead of bootstrapping its own.
       agreement: {
         listen,

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../core/errors/index.ts';
 import {
   checkPorts,
@@ -7,6 +8,7 @@ import {
   LOOPBACK,
   loadSecrets,
   loadSettings,
+  type MeshCounts,
   type MeshNetwork,
   type NetworkChoice,
   readCounts,
@@ -28,8 +30,10 @@ import { type NodeState, ownRecord, readState, saveState } from './folder.ts';
 import { type NodeSetup, runningRoles, siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
 import { ROLES, type Role } from './roles.ts';
-import { activeNodes, mergeRosters, type NodeRecord, nodeName, portsOf } from './roster.ts';
+import { activeNodes, mergeRosters, type NodeRecord, nodeName, portsOf, removedParts } from './roster.ts';
 import { decodeToken, hashOf, isLocalToken, type JoinToken } from './tokens.ts';
+
+const ONE_OF_EACH: MeshCounts = { brokers: 1, gateways: 1, stores: 1 };
 
 /** The options of `lattice serve`. Omitted ones default to the values saved in the data folder. */
 export interface NodeChoice extends NetworkChoice, EngineOptions {
@@ -38,6 +42,8 @@ export interface NodeChoice extends NetworkChoice, EngineOptions {
   roles?: Role[] | undefined;
   join?: string | undefined;
   chooseReplaced?: ChooseReplaced;
+  /** Empties the further brokers and gateways of a `lattice up` folder, or throws. */
+  drainFolder?: (dataDir: string, counts: MeshCounts, network: MeshNetwork) => Promise<void>;
   /** An IPv4 address, or `none`. */
   floatingAddress?: string | undefined;
   ack?: 'local' | 'replicated' | undefined;
@@ -55,7 +61,7 @@ export async function prepareNode(
   checkSiteName(dataDir, choice.site);
   const network = await settleNetwork(dataDir, { ...choice, listen: choice.listen ?? (token && listenFor(token)) });
   let state = saved === undefined ? firstState(choice, network) : withChoice(saved, choice, network);
-  if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state, choice);
+  if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state);
   state = withFloating(state, choice, network);
   const settings = await withEngineOptions(dataDir, loadSettings(dataDir), choice, { siteId: state.siteId });
   await checkSettings({ dataDir, network, settings, state: token ? firstState({}, network) : state });
@@ -64,6 +70,11 @@ export async function prepareNode(
     siteLayout({ dataDir, state, network, settings }),
     tcpPorts({ ...own, roles: runningRoles(own, settings) }),
   );
+  const counts = saved === undefined && state.nodes.length > 1 ? readCounts(dataDir) : undefined;
+  if (counts !== undefined && !choice.forceLayout) {
+    await (choice.drainFolder ?? refuse(`${dataDir} must be drained first.`))(dataDir, counts, network);
+    state = { ...state, drainedBrokers: removedParts(state.nodes, 'broker') };
+  }
   if (token === undefined) for (const note of await adoptEngines(dataDir, settings)) warn(note);
   if (token !== undefined) state = await joinSite(dataDir, token, own, network, settings.engines, choice);
   else if (saved === undefined) state = await createSite(dataDir, state, choice.site);
@@ -75,7 +86,9 @@ export async function prepareNode(
   const chosen = withAck(state, choice.ack, systemClock.wallMs());
   if (chosen !== state) await saveState(dataDir, chosen);
   state = chosen;
-  if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });
+  // A takeover may have been killed between saving the node's state and its counts.
+  if (saved === undefined || (state.drainedBrokers && !isDeepStrictEqual(readCounts(dataDir), ONE_OF_EACH)))
+    await saveCounts(dataDir, ONE_OF_EACH);
   await saveNetwork(dataDir, network);
   await repairSettings(dataDir, { warn: (_, message) => warn(message) });
   return { dataDir, network, settings: loadSettings(dataDir), state, secrets: await loadSecrets(dataDir) };
@@ -138,7 +151,7 @@ function withFloating(state: NodeState, { floatingAddress }: NodeChoice, network
 }
 
 /** Builds the first node's state. If `lattice up` ran several brokers or gateways here, the extra ones become removed nodes. */
-function asFirstNode(dataDir: string, state: NodeState, { forceLayout }: NodeChoice): NodeState {
+function asFirstNode(dataDir: string, state: NodeState): NodeState {
   const own = ownRecord(state);
   if (!own.roles.includes('broker') || !own.roles.includes('gateway')) {
     throw new LatticeError(
@@ -152,11 +165,6 @@ function asFirstNode(dataDir: string, state: NodeState, { forceLayout }: NodeCho
       `${dataDir} spreads its readings over ${stores} stores. Move them with \`lattice backup\` and \`lattice restore --single-node\`.`,
     );
   const extra = Math.max(brokers, gateways) - 1;
-  if (extra > 0 && !forceLayout) {
-    refuse(
-      `${dataDir} was created by \`lattice up --brokers ${brokers} --gateways ${gateways}\`, and a node runs one of each. Check under \`up\` that \`lattice status\` shows nothing queued, then add --force-layout. Or use another --data folder.`,
-    );
-  }
   return {
     ...state,
     nodes: [own, ...Array.from({ length: extra }, (_, at) => ({ ...own, number: at + 2, isRemoved: true }))],

@@ -226,6 +226,7 @@ export class Readings {
       intervalMs: Math.max(PACES[config.buffer.wear].fetchMs, config.machines && asked > 1 ? NODES_FETCH_MS : 0),
       urgentShards: () => features?.with('urgentShards').flatMap((each) => each.urgentShards()),
       removed: config.broker.removed,
+      drained: config.broker.drained,
       isOnlyGateway: config.members.length === 1,
       // Commits cursors only for records that are durable here: after a crash, accounting and lagging stores rely on the buffer's
       // copy.

@@ -87,14 +87,13 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
     await node.interrupt();
   }
 
-  it('takes over the readings and the KV store of `up`, in one process', async () => {
+  it('takes over the readings and the KV store of `up`, in one process, with --force-layout', async () => {
     await storesReadings(first);
     await command(first, 'kv', 'put', 'plan', 'summer');
     await settledAt(first, 'gateway-1');
     await first.interrupt();
     first.command = 'serve';
     first.configure({ gateway: { anomalies: {} }, broker: { bridges: [] }, 'broker-1': { wear: 'normal' } });
-    await expect(first.up()).rejects.toThrow(/code 4.*--force-layout/);
     await first.up('--force-layout');
     const { brokers, gateways, store } = first.endpoints;
     expect([...brokers, ...gateways, store].map(({ pid }) => pid)).toEqual([first.pid, first.pid, first.pid]);

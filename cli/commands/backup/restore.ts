@@ -11,7 +11,7 @@ import {
   readKeyFile,
   syncDirectory,
 } from '../../../core/files/index.ts';
-import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
+import { RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import type { HubChoices } from '../../../gateway/hub/restore.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { readArchive } from './archive.ts';
@@ -47,7 +47,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
   });
-  const command = options.singleNode || summary.hasNodes ? 'serve' : 'up --no-demo';
+  const command = (readCounts(dataDir)?.stores ?? 1) > 1 ? 'up --no-demo' : 'serve';
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';

@@ -1,11 +1,11 @@
-import { randomInt } from 'node:crypto';
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type Endpoints, isPortFree, type MeshChoice } from '../../../core/local-mesh/index.ts';
+import type { Endpoints, MeshChoice } from '../../../core/local-mesh/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../clients/eventually.ts';
+import { freePorts } from '../up/free-ports.ts';
 import { MeshRun } from '../up/mesh-run.ts';
 import { damageFile, filesByKind } from './damage.ts';
 import { killProcess, type LocalMesh, RECOVERY_TIMEOUT_MS } from './operations.ts';
@@ -18,8 +18,6 @@ const shapeOf = (ack?: Ack): MeshChoice => ({
   devices: 0,
   demo: false,
 });
-/** The port range is below the ephemeral range, so that no outgoing connection takes the port of a killed process. */
-const PORTS = { min: 22_000, max: 32_000, count: 40 };
 
 export interface ThrowawayOptions {
   entry: string;
@@ -140,14 +138,4 @@ export function removeFolder(folder: string, copyLogsTo: string | undefined): vo
   } finally {
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   }
-}
-
-/** The first port of a random range that is free. */
-export function freePorts(): Promise<number> {
-  return eventually(async () => {
-    const base = randomInt(PORTS.min, PORTS.max);
-    for (let port = base; port < base + PORTS.count; port++)
-      if (!(await isPortFree('127.0.0.1', port))) throw new LatticeError('PORT_TAKEN', `Port ${port} is in use.`);
-    return base;
-  }, 5_000);
 }

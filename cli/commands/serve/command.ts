@@ -37,13 +37,19 @@ export function addServeCommand(program: Command): void {
     .option('--roles <list>', `parts to run (default: last used, else ${ROLES.join()})`, parseRoles)
     .option(
       '--force-layout',
-      'take over a `lattice up` folder that has several brokers or gateways, or change between Raft, etcd and ZooKeeper',
+      'take over a `lattice up` folder without storing its queued readings, or change between Raft, etcd and ZooKeeper',
+      false,
+    )
+    .option(
+      '--remove-demo',
+      "remove simulated devices, and the demo's alert rules, automation, prices and board",
       false,
     )
     .addOption(encryptionOption())
     .details(`
 Without --join, an empty data folder starts a new site. --json prints one line with addresses and credentials when
 ready. Warnings go to standard error; LATTICE_LOG_LEVEL=info logs more.
+A stopped \`lattice up\` folder is taken over for good, with its readings, accounts and rules.
 Settings are in settings.yaml in the data folder; see \`lattice config check\` and docs/operating.md.
 
 ${ENGINES_HELP}

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { printResult } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { startNodeApi } from '../../../server/api.ts';
 import { nodeFile } from '../../../server/folder.ts';
@@ -18,6 +18,7 @@ import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
 interface ServeOptions extends NodeChoice {
   data: string;
   json: boolean;
+  removeDemo?: boolean;
   replace?: string | undefined;
   encryptionKeyFile?: string | undefined;
 }
@@ -25,6 +26,8 @@ interface ServeOptions extends NodeChoice {
 const JOIN_WAIT_MS = 30_000;
 const JOIN_POLL_MS = 500;
 const STOP_TIMEOUT_MS = 20_000;
+
+const tell = (text: string): void => void process.stderr.write(`${text}\n`);
 
 export async function serve(options: ServeOptions): Promise<number> {
   if (options.replace !== undefined && options.join === undefined)
@@ -51,7 +54,12 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     replaced = await (await import('./replace.ts')).chooseReplaced(offline, options.replace);
     return replaced;
   };
-  const setup = await prepareNode(dataDir, { ...options, chooseReplaced }, (text) => process.stderr.write(`${text}\n`));
+  const drainFolder: NodeChoice['drainFolder'] = async (...args) => {
+    await (await import('./take-over.ts')).drainFolder(...args, options.portBase);
+    if (!options.removeDemo && existsSync(join(dataDir, 'shim')))
+      tell("The demo's devices no longer run. To remove them, start once with --remove-demo.");
+  };
+  const setup = await prepareNode(dataDir, { ...options, chooseReplaced, drainFolder }, tell);
   const ended = Promise.withResolvers<unknown>();
   void waitForShutdown().then(ended.resolve);
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
@@ -61,7 +69,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     if (isJoining && !options.json)
       process.stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);
     await node.start();
-    const joined = async (): Promise<boolean> => {
+    const joined = async (): Promise<void> => {
       await caughtUp(node);
       // A node that runs 0.2.0 ignores the request to replace another.
       const isRemoved = setup.state.nodes.some((each) => each.isRemoved && nodeName(each) === replaced);
@@ -69,9 +77,15 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
         await (await import('./replace.ts')).settleReplacement(dataDir, replaced, stopped.signal);
       else if (replaced !== undefined)
         process.stderr.write(`${replaced} is still a member: run \`lattice node remove ${replaced}\`.\n`);
+    };
+    const prepared = async (): Promise<boolean> => {
+      if (isJoining) await joined();
+      if (!options.removeDemo) return true;
+      const { removeDemo } = await import('./remove-demo.ts');
+      tell(await removeDemo(dataDir, stopped.signal).catch((error) => `The demo was not removed: ${messageOf(error)}`));
       return true;
     };
-    const isReady = await Promise.race([ended.promise.then(() => false), isJoining ? joined() : true]);
+    const isReady = await Promise.race([ended.promise.then(() => false), prepared()]);
     if (isReady) printResult(options.json, node.endpoints(), banner);
     const growth = growHeapWhenBusy({ clock });
     const failure = await ended.promise;

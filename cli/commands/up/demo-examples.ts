@@ -11,6 +11,7 @@ const RULES: AlertRuleRequest[] = [
   { name: 'demo-warm', label: 'Too warm (demo)', when: 'temperature > 8', forMs: 600_000, device: 'demo-cold' },
   { name: 'demo-battery', label: 'Low battery (demo)', when: 'battery low', device: 'demo-door' },
 ];
+const BOARD = 'Farm (demo)';
 const PINS: BoardItem[] = [
   ...['demo-cold', 'demo-door', 'demo-air', 'demo-bed'].map((device) => ({ kind: 'tile' as const, device })),
   { kind: 'chart', device: 'demo-cold', metric: 'temperature' },
@@ -21,7 +22,7 @@ const PRICE = { metric: 'energy', from: '2020-01-01', amount: 0.28, currency: 'E
 /** Adds the demo's alert rules, board and prices. Each names its device, so none applies to a device that the user adds. */
 export async function addExamples(data: string, signal: AbortSignal): Promise<void> {
   for (const body of RULES) await callSite({ data }, ALERTS.add, { body });
-  const params = await callSite({ data }, BOARDS.add, { body: { name: 'Farm (demo)' } });
+  const params = await callSite({ data }, BOARDS.add, { body: { name: BOARD } });
   for (const item of PINS) await callSite({ data }, BOARDS.pin, { params, body: { item } });
   // Without history, a counter is unknown until its first reading.
   for (const device of ['demo-meter', ...DEMO_PLUGS])
@@ -30,4 +31,19 @@ export async function addExamples(data: string, signal: AbortSignal): Promise<vo
       30_000,
       250,
     );
+}
+
+/** Removes the examples, except those that the user has applied to a real device. */
+export async function removeExamples(data: string, isSimulated: (device?: string) => boolean): Promise<void> {
+  for (const { name, device } of (await callSite({ data }, ALERTS.view)).rules)
+    if (RULES.some((rule) => rule.name === name) && isSimulated(device))
+      await callSite({ data }, ALERTS.remove, { params: { name } });
+  for (const { id, name, pins } of (await callSite({ data }, BOARDS.list)).boards) {
+    if (name !== BOARD) continue;
+    const unused = pins.filter(({ item, isRemoved }) => isRemoved || (!item.site && isSimulated(item.device)));
+    if (unused.length === pins.length) await callSite({ data }, BOARDS.remove, { params: { id } });
+    else for (const { item } of unused) await callSite({ data }, BOARDS.unpin, { params: { id }, body: { item } });
+  }
+  for (const { device, metric, from } of (await callSite({ data }, PRICES.list)).prices)
+    if (isSimulated(device)) await callSite({ data }, PRICES.remove, { body: { device, metric, from } });
 }

@@ -111,3 +111,10 @@ export async function withdrawCooling(data: string, site: string): Promise<void>
     await callSite({ data }, AUTOMATIONS.switch, { params: { site, device: 'demo-cooler' }, body: { state: 'auto' } });
   await callSite({ data }, AUTOMATIONS.remove, { params: { name: COOLING.name } });
 }
+
+/** Removes the automation for good, unless the user has given it a real switch. */
+export async function removeCooling(data: string, isSimulated: (device?: string) => boolean): Promise<void> {
+  const found = (await callSite({ data }, AUTOMATIONS.view)).automations.find(({ name }) => name === COOLING.name);
+  if (found?.switch === COOLING.switch && isSimulated('demo-cooler'))
+    await callSite({ data }, AUTOMATIONS.remove, { params: { name: COOLING.name } });
+}

@@ -105,7 +105,7 @@ export class MeshRun {
     const configs = this.#configsOf(secrets, settings);
     this.#listenHosts = new Map(configs.map((config) => [config.name, listenHostOf(config)]));
     this.#warnOfNetwork();
-    await this.#startParts(configs);
+    await this.#supervisor.startParts(configs);
     // Saved early: the simulator needs this file, and so does a user who debugs a hanging start.
     await saveEndpoints(dataDir, this.endpoints());
     trustEndpoints(this.endpoints());
@@ -153,17 +153,6 @@ export class MeshRun {
     return configs.filter(({ kind }) => kind !== 'store' || runsEmbeddedStore(this.#layout.engines));
   }
 
-  async #startParts(configs: readonly ProcessConfig[]): Promise<void> {
-    // The console only reads from the other parts, so it can start with the gateways.
-    for (const kinds of [
-      ['store', 'broker'],
-      ['gateway', 'console'],
-    ]) {
-      const group = configs.filter(({ kind }) => kinds.includes(kind));
-      await Promise.all(group.map((config) => this.#supervisor.startConfigured(config)));
-    }
-  }
-
   /** Restarts every process when the keys in secrets.json change. Settings are not reloaded. */
   async #followKeys(settings: SettingsFile): Promise<void> {
     const { dataDir, demo, onWarning } = this.#options;
@@ -176,7 +165,7 @@ export class MeshRun {
       this.#secrets = secrets;
       const configs = this.#configsOf(secrets, settings);
       await this.#supervisor.stopProcesses();
-      await this.#startParts(configs);
+      await this.#supervisor.startParts(configs);
       if (demo) await this.#startDevices(configs.filter(({ kind }) => kind === 'shim'));
     }
   }

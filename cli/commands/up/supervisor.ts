@@ -39,6 +39,18 @@ export class Supervisor {
     return this.#processes.get(name)?.supervised.pid ?? 0;
   }
 
+  /** Starts all but the devices, in dependency order. */
+  async startParts(configs: readonly ProcessConfig[]): Promise<void> {
+    // The console only reads from the other parts, so it can start with the gateways.
+    for (const kinds of [
+      ['store', 'broker'],
+      ['gateway', 'console'],
+    ]) {
+      const group = configs.filter(({ kind }) => kinds.includes(kind));
+      await Promise.all(group.map((config) => this.startConfigured(config)));
+    }
+  }
+
   /** Resolves with the process's ready message. */
   async startConfigured(process: ProcessConfig): Promise<Record<string, unknown>> {
     const file = await writeConfig(this.#options.dataDir, process);

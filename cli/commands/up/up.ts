@@ -42,7 +42,10 @@ const LIVE_INTERVAL_MS = { terminal: 1_000, file: 10_000 };
 export async function up(options: UpOptions): Promise<number> {
   const dataDir = resolve(options.data);
   if (existsSync(join(dataDir, 'node', 'node.json'))) {
-    throw new LatticeError('REFUSED_FOR_SAFETY', `${dataDir} belongs to a node; start it with \`lattice serve\`.`);
+    throw new LatticeError(
+      'REFUSED_FOR_SAFETY',
+      `${dataDir} belongs to a node; start it with \`lattice serve\`. For the demo, use another --data folder.`,
+    );
   }
   return inDataFolder(dataDir, () => runMesh(options, dataDir), options.encryptionKeyFile);
 }

@@ -18,6 +18,8 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   beforeCommit: () => void;
   /** Brokers that are gone for good. */
   removed?: readonly string[] | undefined;
+  /** Those of `removed` whose journals were read to the end. */
+  drained?: readonly string[] | undefined;
 }
 
 /** Brokers are discovered more often in the first `eagerMs`, while the mesh's links come up; later, new brokers are rare. */
@@ -50,9 +52,12 @@ export class FeedConsumer {
   /** Nothing is fetched while `hasSettings` returns false. */
   start(hasSettings?: OriginReaderOptions['hasSettings']): void {
     this.#hasSettings = hasSettings;
-    const { clock, client, delivery, removed = [] } = this.#options;
+    const { clock, client, delivery, removed = [], drained = [] } = this.#options;
     for (const journal of removed.flatMap((broker) => delivery.journals.current(broker) ?? [])) {
-      delivery.noteJournalLost(journal, Math.round(clock.wallMs()));
+      const atMs = Math.round(clock.wallMs());
+      delivery.noteJournalLost(journal, atMs);
+      if (drained.includes(journal.broker) && journal.partitions.every((each) => each.totals(false).unread === 0))
+        delivery.noteRecovery(journal, true, atMs);
     }
     for (const { broker, state } of delivery.journals.all) if (state !== 'lost') this.#read(broker);
     client.onChange = () => void this.refresh();

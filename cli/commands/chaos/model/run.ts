@@ -1,7 +1,8 @@
 import { messageOf } from '../../../../core/errors/index.ts';
 import { type Random, seededRandom } from '../../../../core/random/index.ts';
+import { freePorts } from '../../up/free-ports.ts';
 import { interruption, timestamped } from '../drill.ts';
-import { freePorts, type ThrowawayOptions } from '../throwaway-mesh.ts';
+import type { ThrowawayOptions } from '../throwaway-mesh.ts';
 import { ACTIONS, type Action, addDevice, SENSORS } from './actions.ts';
 import { compare, compareLogins, compareStatus } from './compare.ts';
 import { Devices } from './devices.ts';

@@ -1,0 +1,30 @@
+import { forgetDevice } from '../../../core/accounts/index.ts';
+import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { AccountAdmin } from '../../clients/account-admin.ts';
+import { eventually } from '../../clients/eventually.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { devicesOf } from '../device/list.ts';
+import { removeExamples } from '../up/demo-examples.ts';
+import { removeCooling } from '../up/demo-site.ts';
+
+/** The devices of a demo that was killed count as running for a minute. */
+const TIMEOUT_MS = 90_000;
+
+/** Removes the simulated devices and the demo's settings, but no readings. Can be repeated. Returns a text for the user. */
+export function removeDemo(data: string, signal: AbortSignal): Promise<string> {
+  const remove = async (admin: AccountAdmin): Promise<string> => {
+    const { devices } = await callSite({ data }, DEVICES.removeSimulated, { body: { dryRun: true } });
+    const isSimulated = (device = ''): boolean => devices.includes(device);
+    await removeCooling(data, isSimulated);
+    await removeExamples(data, isSimulated);
+    const shim = (await devicesOf(admin)).find(({ device }) => device === 'this-machine');
+    if (shim?.account === 'derived') await forgetDevice(admin, shim.device);
+    if (devices.length === 0) return 'There are no simulated devices.';
+    // The devices go last, since their mark identifies the rest.
+    await callSite({ data }, DEVICES.removeSimulated, { body: {} });
+    const deletion = pasteableCommand(data)("data delete --device 'demo-*'");
+    return `Removed the demo and ${devices.length} simulated devices. Their readings stay. To delete the farm's:\n  ${deletion}`;
+  };
+  return eventually(() => (signal.aborted ? '' : AccountAdmin.use(data, remove)), TIMEOUT_MS, 500);
+}

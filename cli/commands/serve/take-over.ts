@@ -1,0 +1,88 @@
+/*
+ * A node keeps only the first broker and gateway of a `lattice up` folder. Even after a clean stop, the others may hold readings
+ * or changes that the first ones lack. So the old layout runs once more, on loopback ports that no device knows, until they hold
+ * nothing of their own. To the folder this is an ordinary run of `up`, and it may be killed at any time.
+ */
+import { existsSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
+import {
+  brokerUrlsOf,
+  certificateRenewer,
+  endpointsOf,
+  loadSecrets,
+  loadSettings,
+  type MeshCounts,
+  type MeshLayout,
+  type MeshNetwork,
+  meshConfigs,
+  type ProcessConfig,
+  planMesh,
+  portsOf,
+  runsEmbeddedStore,
+  siteEngines,
+  tlsSettingsOf,
+  trustEndpoints,
+  withSettings,
+} from '../../../core/local-mesh/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import { refuse } from '../../../server/refuse.ts';
+import { meshStatus } from '../status/status.ts';
+import { freePorts } from '../up/free-ports.ts';
+import { Supervisor } from '../up/supervisor.ts';
+import { awaitDrained } from './drained.ts';
+
+const tell = (text: string): void => void process.stderr.write(`${text}\n`);
+
+/** Throws REFUSED_FOR_SAFETY, or a process's startup error. */
+export async function drainFolder(
+  dataDir: string,
+  counts: MeshCounts,
+  network: MeshNetwork,
+  portBase?: number,
+): Promise<void> {
+  tell(`Taking over ${dataDir} from \`lattice up\`. Storing its queued readings first …`);
+  const settings = loadSettings(dataDir);
+  const secrets = await loadSecrets(dataDir);
+  const site = { site: secrets.site, tls: tlsSettingsOf(dataDir, settings), engines: siteEngines(settings) };
+  await certificateRenewer(dataDir)(network, clock.wallMs());
+  const shape = { ...counts, devices: 0, demo: false };
+  const { length } = portsOf(planMesh(shape));
+  const layout = planMesh({ ...shape, ...site, portBase: await freePorts(length, portBase && portBase + length) });
+  const configs = withSettings(dataDir, meshConfigs(layout, secrets, dataDir), settings)
+    .filter(({ kind }) => kind !== 'console' && (kind !== 'store' || runsEmbeddedStore(layout.engines)))
+    .map((each) => ({ ...each, config: { ...each.config, ...overridesOf(each, layout) } }));
+  const endpoints = endpointsOf(layout, { secrets, dataDir, pidOf: () => 0 });
+  trustEndpoints(endpoints);
+  const onRestarting = (name: string, reason: string): void => tell(`${name} ${reason}; restarting.`);
+  const supervisor = new Supervisor({ dataDir, entry: process.argv[1] as string, onRestarting, onReady() {} });
+  const command = pasteableCommand(dataDir);
+  try {
+    await supervisor.startParts(configs);
+    const obstacle = await awaitDrained(() => meshStatus(endpoints, clock), clock);
+    if (obstacle !== undefined)
+      refuse(
+        `${dataDir} was not taken over: ${obstacle}. Start \`${command('up --no-demo')}\`, fix what \`${command('status')}\` reports, stop it and try again. To accept the loss instead, add --force-layout.`,
+      );
+  } finally {
+    await supervisor.stop();
+  }
+  for (const { id } of layout.gateways.slice(1))
+    await copyChunks(join(dataDir, id, 'artifacts'), join(dataDir, 'gateway-1', 'artifacts'));
+}
+
+/** Sends bridged and polled readings to the first broker only. Without `admin`, no scheduled backup starts. */
+function overridesOf({ kind, name }: ProcessConfig, layout: MeshLayout): object {
+  if (kind === 'gateway') return { broker: { url: brokerUrlsOf(layout)[0] }, admin: undefined };
+  return kind === 'broker' && name !== 'broker-1' ? { bridges: [] } : {};
+}
+
+/** Each chunk of an OTA release is on some gateways only, in a file that is named after its hash. */
+async function copyChunks(from: string, to: string): Promise<void> {
+  await makePrivateDirectory(to);
+  for (const name of existsSync(from) ? await readdir(from) : [])
+    if (/^[0-9a-f]{64}$/.test(name) && !existsSync(join(to, name)))
+      await writeFileAtomic(join(to, name), await readFile(join(from, name)));
+}
