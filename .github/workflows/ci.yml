@@ -35,7 +35,7 @@ jobs:
       - name: Install system tools
         run: apt-get update && apt-get install --yes --no-install-recommends iproute2 procps
       - name: Install micromamba, for Node.js 24 and DuckDB
-        uses: mamba-org/setup-micromamba@v3
+        uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
       - run: .ci/fetch-conformance
