@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, cpSync, existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { officialSource, RELEASE } from '../../bin/launcher/sources.js';
-import { fetchFaultOf } from '../../core/errors/index.ts';
+import { fetchFaultOf, messageOf } from '../../core/errors/index.ts';
 
 export const HOME = '/usr/lib/lattice';
 /** The first Debian release with Node.js 24. */
@@ -15,7 +15,7 @@ export function run(program: string, ...args: string[]): string {
   return execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe' }).trim();
 }
 
-/** Fills `target` with bin/node and LICENSE, and describes that Node.js. It is Debian's only if nodejs.org is unreachable. */
+/** Fills `target` with bin/node and LICENSE, and describes that Node.js. It is Debian's only if the official download fails. */
 export async function addNode(
   architecture: string,
   target: string,
@@ -27,7 +27,7 @@ export async function addNode(
     return `Node.js ${RELEASE} from nodejs.org`;
   } catch (error) {
     // fetch rejects with a TypeError for a network failure. A wrong checksum must end the build.
-    if (!(error instanceof TypeError)) throw error;
+    if (!(error instanceof TypeError) && !/^HTTP \d+$/.test(messageOf(error))) throw error;
     process.stderr.write(`${source.name}: ${fetchFaultOf(error)}. Using Debian's Node.js instead.\n`);
   }
   if (spawnSync('patchelf').error) throw new Error('it needs patchelf: sudo apt install patchelf');

@@ -1,5 +1,7 @@
+import { resolve } from 'node:path';
 import { Option } from 'commander';
 import { encryptionOption, meshOptions, whole } from '../../../core/command/options.ts';
+import { serviceFolder } from '../../../core/files/service-folder.ts';
 import { ROLES } from '../../../server/roles.ts';
 import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
@@ -65,7 +67,11 @@ Examples:
   $ lattice serve --join TOKEN --replace node-3
   $ lattice serve --join TOKEN --roles broker,gateway
   $ lattice serve --data /var/lib/lattice --port-base 21000 --json`)
-    .run(async (options) => (await import('./serve.ts')).serve(options));
+    .run(async (options) =>
+      resolve(options.data) === serviceFolder()
+        ? (await import('../service/packaged.ts')).serveAsService(resolve(options.data), options.json)
+        : (await import('./serve.ts')).serve(options),
+    );
 }
 
 export function addConfigCommands(program: Command): void {

@@ -1,0 +1,10 @@
+# The arm64 package's files under qemu-user. This skips the launcher, whose exec would need a binfmt handler on the host.
+. /check/common.sh || exit
+dpkg-deb --fsys-tarfile /check/lattice.deb | tar -xC / ./usr
+node() { qemu-aarch64-static -L /usr/aarch64-linux-gnu /usr/lib/lattice/node/bin/node "$@"; }
+lattice() { node /usr/lib/lattice/dist/lattice.js "$@"; }
+lattice serve >/tmp/banner &
+eventually grep 'Lattice is running' /tmp/banner
+store_reading
+curl -fso /dev/null http://127.0.0.1:8080/
+ok "stores a reading on $(node -p '`Node.js ${process.version} for ${process.arch}`')"

@@ -1,0 +1,86 @@
+#!/bin/bash
+# `sudo npm run check:deb [-- STEP...]` builds both packages and tries them in throwaway copies of a Debian 12 root, each with its
+# own mount, PID and network namespaces. Nothing is installed on this machine. The root is cached, in LATTICE_DEB_ROOT if set.
+set -euo pipefail
+cd "$(dirname "$0")/../../.."
+base=${LATTICE_DEB_ROOT:-${XDG_CACHE_HOME:-$HOME/.cache}/lattice-tests/bookworm}
+arm_libraries=/usr/aarch64-linux-gnu
+if [ "$(id -u) $(uname -m)" != '0 x86_64' ] || [ ! -e $arm_libraries/lib/libstdc++.so.6 ] ||
+  ! hash debootstrap lintian patchelf qemu-aarch64-static systemd-nspawn; then
+  echo 'This needs root on amd64, and: apt install debootstrap lintian patchelf qemu-user-static libstdc++6-arm64-cross systemd-container' >&2
+  exit 2
+fi
+deb=$PWD/.artifacts/lattice_$(node -p 'require("./package.json").version.replace("-", "~")')
+work=$(mktemp -d /var/tmp/lattice-deb.XXXXXX)
+trap 'if grep -F "$work" /proc/mounts; then echo "Kept $work, which has mounts." >&2; else rm -rf --one-file-system "$work"; fi' EXIT
+
+new_root() {
+  if [ ! -e "$base" ]; then
+    unshare --mount --pid --fork debootstrap --variant=minbase --include=systemd,dbus,sudo,curl,adduser,ca-certificates \
+      bookworm "$work/base" http://deb.debian.org/debian >"$work/log" || { tail "$work/log"; exit 1; }
+    mkdir -p "$(dirname "$base")"
+    mv "$work/base" "$base"
+  fi
+  root=$work/$step
+  cp -a "$base" "$root"
+  cp -r test/package/deb "$root/check"
+  cp test/compatibility/releases/0.3.0/{serve.tar.gz,data.tar.gz,site.backup} "$root/check"
+}
+
+container() {
+  timeout 20m systemd-nspawn --quiet --register=no --keep-unit --link-journal=no --console=pipe --directory "$root" "$@" </dev/null
+}
+
+step_build() { npm run --silent package:deb; }
+
+step_lintian() { lintian --allow-root --display-level '>=error' --fail-on error "$deb"_{amd64,arm64}.deb; }
+
+step_systemd() {
+  new_root
+  cp "${deb}_amd64.deb" "$root/check/lattice.deb"
+  cat >"$root/etc/systemd/system/check.service" <<UNIT
+[Unit]
+Wants=multi-user.target
+After=multi-user.target
+SuccessAction=poweroff
+FailureAction=poweroff
+[Service]
+ExecStart=/bin/bash -c 'bash /check/systemd.sh >/check/log 2>&1 && touch /check/passed'
+UNIT
+  container --private-network --boot -- --unit=check.service || true
+  cat "$root/check/log"
+  [ -e "$root/check/passed" ]
+}
+
+step_chroot() {
+  new_root
+  cp "${deb}_amd64.deb" "$root/check/lattice.deb"
+  container --private-network --as-pid2 bash /check/chroot.sh
+}
+
+step_arm64() {
+  new_root
+  cp "${deb}_arm64.deb" "$root/check/lattice.deb"
+  cp "$(command -v qemu-aarch64-static)" "$root/usr/bin"
+  container --private-network --as-pid2 --bind-ro $arm_libraries bash /check/arm64.sh
+}
+
+# This machine's Node.js 24 and npm stand in for the base image. As in `docker build`, only the RUN lines have the network.
+step_docker() {
+  new_root
+  echo 'console.log(require("path").resolve(process.execPath, "../.."))' >"$work/prefix.cjs"
+  local image=(--as-pid2 --bind-ro "$(node bin/run.js "$work/prefix.cjs"):/opt/node" --setenv PATH=/opt/node/bin:/usr/sbin:/usr/bin)
+  mkdir "$root/source"
+  tar -c --anchored --exclude-from <(sed 's,^,./,' .dockerignore) . | tar -xC "$root/source"
+  cp Dockerfile "$root/check"
+  cp "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" "$root/check/ca.pem"
+  container "${image[@]}" --bind-ro /etc/hosts --setenv NODE_EXTRA_CA_CERTS=/check/ca.pem --chdir /source \
+    bash -ec "useradd -m node; $(sed -n 's/^RUN \(.*\)/\1 || exit/p' Dockerfile); rm -r /source" >"$work/log" 2>&1 || { tail -30 "$work/log"; exit 1; }
+  container "${image[@]}" --private-network --user node --chdir /data bash /check/docker.sh
+}
+
+for step in ${*:-build lintian systemd chroot arm64 docker}; do
+  echo "== $step"
+  "step_$step"
+  echo "== $step passed ($SECONDS s so far)"
+done

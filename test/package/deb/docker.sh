@@ -1,0 +1,24 @@
+# The Dockerfile's command and health check, on an empty volume and on a folder that 0.3.0's `up` wrote.
+. /check/common.sh || exit
+eval "export $(sed -n 's/^ENV //p' /check/Dockerfile)"
+start() { $(sed -nE 's/^(ENTRYPOINT|CMD) //p' /check/Dockerfile | tr -d '[]",') >/tmp/banner & }
+is_healthy() { sh -c "$(sed -n 's/^HEALTHCHECK .* CMD //p' /check/Dockerfile)"; }
+
+not is_healthy
+start
+eventually is_healthy
+store_reading
+kill $!
+wait $!
+not is_healthy
+ok 'stores a reading, and is healthy only while it runs'
+
+mv .lattice first
+mkdir .lattice
+tar -xmf /check/data.tar.gz -C .lattice
+start
+eventually is_healthy
+eventually grep 'running as node-1' /tmp/banner
+lattice data export --from 2000-01-01 >/tmp/readings
+cut -d, -f2,3 /tmp/readings | sort | uniq -c >&3; head -3 /tmp/readings >&3
+ok 'takes over a 0.3.0 volume with its readings'
