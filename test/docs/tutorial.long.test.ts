@@ -1,0 +1,84 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { readArchive } from '../../cli/commands/backup/archive.ts';
+import { eventually } from '../support/eventually.ts';
+import { freePortBase } from '../support/free-port.ts';
+import { ENTRY, ROOT, run } from '../support/mesh.ts';
+
+/** Each `sh` block, and the output that the page promises after it. The installation is no such block, and is not run. */
+const STEPS = [
+  ...readFileSync(join(ROOT, 'docs/tutorial.md'), 'utf8').matchAll(
+    /```sh\n(.*?)\n```\n\n(?:You should see `(.*?)`)?/gs,
+  ),
+].map(([, script = '', promised = '']) => ({ lines: script.split('\n'), promised }));
+
+it('leads from an empty folder to a sensor, an alert, a fan and a backup', { timeout: 300_000 }, async () => {
+  const home = mkdtempSync(join(tmpdir(), 'lattice-tutorial-'));
+  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  mkdirSync(join(home, '.local/bin'), { recursive: true });
+  const launcher = `#!/bin/sh\nexec '${process.execPath}' '${ENTRY}' "$@"\n`;
+  writeFileSync(join(home, '.local/bin/lattice'), launcher, { mode: 0o755 });
+  const options = { cwd: home, env: { PATH: process.env['PATH'], HOME: home } };
+  const steps = [...STEPS];
+  const next = () => steps.shift() ?? expect.unreachable('the page has fewer steps');
+  const preamble = next().lines;
+  const shellArgs = (lines: string[]): string[] => ['-ec', [...preamble, ...lines].join('\n')];
+
+  async function type(lines: string[]): Promise<string> {
+    const { code, stdout, stderr } = await run('sh', shellArgs(lines), undefined, options);
+    expect(code, stdout + stderr).toBe(0);
+    return stdout;
+  }
+
+  /** Runs the next block, and repeats its last command until that prints what the page promises. */
+  async function follow(pattern: RegExp): Promise<void> {
+    const { lines, promised } = next();
+    await type(lines.slice(0, -1));
+    const check = async (): Promise<void> => {
+      const output = await type(lines.slice(-1));
+      expect(output).toContain(promised);
+      expect(output).toMatch(pattern);
+    };
+    await eventually(check);
+  }
+
+  /** Runs the next block, and leaves its last command running. Returns a reader of its output. */
+  async function openTerminal(more = ''): Promise<() => string> {
+    const { lines, promised } = next();
+    await type(lines.slice(0, -1));
+    const shell = spawn('sh', shellArgs([lines.at(-1) + more]), { ...options, detached: true });
+    const closed = once(shell, 'close');
+    onTestFinished(async () => {
+      if (shell.exitCode === null) process.kill(-(shell.pid as number), 'SIGKILL');
+      await closed;
+    });
+    const chunks: Buffer[] = [];
+    for (const stream of [shell.stdout, shell.stderr]) stream.on('data', (chunk) => chunks.push(chunk));
+    await eventually(() => expect(chunks.join('')).toContain(promised));
+    return () => chunks.join('');
+  }
+
+  await openTerminal(` --port-base ${await freePortBase()}`);
+  await follow(/Password/);
+  await follow(/temperature +24\.5/);
+  await follow(/too-hot +greenhouse +firing/);
+  await follow(/greenhouse +ok /);
+  await follow(/MqttUser fan/);
+  const plug = await openTerminal();
+  await follow(/fan:relay +on +on /);
+  expect(plug()).toContain('Fan ON');
+  await follow(/fan:relay +off +off /);
+  expect(plug()).toMatch(/Fan ON.*Fan OFF/s);
+  await follow(/1 alert rule/);
+  await follow(/Balanced/);
+  expect(steps).toEqual([]);
+
+  let points = '';
+  for await (const record of readArchive(join(home, 'site/greenhouse.backup')))
+    if (record.type === 'points') points += record.text;
+  expect(points).toMatch(/^reading,device=greenhouse.*temperature=24\.5/m);
+});
