@@ -51,6 +51,5 @@ export async function awaitDrained(poll: () => Promise<MeshStatus>, clock: Clock
       await delay(clock, POLL_MS);
     }
   }
-  const holder = mesh.gateways.slice(1).find(({ deadLetters }) => deadLetters);
-  return holder && `${holder.id} holds rejected messages, which \`lattice dead-letter\` replays or discards`;
+  return undefined;
 }

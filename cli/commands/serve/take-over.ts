@@ -3,11 +3,8 @@
  * or changes that the first ones lack. So the old layout runs once more, on loopback ports that no device knows, until they hold
  * nothing of their own. To the folder this is an ordinary run of `up`, and it may be killed at any time.
  */
-import { existsSync } from 'node:fs';
-import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { derivedPassword } from '../../../core/auth/index.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
 import {
   brokerUrlsOf,
   certificateRenewer,
@@ -27,12 +24,17 @@ import {
   trustEndpoints,
   withSettings,
 } from '../../../core/local-mesh/index.ts';
+import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { meshStatus } from '../status/status.ts';
 import { freePorts } from '../up/free-ports.ts';
 import { Supervisor } from '../up/supervisor.ts';
 import { awaitDrained } from './drained.ts';
+import { handOverFiles } from './gateway-files.ts';
+
+/** Generous, because the first gateway saves the final counts as it stops. */
+const GATEWAY_STOP_MS = 60_000;
 
 const tell = (text: string): void => void process.stderr.write(`${text}\n`);
 
@@ -53,7 +55,7 @@ export async function drainFolder(
   const layout = planMesh({ ...shape, ...site, portBase: await freePorts(length, portBase && portBase + length) });
   const configs = withSettings(dataDir, meshConfigs(layout, secrets, dataDir), settings)
     .filter(({ kind }) => kind !== 'console' && (kind !== 'store' || runsEmbeddedStore(layout.engines)))
-    .map((each) => ({ ...each, config: { ...each.config, ...overridesOf(each, layout) } }));
+    .map((each): ProcessConfig => ({ ...each, config: { ...each.config, ...overridesOf(each, layout) } }));
   const endpoints = endpointsOf(layout, { secrets, dataDir, pidOf: () => 0 });
   trustEndpoints(endpoints);
   const onRestarting = (name: string, reason: string): void => tell(`${name} ${reason}; restarting.`);
@@ -66,11 +68,15 @@ export async function drainFolder(
       refuse(
         `${dataDir} was not taken over: ${obstacle}. Start \`${command('up --no-demo')}\`, fix what \`${command('status')}\` reports, stop it and try again. To accept the loss instead, add --force-layout.`,
       );
+    await supervisor.stopKind('gateway', GATEWAY_STOP_MS);
+    const folderOf = (id: string): string => String(configs.find(({ name }) => name === id)?.config['dataDir']);
+    for (const { id } of layout.gateways.slice(1)) {
+      await endSession(brokerUrlsOf(layout)[0] as string, id, secrets.siteKey);
+      await handOverFiles(folderOf(id), folderOf('gateway-1'));
+    }
   } finally {
     await supervisor.stop();
   }
-  for (const { id } of layout.gateways.slice(1))
-    await copyChunks(join(dataDir, id, 'artifacts'), join(dataDir, 'gateway-1', 'artifacts'));
 }
 
 /** Sends bridged and polled readings to the first broker only. Without `admin`, no scheduled backup starts. */
@@ -79,10 +85,8 @@ function overridesOf({ kind, name }: ProcessConfig, layout: MeshLayout): object 
   return kind === 'broker' && name !== 'broker-1' ? { bridges: [] } : {};
 }
 
-/** Each chunk of an OTA release is on some gateways only, in a file that is named after its hash. */
-async function copyChunks(from: string, to: string): Promise<void> {
-  await makePrivateDirectory(to);
-  for (const name of existsSync(from) ? await readdir(from) : [])
-    if (/^[0-9a-f]{64}$/.test(name) && !existsSync(join(to, name)))
-      await writeFileAtomic(join(to, name), await readFile(join(from, name)));
+/** Ends a gateway's persistent session, for which the broker would go on queuing messages. */
+async function endSession(url: string, id: string, siteKey: string): Promise<void> {
+  const login = { clientId: id, username: id, password: derivedPassword(siteKey, 'gateway', id), clean: true };
+  for (const client of await new BrokerConnector({ brokers: [url] }).connectAll(login)) await client.endAsync();
 }

@@ -71,7 +71,8 @@ function networkLines(
 ): string[] {
   const start = nodes ? 'serve' : 'up';
   if (listen === undefined || isLoopback(listen)) {
-    return [`This machine only. To accept devices on the LAN: ${command(`${start} --listen 0.0.0.0`)}`];
+    const purpose = nodes ? 'To accept devices on the LAN' : 'For real devices, stop the demo and make it a site';
+    return [`This machine only. ${purpose}: ${command('serve --listen 0.0.0.0')}`];
   }
   if (floatingAddress !== undefined) {
     return [

@@ -38,6 +38,7 @@ export function addUpCommand(program: Command, entry: string): void {
     .addOption(encryptionOption())
     .addOption(jsonOption())
     .details(`
+For real devices, use \`lattice serve\`, which can take over this data folder.
 --json prints one line with addresses and credentials when ready. Warnings go to standard error.
 
 The demo includes a simulated farm with generated history, a board, two alert rules, electricity prices and the automation
@@ -55,8 +56,6 @@ ${ENGINES_HELP}
 
 Examples:
   $ lattice up
-  $ lattice up --listen 0.0.0.0
-  $ lattice up --listen 0.0.0.0 --advertise 192.168.1.10
   $ lattice up --port-base 21000 --data /tmp/mesh --devices 1000
   $ lattice up --stores 3
   $ lattice up --store http://localhost:8428

@@ -93,9 +93,14 @@ export class Supervisor {
   async stopProcesses(): Promise<void> {
     const startedMs = performance.now();
     for (const { kinds, byMs } of STOP_STAGES) {
-      const stage = [...this.#processes.values()].filter(({ kind }) => kinds.some((it) => it === kind));
       const leftMs = byMs - (performance.now() - startedMs);
-      await Promise.all(stage.map(({ supervised }) => supervised.stop(leftMs)));
+      await Promise.all(kinds.map((kind) => this.stopKind(kind, leftMs)));
     }
+  }
+
+  /** Kills a process that has not stopped after `timeoutMs`. */
+  async stopKind(kind: Kind, timeoutMs: number): Promise<void> {
+    const chosen = [...this.#processes.values()].filter((each) => each.kind === kind);
+    await Promise.all(chosen.map(({ supervised }) => supervised.stop(timeoutMs)));
   }
 }

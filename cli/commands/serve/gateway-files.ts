@@ -1,0 +1,36 @@
+import { existsSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import { DeadLetterStore } from '../../../gateway/pipeline/dead-letters/index.ts';
+
+const PAGE = 100;
+
+/** Gives one stopped gateway the data of another that is not replicated to all. Can be repeated. */
+export async function handOverFiles(fromDir: string, toDir: string): Promise<void> {
+  await copyChunks(join(fromDir, 'artifacts'), join(toDir, 'artifacts'));
+  await moveLetters(join(fromDir, 'dead-letters'), join(toDir, 'dead-letters'));
+}
+
+/** Each chunk of an OTA release is a file that is named after its hash. */
+async function copyChunks(from: string, to: string): Promise<void> {
+  await makePrivateDirectory(to);
+  for (const name of existsSync(from) ? await readdir(from) : [])
+    if (/^[0-9a-f]{64}$/.test(name) && !existsSync(join(to, name)))
+      await writeFileAtomic(join(to, name), await readFile(join(from, name)));
+}
+
+/** The target's usual size limit applies. A crash may duplicate one page. */
+async function moveLetters(from: string, to: string): Promise<void> {
+  const source = await DeadLetterStore.open({ directory: from, clock });
+  const target = await DeadLetterStore.open({ directory: to, clock });
+  try {
+    for (let page = await source.list(0, PAGE); page[0]; page = await source.list(page[0].id, PAGE)) {
+      await target.add(page);
+      await source.remove(page.map(({ id }) => id));
+    }
+  } finally {
+    await Promise.all([source.close(), target.close()]);
+  }
+}

@@ -1,0 +1,81 @@
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { callSite } from '../../cli/clients/gateway-api.ts';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { fullStatus } from '../../cli/commands/status/status.ts';
+import { ALERTS } from '../../core/operations/alerts.ts';
+import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import { BOARDS } from '../../core/operations/boards.ts';
+import { DELIVERY } from '../../core/operations/delivery.ts';
+import { PRICES } from '../../core/operations/prices.ts';
+import { extractData } from '../compatibility/releases.ts';
+import { command, connectTo, DEVICES, type Recorded, storedRows } from '../compatibility/scenario.ts';
+import { eventually } from '../support/eventually.ts';
+import { TestMesh } from '../support/mesh.ts';
+
+const SLOW = { timeout: 300_000 };
+
+it('takes over a 0.3.0 folder with queued readings, after a first attempt was killed', SLOW, async () => {
+  const mesh = await TestMesh.prepare();
+  onTestFinished(() => mesh.destroy());
+  const data = mesh.dataDir;
+  extractData('0.3.0', data);
+  const recorded: Recorded = JSON.parse(readFileSync(join(data, 'recorded.json'), 'utf8'));
+  for (const folder of ['gateway-1/artifacts', 'logs']) rmSync(join(data, folder), { recursive: true, force: true });
+  mesh.command = 'serve';
+  const killed = mesh.up().catch(() => {});
+  await eventually(() => expect(readFileSync(join(data, 'logs/gateway-2.log'), 'utf8')).not.toBe(''));
+  const children = readFileSync(`/proc/${mesh.pid}/task/${mesh.pid}/children`, 'utf8').trim().split(' ');
+  for (const pid of [mesh.pid, ...children]) process.kill(Number(pid), 'SIGKILL');
+  await killed;
+  expect(existsSync(join(data, 'node/node.json'))).toBe(false);
+
+  await mesh.up();
+  for (const device of DEVICES.filter((each) => each !== 'in-shim'))
+    expect(await storedRows(mesh, device), device).toHaveLength(10);
+  await (await connectTo(mesh, { username: 'pump', password: recorded.passwords['pump']! })).client.endAsync();
+  const [{ keyValues }] = recorded.outputs['kv get app/ --prefix'] as [{ keyValues: object[] }];
+  expect(await command(mesh, 'kv', 'get', 'app/', '--prefix')).toMatchObject([{ keyValues }]);
+  expect(readdirSync(join(data, 'gateway-1/artifacts'))).toHaveLength(1);
+  expect((await callSite({ data }, DELIVERY.deadLetters)).total).toBe(1);
+  expect(await callSite({ data }, DELIVERY.gaps)).toEqual({ gaps: [] });
+});
+
+it("takes over the demo after Ctrl-C, and removes only the demo's devices and rules, when asked", SLOW, async () => {
+  const mesh = await TestMesh.start('--devices', '1');
+  onTestFinished(() => mesh.destroy());
+  const site = { data: mesh.dataDir };
+  const rules = async () => (await callSite(site, ALERTS.view)).rules.map(({ name }) => name).sort();
+  await eventually(async () => expect((await callSite(site, PRICES.list)).prices.length).toBeGreaterThan(1));
+  const [{ password }] = (await command(mesh, 'device', 'add', 'cellar')) as [{ password: string }];
+  await callSite(site, ALERTS.add, { body: { name: 'frost', when: 'temperature < 0', device: 'cellar' } });
+  const publish = async (temperature: number, broker: number): Promise<void> => {
+    const { client } = await connectTo(mesh, { username: 'cellar', password }, broker);
+    await client.publishAsync('mesh/v1/home/cellar/state', JSON.stringify({ temperature }), { qos: 1 });
+    await client.endAsync();
+  };
+  await publish(1, 1);
+  await mesh.interrupt();
+
+  mesh.command = 'serve';
+  await mesh.up();
+  await eventually(async () => expect(await rules()).toEqual(['demo-battery', 'demo-warm', 'frost']));
+  await mesh.interrupt();
+  await mesh.up('--remove-demo');
+  await publish(2, 0);
+  expect(await rules()).toEqual(['frost']);
+  expect((await callSite(site, AUTOMATIONS.view)).automations).toEqual([]);
+  expect((await callSite(site, BOARDS.list)).boards).toEqual([]);
+  expect((await callSite(site, PRICES.list)).prices).toEqual([]);
+  await eventually(async () => {
+    const [series] = await queryStore(mesh.endpoints, "SELECT temperature FROM reading WHERE device = 'cellar'");
+    expect(series?.values.map(([, value]) => value)).toEqual([1, 2]);
+    expect(await fullStatus(site.data)).toMatchObject({
+      closed: true,
+      brokers: [{ queued: 0 }],
+      gateways: [{ devices: 1 }],
+      delivery: { gaps: [], unknown: false, counts: { dropped: 0 } },
+    });
+  });
+});
