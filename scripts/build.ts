@@ -41,13 +41,22 @@ const { output } = await build({
   external: EXTERNAL,
   // modbus-serial's optional native add-on; core/serial opens ports without it.
   resolve: { alias: { serialport: false } },
-  plugins: [sourceUrls(), etcdProtos(), lazyHttp(), withoutJsonSchemas(), oneByteSource(), checkRelocatable()],
+  plugins: [
+    sourceUrls(),
+    etcdProtos(),
+    lazyHttp(),
+    lateZodCompiler(),
+    withoutJsonSchemas(),
+    oneByteSource(),
+    checkRelocatable(),
+  ],
   onLog(_level, { code, message }) {
     if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
   },
   output: {
     dir: 'dist',
-    chunkFileNames: 'chunks/[name].js',
+    // For each import of a .js file, Node.js would consult package.json.
+    chunkFileNames: 'chunks/[name].mjs',
     keepNames: true,
     comments: false,
     // Silences deprecation warnings (mqtt's url.parse), which Node.js hides under node_modules but not in a checkout's bundle.
@@ -128,6 +137,21 @@ function lazyHttp(): Plugin {
     name: 'lazy-http',
     resolveId: { filter: { id: /^node:http$/ }, handler: () => '\0lazy-http.cjs' },
     load: { filter: { id: /lazy-http\.cjs$/ }, handler: () => "module.exports = process.getBuiltinModule('http');" },
+  };
+}
+
+/** Has zod compile an object schema only once it is in regular use. Most, such as the configuration's, parse a single value. */
+function lateZodCompiler(): Plugin {
+  const condition = /(const fastEnabled = .*?if \(jit && fastEnabled)/s;
+  return {
+    name: 'late-zod-compiler',
+    transform: {
+      filter: { id: /\/zod\/v4\/core\/schemas\.js$/ },
+      handler(code) {
+        if (!condition.test(code)) this.error('zod has changed how it compiles schemas.');
+        return code.replace(condition, 'let uses = 0; $1 && (fastpass || ++uses > 32)');
+      },
+    },
   };
 }
 
