@@ -2,6 +2,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { WORKERS } from './test/support/free-port.ts';
+import { LARGE_HEAP } from './test/support/startup-snapshot.ts';
 
 // Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `lattice-tests-compiled-${userInfo().uid}`);
@@ -45,7 +46,8 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
 
 const SHARED = {
   globalSetup: ['test/support/install-peers.ts', 'test/support/startup-snapshot.ts'],
-  setupFiles: ['test/support/seed.ts', 'test/support/compile-cache.ts'],
+  setupFiles: ['test/support/seed.ts', 'test/support/compile-cache.ts', 'test/support/short-lived.cjs'],
+  execArgv: LARGE_HEAP,
   // Timeouts only end a test that hangs; they leave room for a busy machine.
   testTimeout: 180_000,
   hookTimeout: 180_000,

@@ -7,6 +7,7 @@ import { ENTRY } from '../support/mesh.ts';
 import { canCreateNamespaces, Namespace, type NamespaceProcess } from '../support/namespaces.ts';
 import { patiently } from '../support/patiently.ts';
 import { describeWithPeers, type Peer } from '../support/peers.ts';
+import { shortLivedNode } from '../support/startup-snapshot.ts';
 
 /** The server's addresses on the devices' network. */
 export const LAN = { v4: '192.168.77.1', v6: 'fd77::1' };
@@ -26,7 +27,7 @@ export class Lan {
   readonly device = new Namespace();
   readonly folder = mkdtempSync(join(tmpdir(), 'lattice-lan-'));
   readonly data = join(this.folder, 'data');
-  executable = [process.execPath, ENTRY];
+  executable = [...shortLivedNode(), ENTRY];
   #mesh: NamespaceProcess | undefined;
 
   connect(): Promise<void> {

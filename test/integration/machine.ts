@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ENTRY } from '../support/mesh.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
+import { shortLivedNode } from '../support/startup-snapshot.ts';
 
 const LAUNCHER = join(import.meta.dirname, '../../bin/lattice.js');
 
@@ -30,7 +31,7 @@ export class Machine {
       ...this.#env(),
       'sh',
       '-c',
-      `lattice() { "${process.execPath}" "${ENTRY}" "$@"; }; ${line}`,
+      `lattice() { "${shortLivedNode().join('" "')}" "${ENTRY}" "$@"; }; ${line}`,
     );
   }
 

@@ -11,18 +11,46 @@ import { join } from 'node:path';
 const BLOB = 'LATTICE_TEST_SNAPSHOT';
 /** V8 rejects code that was compiled under other flags. With this one, a mesh adds none of its own to its processes. */
 const HEAP = '--max-semi-space-size=16';
+const ARGS = 'LATTICE_TEST_NODE_ARGS';
+/** Fewer garbage collections, at the cost of memory. */
+export const LARGE_HEAP = ['--min-semi-space-size=16', '--initial-old-space-size=128', '--no-parallel-scavenge'];
+/** See short-lived.cjs. NODE_OPTIONS does not accept these flags, so they need a snapshot of their own. */
+const SHORT_LIVED = [
+  HEAP,
+  ...LARGE_HEAP,
+  '--heap-growing-percent=200',
+  // Puts every function into the compile cache.
+  '--no-lazy',
+  '--no-flush-bytecode',
+  // Optimizes only code that stays hot.
+  '--liftoff-only',
+  '--invocation-count-for-maglev=5000',
+  '--invocation-count-for-turbofan=30000',
+];
 
 /** Vitest's global setup, which it calls for each project. If the build fails, processes start without a snapshot. */
 export default function buildSnapshot(): (() => void) | undefined {
   if (BLOB in process.env || Reflect.get(process.config.variables, 'node_use_node_snapshot')) return undefined;
   const folder = mkdtempSync(join(tmpdir(), 'lattice-snapshot-'));
-  const blob = join(folder, 'node.blob');
-  const args = [HEAP, '--snapshot-blob', blob, '--build-snapshot', 'node:generate_default_snapshot'];
-  process.env[BLOB] = spawnSync(process.execPath, args).status === 0 ? blob : '';
+  const build = (name: string, flags: readonly string[]): string => {
+    const blob = join(folder, name);
+    const args = [...flags, '--snapshot-blob', blob, '--build-snapshot', 'node:generate_default_snapshot'];
+    return spawnSync(process.execPath, args).status === 0 ? blob : '';
+  };
+  process.env[BLOB] = build('node.blob', [HEAP]);
+  const tuned = build('short-lived.blob', SHORT_LIVED);
+  const preload = join(import.meta.dirname, 'short-lived.cjs');
+  if (tuned) process.env[ARGS] = JSON.stringify([...SHORT_LIVED, `--snapshot-blob=${tuned}`, `--require=${preload}`]);
   return () => {
+    delete process.env[ARGS];
     delete process.env[BLOB];
     rmSync(folder, { recursive: true });
   };
+}
+
+/** Node.js with the options of short-lived.cjs, for a command that another program starts. */
+export function shortLivedNode(): string[] {
+  return [process.execPath, ...JSON.parse(process.env[ARGS] ?? '[]')];
 }
 
 /** The environment for a child process of this same Node.js. Any other version would refuse the snapshot. */
