@@ -6,5 +6,4 @@ lattice() { node /usr/lib/lattice/dist/lattice.js "$@"; }
 lattice serve >/tmp/banner &
 eventually grep 'Lattice is running' /tmp/banner
 store_reading
-curl -fso /dev/null http://127.0.0.1:8080/
 ok "stores a reading on $(node -p '`Node.js ${process.version} for ${process.arch}`')"

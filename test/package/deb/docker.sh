@@ -19,6 +19,6 @@ tar -xmf /check/data.tar.gz -C .lattice
 start
 eventually is_healthy
 eventually grep 'running as node-1' /tmp/banner
-lattice data export --from 2000-01-01 >/tmp/readings
-cut -d, -f2,3 /tmp/readings | sort | uniq -c >&3; head -3 /tmp/readings >&3
-ok 'takes over a 0.3.0 volume with its readings'
+has_ten() { [ "$(lattice data export --device "$1" --metric temperature --from 2000-01-01 | grep -c "$1")" = 10 ]; }
+for device in in-chunk in-journal in-gateway in-broker; do eventually has_ten $device; done
+ok 'takes over a 0.3.0 volume with its stored and queued readings'

@@ -18,7 +18,7 @@ says 'Console +http://127.0.0.1:8080' install_deb /check/older.deb
 systemctl is-enabled lattice
 [ "$(stat -c %U "/proc/$(pid)")" = lattice ]
 not listens_on_lan
-curl -fso /dev/null http://127.0.0.1:8080/
+says '<html' curl -fsSL -b none "$(lattice serve | awk '$1 == "Console" { print $2 }')"
 store_reading
 eventually lattice status
 says 'use sudo' not sudo -u owner lattice status
@@ -28,9 +28,9 @@ before=$(pid)
 password=$(lattice serve | awk '$1 == "Password" { print $2 }')
 [ "$(pid)" = "$before" ]
 journalctl >/var/log/journal.txt
-not grep -rF -- "$password" /var/log
+not grep -rF -e "$password" -e token= /var/log
 not sudo -u owner cat /run/lattice.banner
-ok 'shows the password to root, and logs it nowhere'
+ok 'shows the password and the login link to root, and logs neither'
 
 lattice backup site.backup
 [ -s /home/owner/site.backup ]
