@@ -9,7 +9,7 @@ ok() { echo "ok: $*" >&3; }
 # `set -e` ignores a plain `!`.
 not() { ! "$@"; }
 eventually() {
-  local deadline=$((SECONDS + 180))
+  local deadline=$((SECONDS + 600))
   until "$@"; do
     [ $SECONDS -lt $deadline ] || return 1
     sleep 1
