@@ -70,11 +70,14 @@ step_docker() {
   new_root
   echo 'console.log(require("path").resolve(process.execPath, "../.."))' >"$work/prefix.cjs"
   local image=(--as-pid2 --bind-ro "$(node bin/run.js "$work/prefix.cjs"):/opt/node" --setenv PATH=/opt/node/bin:/usr/sbin:/usr/bin)
+  # conda-forge's Node.js would look for this file in its original folder.
+  image+=(--setenv OPENSSL_CONF=/dev/null)
   mkdir "$root/source"
   tar -c --anchored --exclude-from <(sed 's,^,./,' .dockerignore) . | tar -xC "$root/source"
   cp Dockerfile "$root/check"
   cp "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" "$root/check/ca.pem"
   container "${image[@]}" --bind-ro /etc/hosts --setenv NODE_EXTRA_CA_CERTS=/check/ca.pem --chdir /source \
+    --bind "$(npm config get cache):/root/.npm" --setenv npm_config_prefer_offline=true --setenv npm_config_audit=false \
     bash -ec "useradd -m node; $(sed -n 's/^RUN \(.*\)/\1 || exit/p' Dockerfile); rm -r /source" >"$work/log" 2>&1 || { tail -30 "$work/log"; exit 1; }
   container "${image[@]}" --private-network --user node --chdir /data bash /check/docker.sh
 }
