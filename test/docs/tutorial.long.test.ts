@@ -14,7 +14,7 @@ const STEPS = [
   ...readFileSync(join(ROOT, 'docs/tutorial.md'), 'utf8').matchAll(
     /```sh\n(.*?)\n```\n\n(?:You should see `(.*?)`)?/gs,
   ),
-].map(([, script = '', promised = '']) => ({ lines: script.split('\n'), promised }));
+].map(([, script = '', promised = '']) => ({ lines: script.split(/\n(?! |done)/), promised }));
 
 it('leads from an empty folder to a sensor, an alert, a fan and a backup', { timeout: 300_000 }, async () => {
   const home = mkdtempSync(join(tmpdir(), 'lattice-tutorial-'));
