@@ -291,9 +291,10 @@ export class Engine {
   async stop(): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + 1_000;
+    this.excursions.tick({ isLast: true });
     while (
       !this.signal.aborted &&
-      (this.#writer.unsent > 0 || this.#overflow.isUnsaved) &&
+      (this.#writer.unsent + this.#announced.length > 0 || this.#overflow.isUnsaved) &&
       clock.monotonicMs() < deadlineMs
     )
       await delay(clock, INTERVAL_MS.flush);
@@ -318,7 +319,7 @@ export class Engine {
       pending: active.length - firing,
       firing,
       deliveries: deliveriesOf(mirror),
-      unsent: this.#writer.unsent + this.#announced.length,
+      unsent: this.#writer.unsent + this.#announced.length + this.excursions.unsent,
       discarded: this.#writer.discarded + this.#overflow.count + this.#unannounced + this.excursions.discarded,
       ...(heartbeat && { heartbeat }),
       ...(this.isAlone && { alone: this.cause() }),

@@ -93,6 +93,11 @@ export class Excursions {
     return this.#tracks.size + this.#ended.length > 0;
   }
 
+  /** Excursions that have ended, and wait in memory to be reported together. */
+  get unsent(): number {
+    return this.#ended.length;
+  }
+
   note(batch: ReadingBatch, from: number, to: number): void {
     const { site, mirror } = this.#options;
     if (mirror.rules.size === 0) return;
@@ -116,12 +121,12 @@ export class Excursions {
     }
   }
 
-  /** Call about once a second while `isBusy`. */
-  tick(): void {
+  /** Call about once a second while `isBusy`. The last call does not wait for more of a backlog. */
+  tick({ isLast = false } = {}): void {
     const { mirror, announce } = this.#options;
     const nowMs = this.#options.nowMs();
     for (const [device, track] of this.#tracks) {
-      if (Math.abs(nowMs - track.oldMs) < WAIT_MS.quiet) continue;
+      if (!isLast && Math.abs(nowMs - track.oldMs) < WAIT_MS.quiet) continue;
       if (track.current !== undefined) this.#apply(device, track, track.current);
       track.current = undefined;
       for (const [rule, open] of track.open) if (this.#isKnown(open)) track.open.delete(rule);
@@ -129,7 +134,7 @@ export class Excursions {
       if (track.open.size === 0 || Math.abs(silentMs) > GAP_MS_MAX) this.#tracks.delete(device);
     }
     const isWaiting = Math.abs(nowMs - this.#activeMs) < WAIT_MS.quiet && nowMs - this.#firstEndedMs < WAIT_MS.max;
-    if (isWaiting || mirror.revision === 0) return;
+    if ((isWaiting && !isLast) || mirror.revision === 0) return;
     const news = this.#ended.splice(0).flatMap((each) => {
       const rule = mirror.rules.get(each.rule.name);
       return rule?.id === each.rule.id && !this.#isKnown(each) ? [{ ...each, rule }] : [];

@@ -22,6 +22,7 @@ const BACKLOGS: Record<string, (mesh: MeshStatus) => number[]> = {
     gateways.slice(1).flatMap(({ buffer, stores = [] }) => [buffer.readings, ...stores.map(({ behind }) => behind)]),
   'the hub lacks buffered readings': ({ gateways }) =>
     gateways.slice(1).map(({ uplink }) => uplink?.readings['backlog'] ?? 0),
+  'alerts are not saved yet': ({ gateways }) => gateways.map(({ alerts }) => alerts?.unsent ?? 0),
   'broker-1 lacks messages of another broker': ({ brokers }) =>
     brokers
       .slice(1)

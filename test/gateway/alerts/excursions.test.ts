@@ -52,6 +52,16 @@ describe('an excursion within an outage', () => {
     ]);
   });
 
+  it('counts as unsent while it waits, and survives a clean stop', async () => {
+    await outage();
+    backlog([-20, -3, -20]);
+    expect.soft(site.service.engine.status()?.unsent).toBe(1);
+    await site.settle(site.service.engine.stop());
+    site.boot('gateway-1');
+    await site.pass(30 * S);
+    expect(site.sent).toMatchObject([{ isPast: true, value: -3 }]);
+  });
+
   it('respects --for', async () => {
     await outage(15 * MINUTE);
     backlog([-10, -20, -10, -15.2, -10, -20]);

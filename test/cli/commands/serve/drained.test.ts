@@ -9,6 +9,7 @@ const DRAINED = {
   journal: 'up',
   behind: 0,
   hub: 0,
+  unsent: 0,
   link: 0,
   lag: 0,
   applied: 9,
@@ -16,7 +17,8 @@ const DRAINED = {
   down: false,
 };
 
-function statusOf({ queued, journal, behind, hub, link, lag, applied, role, down }: typeof DRAINED): MeshStatus {
+function statusOf(mesh: typeof DRAINED): MeshStatus {
+  const { queued, journal, behind, hub, unsent, link, lag, applied, role, down } = mesh;
   const origins = [
     { broker: 'broker-1', state: 'up', counts: { queued: 0 } },
     { broker: 'broker-2', state: journal, counts: { queued } },
@@ -33,6 +35,7 @@ function statusOf({ queued, journal, behind, hub, link, lag, applied, role, down
       {
         buffer: { readings: 0 },
         stores: [{ behind: 0 }, { behind }],
+        alerts: { unsent },
         uplink: { readings: { backlog: hub } },
         state: { peers: [{ name: 'gateway-1', lag }] },
         agreement: { role, commit: 9, members: [] },
@@ -54,6 +57,7 @@ it.each([
   [{ journal: 'unreachable' }, 'still queued'],
   [{ behind: 1 }, 'a store lacks'],
   [{ hub: 1 }, 'the hub lacks'],
+  [{ unsent: 1 }, 'alerts'],
   [{ link: 1 }, 'broker-1 lacks'],
   [{ lag: 1 }, 'shared state'],
   [{ applied: 8 }, 'KV store'],
