@@ -1,4 +1,4 @@
-import { bytes, count, table } from '../../core/command/output.ts';
+import { count, table } from '../../core/command/output.ts';
 import type { ShardsView } from '../../core/protocol/index.ts';
 import type { MeshShards } from '../clients/mesh-shards.ts';
 
@@ -42,7 +42,7 @@ export function shardsText(shards: MeshShards, each: boolean): string {
 function gatewaysTable({ map, gateways }: MeshShards, rows: readonly ShardRow[]): string {
   const names = [...new Set([...map.members, ...rows.map(({ owner }) => owner)])].sort();
   return table(
-    ['GATEWAY', 'WEIGHT', 'OWNS', 'STANDBY', 'NEXT', 'DEVICES', 'LAG', 'STANDBY LOG', ''],
+    ['GATEWAY', 'WEIGHT', 'OWNS', 'STANDBY', 'NEXT', 'DEVICES', 'LAG', ''],
     names.map((name) => {
       const owned = rows.filter(({ owner }) => owner === name);
       const sharding = gateways.find(({ id }) => id === name)?.sharding;
@@ -55,7 +55,6 @@ function gatewaysTable({ map, gateways }: MeshShards, rows: readonly ShardRow[])
         count(rows.filter(({ next }) => next === name).length),
         sum(owned.map(({ devices }) => devices)),
         sum(owned.map(({ lag }) => lag)),
-        sharding === undefined ? '–' : bytes(sharding.standByLog.bytes),
         remark(sharding?.epoch, name, map),
       ];
     }),

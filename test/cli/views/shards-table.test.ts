@@ -14,7 +14,7 @@ function sharding(epoch: number, owned: [number, Partial<ReadingAccount>][], own
     withoutStandBy: 0,
     watermarksRefused: 0,
     owned: owned.map(([shard, fields]) => ({ shard, devices: 2, account: account(fields) })),
-    standByLog: { bytes: 2_048, records: 0, dropped: 0 },
+    standByLog: { bytes: 0, records: 0, dropped: 0 },
     takeovers: { shards: 0, readings: 0, lastMs: 0, healed: 0 },
   };
   return { account: account({}), sharding: status };
@@ -70,8 +70,8 @@ describe('the human-readable shard table', () => {
 
   it('puts shards with the same gateways on one line', () => {
     const text = shardsText(mesh, false);
-    expect(text).toMatch(/^g1 +1 +4 +0 +0 +2 +3 +2\.0 KiB$/m);
-    expect(text).toMatch(/^g2 +2 × 0\.9 +1 +4 +0 +– +– +– +unreachable$/m);
+    expect(text).toMatch(/^g1 +1 +4 +0 +0 +2 +3$/m);
+    expect(text).toMatch(/^g2 +2 × 0\.9 +1 +4 +0 +– +– +unreachable$/m);
     expect(text).toMatch(/^g1 +g2 +– +4 +0-2 4$/m);
     expect(shardsText({ ...mesh, map: { ...mesh.map, epoch: 12 } }, false)).toMatch(/^g1 .*stale epoch 9$/m);
     expect(text).toMatch(/^g2 +NONE +– +1 +5$/m);
