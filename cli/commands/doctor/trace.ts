@@ -61,7 +61,7 @@ export async function probePaths(
   timeoutMs: number,
   map?: MeshShards,
 ): Promise<ProbeResult[]> {
-  const isOwner = ownersBy(endpoints, map);
+  const deviceFor = probeDevices(endpoints, map);
   const idle = new Set(map?.gateways.filter(({ shards }) => shards.length === 0).map(({ id }) => id));
   const gateways = endpoints.gateways.filter(({ id }) => !idle.has(id));
   return Promise.all(
@@ -69,7 +69,7 @@ export async function probePaths(
       gateways.map(async (gateway): Promise<ProbeResult> => {
         const startedMs = clock.monotonicMs();
         const path = { broker: broker.id, gateway: gateway.id };
-        const device = probeDevice(endpoints.site, broker.id, gateway.id, isOwner);
+        const device = deviceFor(broker.id, gateway.id);
         try {
           await new Probe(endpoints, device, gateway, clock, startedMs + timeoutMs).run(broker);
           return { ...path, ok: true, tookMs: clock.monotonicMs() - startedMs };
@@ -113,16 +113,18 @@ function ownersBy({ gateways }: Endpoints, map: MeshShards | undefined): (shard:
       : preferences[shard]?.indexOf(gateway) === bestRanks.get(gateway);
 }
 
-function probeDevice(
-  site: string,
-  broker: string,
-  gateway: string,
-  isOwner: (shard: number, gateway: string) => boolean,
-): string {
-  for (let n = 1; ; n++) {
-    const device = `${PROBE_DEVICE_PREFIX}${broker}-${n}`;
-    if (isOwner(shardOf(site, device), gateway)) return device;
-  }
+/** Gives each path its own device. After a failover two paths can share a shard, and one probe would overwrite the other. */
+export function probeDevices(endpoints: Endpoints, map?: MeshShards): (broker: string, gateway: string) => string {
+  const isOwner = ownersBy(endpoints, map);
+  const taken = new Set<string>();
+  return (broker, gateway) => {
+    for (let n = 1; ; n++) {
+      const device = `${PROBE_DEVICE_PREFIX}${broker}-${n}`;
+      if (taken.has(device) || !isOwner(shardOf(endpoints.site, device), gateway)) continue;
+      taken.add(device);
+      return device;
+    }
+  };
 }
 
 class Probe {

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { queryStore } from '../../../../cli/clients/store-query.ts';
-import { dashboardStatement, hasMark } from '../../../../cli/commands/doctor/trace.ts';
+import { dashboardStatement, hasMark, probeDevices } from '../../../../cli/commands/doctor/trace.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
-import { MEASUREMENTS } from '../../../../core/protocol/index.ts';
+import { MEASUREMENTS, SHARD_COUNT, shardPreference } from '../../../../core/protocol/index.ts';
 import { PASSWORD, startEmbedded, type TestServer, USERNAME } from '../../../store/servers.ts';
 
 let server: TestServer;
@@ -10,6 +10,17 @@ beforeAll(async () => {
   server = await startEmbedded();
 });
 afterAll(() => server.stop());
+
+const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3'];
+
+it.each(GATEWAYS)('probes each path with its own device after %s has lost its shards', (lost) => {
+  const others = GATEWAYS.filter((id) => id !== lost);
+  const shards = Array.from({ length: SHARD_COUNT }, (_, shard) => ({ owner: shardPreference(shard, others)[0] }));
+  const endpoints = { site: 'home', gateways: GATEWAYS.map((id) => ({ id })) };
+  const deviceFor = probeDevices(endpoints as never, { map: { shards } } as never);
+  const devices = ['broker-1', 'broker-2'].flatMap((broker) => GATEWAYS.map((id) => deviceFor(broker, id)));
+  expect(devices).toEqual([...new Set(devices)]);
+});
 
 describe("the doctor's dashboard query", () => {
   it('finds the marker of its own probe, and accepts no other', async () => {
