@@ -139,7 +139,11 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     expect(await text()).not.toMatch(HUB_TRACES);
     await auditPage(page, 'sites home');
     await click(`More of ${LABEL}`);
+    const boards = Promise.withResolvers<void>();
+    await page.route(/gateway\/boards/, (route) => boards.promise.then(() => route.continue()));
     await click('Pin cold-room at shop');
+    expect(await page.locator('dialog [type=submit]').isDisabled()).toBe(true);
+    boards.resolve();
     await submit('Pin');
 
     await follow(LABEL);

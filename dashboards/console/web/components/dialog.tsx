@@ -30,7 +30,12 @@ export function Dialog({ title, onClose, children }: DialogProps) {
 
 /** A form or a confirmation. It closes when `onSubmit` resolves, unless with 'stay open', and shows the error when it rejects. */
 export function FormDialog(
-  props: DialogProps & { submitLabel: string; isDanger?: boolean; onSubmit: () => Promise<unknown> },
+  props: DialogProps & {
+    submitLabel: string;
+    isDanger?: boolean;
+    isLoading?: boolean;
+    onSubmit: () => Promise<unknown>;
+  },
 ) {
   const action = useAction();
   const submit = async (): Promise<void> => {
@@ -45,7 +50,12 @@ export function FormDialog(
           <button type="button" class="quiet" onClick={props.onClose}>
             Cancel
           </button>
-          <button type="submit" class={props.isDanger ? 'danger' : 'primary'} aria-disabled={action.isBusy}>
+          <button
+            type="submit"
+            class={props.isDanger ? 'danger' : 'primary'}
+            disabled={props.isLoading}
+            aria-disabled={action.isBusy}
+          >
             {props.submitLabel}
           </button>
         </div>

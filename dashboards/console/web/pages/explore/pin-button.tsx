@@ -42,13 +42,18 @@ function PinDialog({ item, onPinned, onClose }: { item: BoardItem; onPinned: () 
   const id = chosen ?? (boards.find((board) => board.id === lastId) ?? boards[0])?.id ?? '';
   const options = [...boards.map((board) => [board.id, board.name] as const), ['', 'A new board'] as const];
   const pin = async (): Promise<void> => {
-    if (list.data === undefined) throw new Error('The boards have not loaded yet.');
     if (id !== '') await gateway(BOARDS.pin, { params: { id }, body: { item } });
     lastId = id || (await gateway(BOARDS.add, { body: { name, item } })).id;
     onPinned();
   };
   return (
-    <FormDialog title={`Pin ${describeItem(item)}`} submitLabel="Pin" onSubmit={pin} onClose={onClose}>
+    <FormDialog
+      title={`Pin ${describeItem(item)}`}
+      submitLabel="Pin"
+      isLoading={!list.data}
+      onSubmit={pin}
+      onClose={onClose}
+    >
       <Loaded resource={list}>
         {() => (
           <>
