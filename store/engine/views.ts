@@ -101,20 +101,21 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
   if (home?.rollup === undefined || !source.policy.isDefault) return undefined;
   const { rollup: state, policy } = home;
   const { bucketMs } = state;
+  const unexpired = (spans: readonly Span[]): Span[] => {
+    const horizons = [source.policy, policy].map((one) => Number(context.nowNs(one) / NS_PER_MS) - keepMsOf(one));
+    // Also applies the plain retention cutoff, since the rollup backlog can move `horizons` back to points that already
+    // expired.
+    const dueMs =
+      (policy.database.backlog.time.nowMs ?? ALL_TIME[0]) - Math.min(keepMsOf(source.policy), keepMsOf(policy));
+    const oldestMs = bucketStart(Math.max(dueMs, ...horizons), bucketMs) + 2 * bucketMs;
+    return spans.flatMap(([from, to]): Span[] => (to > oldestMs ? [[Math.max(from, oldestMs), to]] : []));
+  };
   return {
     level,
     bucketMs,
     measurement: measurementView(home, context),
-    verified() {
-      const horizons = [source.policy, policy].map((one) => Number(context.nowNs(one) / NS_PER_MS) - keepMsOf(one));
-      // Also applies the plain retention cutoff, since the rollup backlog can move `horizons` back to points that already
-      // expired.
-      const dueMs =
-        (policy.database.backlog.time.nowMs ?? ALL_TIME[0]) - Math.min(keepMsOf(source.policy), keepMsOf(policy));
-      const oldestMs = bucketStart(Math.max(dueMs, ...horizons), bucketMs) + 2 * bucketMs;
-      return state.verified.flatMap(([from, to]): Span[] => (to > oldestMs ? [[Math.max(from, oldestMs), to]] : []));
-    },
-    pending: () => state.pending,
+    verified: () => unexpired(state.verified),
+    pending: () => unexpired(state.pending),
     beginCheck(span) {
       state.beginCheck(span);
       for (const table of source.tables.values()) watch(table, source);

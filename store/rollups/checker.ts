@@ -53,17 +53,18 @@ export class RollupChecker {
   async run(): Promise<void> {
     this.#turnEndMs = this.#options.clock.monotonicMs() + TURN_MS;
     for (const database of this.#options.engine.databases()) {
-      for (const source of database.defaultPolicy?.measurements() ?? []) {
-        for (const rollup of source.rollups()) await this.#check(source, rollup);
-      }
+      for (const source of database.defaultPolicy?.measurements() ?? []) await this.#check(source);
     }
   }
 
-  async #check(source: Measurement, rollup: Rollup): Promise<void> {
+  /** Chooses the coarsest level anew for each piece. Otherwise an import's minutes would delay its hours, which long queries need. */
+  async #check(source: Measurement): Promise<void> {
     const always = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] as [number, number];
-    for (;;) {
-      const piece = newest(rollup.pending(), always, PIECE_BUCKETS * rollup.bucketMs);
-      if (piece === undefined || this.#stopped.signal.aborted) return;
+    const failed = new Set<Rollup['level']>();
+    while (!this.#stopped.signal.aborted) {
+      const rollup = source.rollups().find((each) => !failed.has(each.level) && each.pending().length > 0);
+      const piece = rollup && newest(rollup.pending(), always, PIECE_BUCKETS * rollup.bucketMs);
+      if (rollup === undefined || piece === undefined) return;
       rollup.beginCheck(piece);
       try {
         rollup.endCheck(await compareRollups(source, rollup, piece, () => this.#yieldTurn()));
@@ -72,7 +73,7 @@ export class RollupChecker {
         const what = { measurement: source.name, level: rollup.level, reason: messageOf(error) };
         if (!this.#stopped.signal.aborted)
           this.#options.log.warn(what, 'failed to verify rollups against raw readings');
-        return;
+        failed.add(rollup.level);
       }
     }
   }

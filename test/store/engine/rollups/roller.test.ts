@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { RollupState } from '../../../../store/engine/rollup-state.ts';
 import { DeviceRollups } from '../../../../store/engine/rollups/device-rollups.ts';
 import { RollupChecker } from '../../../../store/rollups/checker.ts';
 import { chunkFiles, spoilFirstChunk } from '../../damage-support.ts';
@@ -49,6 +50,22 @@ it('recomputes rollups whose loss was accepted, and does not answer queries from
   expect(isVerified()).toBe(false);
   await store.rollUp();
   expectRollups(old);
+});
+
+it('verifies new hours before a backlog of minutes, and nothing that has expired', async () => {
+  await store.keep('autogen', 5);
+  await store.write(old);
+  await store.rollUp();
+  const { beginCheck } = RollupState.prototype;
+  const checks: { state: RollupState; fromMs: number }[] = [];
+  const spy = vi.spyOn(RollupState.prototype, 'beginCheck').mockImplementation(function (this: RollupState, span) {
+    if (checks.push({ state: this, fromMs: span[0] }) === 20) checks[0]!.state.noteRolledUp(START_MS - DAY);
+    beginCheck.call(this, span);
+  });
+  const checker = new RollupChecker({ engine: store.engine, clock: store.time, log: pino({ level: 'silent' }) });
+  await checker.run().finally(() => spy.mockRestore());
+  expect(checks.slice(19, 22).map(({ state }) => state.bucketMs)).toEqual([MINUTE, HOUR, MINUTE]);
+  expect(checks.filter(({ fromMs }) => fromMs < START_MS - 5 * DAY)).toHaveLength(0);
 });
 
 it('recomputes a late stretch only for the devices that sent it', async () => {
