@@ -65,8 +65,11 @@ export const ITEMS = {
   device: z.object({
     state: z.enum(['online', 'silent', 'offline']),
     staleAfterMs: timeMs,
-    /** Changes each time that the device's account is removed, which distinguishes a later device of the same name. */
-    removal: z.number().nonnegative().optional(),
+    /** Changes each time that the device's account is removed, which distinguishes a later device of the same name. Null if unknown. */
+    removal: z.number().nonnegative().nullish(),
+    /** The account's name, if the device was renamed, and those of the devices that were merged with it. */
+    ownName: text.optional(),
+    merged: z.array(text).optional(),
     /** It has never reported, but its imported readings need its settings. */
     isHistoryOnly: z.boolean().optional(),
     /** The values themselves travel as readings. */

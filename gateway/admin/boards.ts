@@ -28,8 +28,10 @@ export interface BoardsOptions extends AuditLogOptions {
   devices: {
     ownName(device: string): string;
     /** Changes each time that the account is removed. */
-    removalOf(ownName: string, site?: string): number;
-    isKnown(device: string, site?: string): boolean;
+    removalOf(ownName: string): number;
+    /** The account of a connected site's device, if the site lists it, and the own names of the devices merged with it. */
+    atSite(site: string, device: string): { ownName: string; removal: number; merged: string[] } | undefined;
+    isKnown(device: string): boolean;
     isSimulated(device: string): boolean;
   };
 }
@@ -45,7 +47,7 @@ export class Boards {
   async list(isLocal = false): Promise<BoardList> {
     const consistency = isLocal ? 'serializable' : 'linearizable';
     const { boards, revision } = await this.#load({ consistency, timeoutMs: READ_TIMEOUT_MS });
-    const viewOf = (pin: Pin) => ({ item: pin.item, isRemoved: !isDeepStrictEqual(pin, this.#pinOf(pin.item)) });
+    const viewOf = (pin: Pin) => ({ item: pin.item, isRemoved: !this.#isCurrent(pin) });
     boards.sort((a, b) => a.name.localeCompare(b.name));
     return { revision, boards: boards.map((board) => ({ ...board, pins: board.pins.map(viewOf) })) };
   }
@@ -113,23 +115,31 @@ export class Boards {
       pins.reduce((result: Pin[], pin) => {
         if (!follows(pin)) return indexOf(result, pin.item) < 0 ? withPin(result, pin) : result;
         // A site may describe the new name only later.
-        if (site) return withPin(result, { ...pin, item: { ...pin.item, device: to }, ownName: to });
+        if (site) return withPin(result, { ...pin, item: { ...pin.item, device: to } });
         return withPin(result, { ...this.#pinOf({ ...pin.item, device: to }), isSimulated: pin.isSimulated });
       }, []);
     for (const { id, pins } of (await this.#load()).boards)
       if (pins.some(follows)) await this.#changePins(id, BOARDS.pin.audit, { from, to, by }, moved);
   }
 
+  #isCurrent(pin: Pin): boolean {
+    const { item, ownName, removal } = pin;
+    if (!item.site) return isDeepStrictEqual(pin, this.#pinOf(item));
+    const account = this.#options.devices.atSite(item.site, item.device);
+    return account?.ownName === ownName ? account.removal === removal : account?.merged.includes(ownName) === true;
+  }
+
   #pinOf(item: BoardItem): Pin {
     const { devices } = this.#options;
-    if (item.site)
-      return { item, ownName: item.device, removal: devices.removalOf(item.device, item.site), isSimulated: false };
     const ownName = devices.ownName(item.device);
     return { item, ownName, removal: devices.removalOf(ownName), isSimulated: devices.isSimulated(item.device) };
   }
 
   #pinned(pins: Pin[], item: BoardItem): Pin[] {
-    if (this.#options.devices.isKnown(item.device, item.site)) return withPin(pins, this.#pinOf(item));
+    const { devices } = this.#options;
+    const account = item.site && devices.atSite(item.site, item.device);
+    if (account) return withPin(pins, { item, ownName: account.ownName, removal: account.removal, isSimulated: false });
+    if (!item.site && devices.isKnown(item.device)) return withPin(pins, this.#pinOf(item));
     throw new LatticeError('BOARD_INVALID', `There is no device named ${item.device}.`);
   }
 

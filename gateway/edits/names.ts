@@ -16,6 +16,7 @@ export class DeviceNames {
   #names = new Map<string, string>();
   #sources = new Set<string>();
   #present = new Map<string, string>();
+  #merged = new Map<string, { own: string; atMs: number }[]>();
 
   constructor(log: { readonly edits: readonly Edit[] }) {
     this.#log = log;
@@ -97,6 +98,12 @@ export class DeviceNames {
     return this.#present.has(name);
   }
 
+  /** The own names of the other devices that were merged with the one shown as `name` after `sinceMs`. */
+  mergedWith(name: string, sinceMs: number): string[] {
+    const holder = this.ownName(name);
+    return this.#merged.get(name)?.flatMap(({ own, atMs }) => (own !== holder && atMs > sinceMs ? own : [])) ?? [];
+  }
+
   #refresh(): void {
     const { edits } = this.#log;
     if (edits === this.#edits) return;
@@ -107,5 +114,14 @@ export class DeviceNames {
     // Release 0.3.0 could give one name to two devices. The later one holds it.
     this.#present = new Map(given.flatMap(([own, name]) => (this.#names.get(own) === name ? [[name, own]] : [])));
     this.#sources = new Set(this.#moves.map(({ from }) => from));
+    this.#merged = new Map();
+    const holders = new Map<string, string>();
+    for (const { kind, from, to, names, atMs } of this.#moves) {
+      const earlier = (name: string) => this.#merged.get(name) ?? [];
+      const all = (name: string) => [...earlier(name), { own: holders.get(name) ?? name, atMs }];
+      this.#merged.set(to, kind === 'merge' ? [from, to].flatMap(all) : earlier(from)).delete(from);
+      if (names.length > 0) holders.delete(from);
+      for (const [own, name] of names) holders.set(name, own);
+    }
   }
 }

@@ -19,16 +19,13 @@ function start({ config, features, admin, authenticator: { directory }, devices:
   };
   const devices = {
     ownName,
-    removalOf(ownName: string, site?: string): number {
-      if (!site) return recordOf(ownName)?.removedIssue ?? 0;
-      const item = connectedSites({ features })?.devices(site).get(ownName);
-      // No pin matches a device that its site does not list.
-      return item ? (item.removal ?? 0) : -1;
+    removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
+    atSite(site: string, device: string) {
+      const item = connectedSites({ features })?.devices(site).get(device);
+      if (item === undefined || item.removal === null) return undefined;
+      return { ownName: item.ownName ?? device, removal: item.removal ?? 0, merged: item.merged ?? [] };
     },
-    isKnown: (device: string, site?: string) =>
-      site
-        ? connectedSites({ features })?.devices(site).has(device) === true
-        : entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
+    isKnown: (device: string) => entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
     isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
   const log = auditLogOf(admin);

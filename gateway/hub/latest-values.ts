@@ -45,7 +45,8 @@ export function withValues(
   latest: Latest,
   arrivedMs: number,
 ): SiteDevice {
-  const { types, staleAfterMs, calibrations: _calibrations, guessed: _guessed, removal: _removal, ...described } = item;
+  const { removal: _removal, ownName: _ownName, merged: _merged, ...shown } = item;
+  const { types, staleAfterMs, calibrations: _calibrations, guessed: _guessed, ...described } = shown;
   const found = Object.entries(types).map(([metric, type]) => {
     const { timeMs = 0, value = null } = latest.get(`${device}/${fieldOf(metric, type)}`) ?? {};
     const typed = type === 'boolean' && value !== null ? value === 1 : value;

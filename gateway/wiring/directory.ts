@@ -110,6 +110,7 @@ export function deviceDirectory(
     live: (device) => registry.find(ownSite, device),
     ownName,
     nameOf,
+    mergedWith: (device, site, sinceMs) => namesIn(site)?.mergedWith(device, sinceMs) ?? [],
     has,
     warning,
     inPath({ site, device }) {
@@ -136,6 +137,7 @@ export interface DeviceDirectory {
   /** `site` defaults to this gateway's. An own name that no other device has taken stands for itself. */
   ownName: (device: string, site?: string) => string;
   nameOf: (ownName: string, site?: string) => string;
+  mergedWith: (device: string, site: string, sinceMs: number) => string[];
   /** Whether a device that has reported or has a login goes by this name. */
   has: (device: string) => boolean;
   /** A sentence with the nearest name for each `DEVICE` or `SITE/DEVICE`, name or pattern, that no device has. Empty if none. */

@@ -82,11 +82,16 @@ function describe({ config, clock, state, devices, authenticator }: Site, entry:
     return all.length > 0 ? Object.fromEntries(all) : undefined;
   };
   const guessed = metrics.filter((metric) => factsOf(metric, entry, entry.settings?.[metric]).isGuess);
+  const ownName = devices.ownName(device, site);
+  const removal = authenticator.directory.records.get(ownName)?.removedIssue;
+  const merged = devices.mergedWith(device, site, (removal ?? 0) * 1_000);
   return {
     ...entry,
     state: entry.availability === 'offline' ? 'offline' : isSilent ? 'silent' : 'online',
     staleAfterMs: staleMs,
-    removal: authenticator.directory.records.get(devices.ownName(device, site))?.removedIssue,
+    removal: authenticator.directory.isComplete ? removal : null,
+    ownName: ownName === device ? undefined : ownName,
+    merged: merged.length > 0 ? merged : undefined,
     label: set?.label ?? meta?.name,
     location: set?.location ?? meta?.area,
     types: each((metric, value) => metric in entry.metrics && (value === null ? 'unavailable' : typeof value)) ?? {},

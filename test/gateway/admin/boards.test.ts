@@ -6,6 +6,8 @@ import { BOARD_LIMITS, type BoardItem } from '../../../core/protocol/boards.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { Boards } from '../../../gateway/admin/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
+import type { Move } from '../../../gateway/edits/log.ts';
+import { DeviceNames } from '../../../gateway/edits/names.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
 const ADA = { by: 'ada' };
@@ -17,9 +19,20 @@ async function open(...pinned: string[]) {
   const log = { group, clock, author: { name: 'gateway', key: createSigningKey() } };
   await beginAuditLog(log);
   const [ownNames, removals, simulated] = [new Map<string, string>(), new Map<string, number>(), new Set(['sim'])];
+  const shop = { edits: [] as Move[] };
+  const names = new DeviceNames(shop);
+  const moveAtShop = (kind: Move['kind'], from: string, to: string, given: Record<string, string>) => {
+    shop.edits = [...shop.edits, { kind, from, to, names: Object.entries(given), atMs: 5 } as Move];
+    return boards.moveDevice(from, to, 'site shop', 'shop');
+  };
   const devices = {
     ownName: (device: string) => ownNames.get(device) ?? device,
-    removalOf: (ownName: string, site?: string) => removals.get(site ? `${site}/${ownName}` : ownName) ?? 0,
+    removalOf: (ownName: string) => removals.get(ownName) ?? 0,
+    atSite(site: string, device: string) {
+      const ownName = names.ownName(device);
+      const removal = removals.get(`${site}/${ownName}`) ?? 0;
+      return { ownName, removal, merged: names.mergedWith(device, removal) };
+    },
     isKnown: (device: string) => device !== 'nobody',
     isSimulated: (device: string) => simulated.has(device),
   };
@@ -29,16 +42,32 @@ async function open(...pinned: string[]) {
   const first = async () => (await boards.list()).boards[0]!;
   const pins = async () => (await first()).pins.map(({ item, isRemoved }) => item.device + (isRemoved ? ' gone' : ''));
   const dump = async () => JSON.stringify(await group.range({ prefix: '' }));
-  return { boards, id, first, pins, dump, ownNames, removals, simulated };
+  return { boards, id, first, pins, dump, ownNames, removals, simulated, moveAtShop };
 }
 
 it("follows a site's renamed device, but not a new one with a removed device's name", async () => {
-  const { boards, id, pins, removals } = await open('a');
+  const { boards, id, pins, removals, moveAtShop } = await open('a');
   removals.set('shop/b', 3);
   for (const device of ['a', 'b']) await boards.pin(id, { ...tile(device), site: 'shop' }, ADA);
-  await boards.moveDevice('b', 'c', 'site shop', 'shop');
-  removals.set('shop/a', 7).set('shop/c', 3);
+  await moveAtShop('rename', 'b', 'c', { b: 'c' });
+  removals.set('shop/a', 7);
   expect(await pins()).toEqual(['a', 'a gone', 'c']);
+  await moveAtShop('rename', 'other', 'a', { other: 'a' });
+  expect(await pins()).toEqual(['a', 'a gone', 'c']);
+});
+
+it.each([
+  ['b', 'new', {}],
+  ['new', 'b', { new: 'b', a: 'b-replaced' }],
+])("follows a site's merge of %s into %s, until the successor is removed", async (from, to, names) => {
+  const { boards, id, pins, removals, moveAtShop } = await open();
+  await boards.pin(id, { ...tile('a'), site: 'shop' }, ADA);
+  await moveAtShop('rename', 'a', 'b', { a: 'b' });
+  await moveAtShop('merge', from, to, names);
+  removals.set('shop/new', 3).set('shop/a', 7);
+  expect(await pins()).toEqual([to]);
+  removals.set('shop/new', 7);
+  expect(await pins()).toEqual([`${to} gone`]);
 });
 
 it('pins once, moves and unpins', async () => {
@@ -53,9 +82,9 @@ it('pins once, moves and unpins', async () => {
 });
 
 it("follows a connected site's rename only with that site's pins", async () => {
-  const { boards, id, pins } = await open('a');
+  const { boards, id, moveAtShop, pins } = await open('a');
   for (const site of ['shop', 'barn']) await boards.pin(id, { ...tile('a'), site }, ADA);
-  await boards.moveDevice('a', 'b', 'site shop', 'shop');
+  await moveAtShop('rename', 'a', 'b', { a: 'b' });
   expect(await pins()).toEqual(['a', 'b', 'a']);
 });
 
