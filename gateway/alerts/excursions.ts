@@ -130,6 +130,11 @@ export class Excursions {
       if (track.current !== undefined) this.#apply(device, track, track.current);
       track.current = undefined;
       for (const [rule, open] of track.open) if (this.#isKnown(open)) track.open.delete(rule);
+      // The next start will not know of a breach at the end of a backlog, and its first reading may be normal again.
+      if (isLast && nowMs - track.latest.atMs > AGE_MS.min) {
+        for (const open of track.open.values()) if (open.hasHeld) this.#end(open);
+        track.open.clear();
+      }
       const silentMs = nowMs - Math.max(track.oldMs, track.latest.atMs);
       if (track.open.size === 0 || Math.abs(silentMs) > GAP_MS_MAX) this.#tracks.delete(device);
     }

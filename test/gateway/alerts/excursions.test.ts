@@ -62,6 +62,15 @@ describe('an excursion within an outage', () => {
     expect(site.sent).toMatchObject([{ isPast: true, value: -3 }]);
   });
 
+  it('is reported if the gateway stops before the reading that ends it', async () => {
+    await outage();
+    backlog([-20, -3, -4]);
+    await site.settle(site.service.engine.stop());
+    site.boot('gateway-1');
+    await site.pass(30 * S);
+    expect(site.sent).toContainEqual(expect.objectContaining({ isPast: true, value: -3 }));
+  });
+
   it('respects --for', async () => {
     await outage(15 * MINUTE);
     backlog([-10, -20, -10, -15.2, -10, -20]);
