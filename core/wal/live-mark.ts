@@ -30,7 +30,8 @@ export class LiveMark {
 
   /** Never rejects. */
   async stop(): Promise<void> {
-    this.#stopped.abort();
+    // Without a reason, abort() builds a DOMException, which is slow.
+    this.#stopped.abort('stopped');
     await this.#writing;
     await this.#file?.close().catch(() => {});
   }

@@ -86,6 +86,7 @@ export async function repairSegment(fs: LogFs, path: string, base: number): Prom
   const [own, other] = [decodeSegmentHeader(segment), decodeSegmentHeader(mirror)];
   const header = own ?? other;
   if (header?.base !== base || !FORMAT_VERSIONS.includes(header.version)) return false;
+  if (segment.equals(mirror)) return false;
   if (contents[0] === undefined) await fs.unlink(path);
   if (contents[1] === undefined) await removeMirror(fs, path);
   if (own !== undefined && other !== undefined && (own.marker !== other.marker || own.version !== other.version)) {
@@ -95,8 +96,9 @@ export async function repairSegment(fs: LogFs, path: string, base: number): Prom
   }
   const forSegment: Range[] = own === undefined ? [[0, SEGMENT_HEADER_BYTES]] : [];
   const forMirror: Range[] = decodeSegmentHeader(mirror) === undefined ? [[0, SEGMENT_HEADER_BYTES]] : [];
+  const sharedBytes = Math.min(segment.length, mirror.length);
   for (const { range, source } of validFrames([segment, mirror], header.marker, base)) {
-    if (segment.subarray(...range).equals(mirror.subarray(...range))) continue;
+    if (range[1] <= sharedBytes && segment.compare(mirror, ...range, ...range) === 0) continue;
     const missing = source === segment ? forMirror : forSegment;
     const last = missing.at(-1);
     if (last?.[1] === range[0]) last[1] = range[1];
@@ -119,10 +121,12 @@ function* validFrames(files: Buffer[], marker: number, base: number): Generator<
   let offset = SEGMENT_HEADER_BYTES;
   let position = base;
   for (;;) {
-    const lengthIn = (bytes: Buffer): number => frameBytesAt(bytes, offset, bytes.length, marker);
-    const source = files.find((bytes) => lengthIn(bytes) > 0 && framePositionAt(bytes, offset) === position);
+    let end = offset;
+    const source = files.find((bytes) => {
+      end = offset + frameBytesAt(bytes, offset, bytes.length, marker);
+      return end > offset && framePositionAt(bytes, offset) === position;
+    });
     if (source !== undefined) {
-      const end = offset + lengthIn(source);
       yield { range: [offset, end], source };
       offset = end;
       position++;
