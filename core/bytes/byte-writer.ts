@@ -1,5 +1,6 @@
 const VARINT_BYTES_MAX = 8;
 const BYTES_MIN = 256;
+const LOOP_BYTES_MAX = 48;
 /** Strings below this length have a one-byte length prefix, and character codes below it are ASCII. */
 const SHORT_CHARS = 0x80;
 const IS_IN_NAME = new Uint8Array(SHORT_CHARS);
@@ -139,7 +140,9 @@ export class ByteWriter {
 
   copy(): Buffer {
     const copied = Buffer.allocUnsafe(this.#at);
-    this.#buffer.copy(copied, 0, 0, this.#at);
+    // For a few bytes, a loop beats the native call.
+    if (this.#at > LOOP_BYTES_MAX) this.#buffer.copy(copied, 0, 0, this.#at);
+    else for (let at = 0; at < this.#at; at++) copied[at] = this.#buffer[at] as number;
     return copied;
   }
 

@@ -14,6 +14,9 @@ export interface JobDone extends Job {
   counts: Record<string, number>;
 }
 
+// Every message and record is a small Buffer, and each new pool is a native allocation.
+Buffer.poolSize = 256 * 1024;
+
 parentPort?.on('message', (jobs: Job[]) => {
   const done = jobs.map(({ part, seed, profile }): JobDone => {
     const { violation, events, counts } = (PARTS[part] as (typeof PARTS)[string])({ seed, profile });

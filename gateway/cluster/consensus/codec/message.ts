@@ -63,9 +63,9 @@ function readMessage(reader: ByteReader, mayHaveResponses: boolean): Message {
   const type = reader.oneOf(MESSAGE_TYPES);
   const flags = reader.byte();
   if ((flags & ~FLAGS_KNOWN) !== 0) throw codecFault(`Unknown message flags ${flags}.`);
+  // The fields are in the order of newMessage(), so that V8 sees one object shape.
   const message: Message = {
     type,
-    reject: (flags & FLAG_REJECT) !== 0,
     to: reader.varint(),
     from: reader.varint(),
     term: reader.varint(),
@@ -73,6 +73,7 @@ function readMessage(reader: ByteReader, mayHaveResponses: boolean): Message {
     index: reader.varint(),
     commit: reader.varint(),
     vote: reader.varint(),
+    reject: (flags & FLAG_REJECT) !== 0,
     rejectHint: reader.varint(),
     entries: reader.list(readEntry),
   };

@@ -20,11 +20,11 @@ export function newMessage(type: MessageType, to: NodeId): Message {
     term: 0,
     logTerm: 0,
     index: 0,
-    entries: NO_ENTRIES,
     commit: 0,
     vote: NONE,
     reject: false,
     rejectHint: 0,
+    entries: NO_ENTRIES,
   };
 }
 
