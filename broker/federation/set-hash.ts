@@ -12,13 +12,17 @@ export function hash53(text: string): [low: number, high: number] {
   return [h1 >>> 0, h2 >>> 0];
 }
 
+const lanes = Buffer.alloc(8);
+
 /** An incremental, order-independent hash of a set of strings. Callers must not add duplicates. */
 export class SetHash {
   #xor = 0;
   #sum = 0;
 
   get hex(): string {
-    return [this.#xor, this.#sum].map((lane) => lane.toString(16).padStart(8, '0')).join('');
+    lanes.writeUInt32BE(this.#xor, 0);
+    lanes.writeUInt32BE(this.#sum, 4);
+    return lanes.toString('hex');
   }
 
   add(text: string): void {

@@ -68,6 +68,7 @@ export function onDigest(body: Buffer, digest: RetainedDigest, keys: () => Itera
 }
 
 function differences(theirs: Buffer, ours: Buffer): number[] {
+  if (theirs.equals(ours)) return [];
   const differing: number[] = [];
   for (let at = 0; at < FANOUT; at++) {
     const [start, end] = [at * SUM_BYTES, (at + 1) * SUM_BYTES];
