@@ -2,7 +2,6 @@ import type { Clock, Timer } from './clock.ts';
 
 interface Pending {
   dueMs: number;
-  order: number;
   callback: () => void;
 }
 
@@ -10,8 +9,10 @@ interface Pending {
 export class VirtualClock implements Clock {
   #monotonicMs = 0;
   #wallOffsetMs: number;
-  #order = 0;
+  /** In order of creation, which decides between timers that are due together. */
   readonly #pending = new Set<Pending>();
+  /** The earliest timer, as long as it is pending. */
+  #first: Pending | undefined;
 
   constructor(wallMs = 1_700_000_000_000) {
     this.#wallOffsetMs = wallMs;
@@ -26,8 +27,9 @@ export class VirtualClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    const pending: Pending = { dueMs: this.#monotonicMs + Math.max(0, delayMs), order: this.#order++, callback };
+    const pending: Pending = { dueMs: this.#monotonicMs + Math.max(0, delayMs), callback };
     this.#pending.add(pending);
+    if (this.#first !== undefined && pending.dueMs < this.#first.dueMs) this.#first = pending;
     return { cancel: () => this.#pending.delete(pending) };
   }
 
@@ -53,16 +55,10 @@ export class VirtualClock implements Clock {
   }
 
   #next(): Pending | undefined {
+    if (this.#first !== undefined && this.#pending.has(this.#first)) return this.#first;
     let first: Pending | undefined;
-    for (const pending of this.#pending) {
-      if (
-        first === undefined ||
-        pending.dueMs < first.dueMs ||
-        (pending.dueMs === first.dueMs && pending.order < first.order)
-      ) {
-        first = pending;
-      }
-    }
+    for (const pending of this.#pending) if (first === undefined || pending.dueMs < first.dueMs) first = pending;
+    this.#first = first;
     return first;
   }
 }

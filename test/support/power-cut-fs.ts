@@ -139,7 +139,7 @@ export class PowerCutFs implements LogFs {
 
   /** The disk after a power cut at step `steps`. `unsynced` decides which unsynced changes survive. */
   cutAfter(steps: number, unsynced: 'lost' | 'kept' | 'some', random: Random): PowerCutFs {
-    const files = new Map(this.#before.files);
+    const surviving: Change[] = [];
     const changes = new Map<number, Change[]>();
     const names = new Map(this.#before.names);
     let nameChanges: NameChange[] = [];
@@ -147,7 +147,7 @@ export class PowerCutFs implements LogFs {
       if (step.kind === 'write' || step.kind === 'truncate') {
         changes.set(step.file, [...(changes.get(step.file) ?? []), step]);
       } else if (step.kind === 'datasync') {
-        for (const change of changes.get(step.file) ?? []) applyChange(files, change);
+        surviving.push(...(changes.get(step.file) ?? []));
         changes.delete(step.file);
       } else if (step.kind === 'failedSync') {
         // A failed sync drops the pending writes, as on Linux: their pages count as clean, so no later sync writes them.
@@ -168,14 +168,15 @@ export class PowerCutFs implements LogFs {
     for (const change of [...changes.values()].flat()) {
       if (unsynced === 'lost' || (unsynced === 'some' && random.next() < 0.3)) continue;
       const isTorn = unsynced === 'some' && change.kind === 'write' && random.next() < 0.6;
-      applyChange(
-        files,
+      surviving.push(
         isTorn ? { ...change, bytes: change.bytes.subarray(0, random.below(change.bytes.length)) } : change,
       );
     }
     const after = new PowerCutFs(this.key);
     after.boot = this.boot + 1;
-    for (const [path, file] of names) after.setContent(path, files.get(file) ?? Buffer.alloc(0));
+    const byFile = Map.groupBy(surviving, ({ file }) => file);
+    for (const [path, file] of names)
+      after.setContent(path, changed(this.#before.files.get(file) ?? Buffer.alloc(0), byFile.get(file) ?? []));
     after.#beginJournal();
     return after;
   }
@@ -226,9 +227,7 @@ export class PowerCutFs implements LogFs {
 
   #change(change: Change): void {
     this.#record(change);
-    const files = new Map([[change.file, this.#files[change.file]!]]);
-    applyChange(files, change);
-    this.#files[change.file] = files.get(change.file)!;
+    this.#files[change.file] = changed(this.#files[change.file]!, [change]);
   }
 
   #record(step: Step): void {
@@ -242,13 +241,21 @@ export class PowerCutFs implements LogFs {
   }
 }
 
-function applyChange(files: Map<number, Buffer>, change: Change): void {
-  const before = files.get(change.file) ?? Buffer.alloc(0);
-  const length =
-    change.kind === 'truncate' ? change.bytes : Math.max(before.length, change.offset + change.bytes.length);
-  const after = Buffer.concat([before], length);
-  if (change.kind === 'write') change.bytes.copy(after, change.offset);
-  files.set(change.file, after);
+/** A copy of the content with the changes applied in order. */
+function changed(before: Buffer, changes: readonly Change[]): Buffer {
+  let { length } = before;
+  const room = changes.reduce((most, change) => Math.max(most, lengthAfter(most, change)), length);
+  const after = Buffer.concat([before], room);
+  for (const change of changes) {
+    if (change.kind === 'write') after.set(change.bytes, change.offset);
+    else after.fill(0, change.bytes);
+    length = lengthAfter(length, change);
+  }
+  return length === room ? after : after.subarray(0, length);
+}
+
+function lengthAfter(length: number, change: Change): number {
+  return change.kind === 'truncate' ? change.bytes : Math.max(length, change.offset + change.bytes.length);
 }
 
 function applyName(names: Map<string, number>, change: NameChange): void {

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
@@ -52,8 +53,8 @@ it.each(KEYS)('keeps what lies before the cut ($mode)', { timeout: 1_800_000 }, 
       if (again.nextPosition !== whole || found.size !== whole - start)
         expect([cut, again.nextPosition]).toEqual([cut, whole]);
       for (const [position, text] of found) if (text !== texts[position]) expect(text).toBe(texts[position]);
-      expect(again.gaps.length).toBe(0);
-      expect(await again.append(payloadOf(1))).toBe(whole);
+      assert.equal(again.gaps.length, 0);
+      assert.equal(await again.append(payloadOf(1)), whole);
       await again.close();
     }
     bytesLeft -= content.length;

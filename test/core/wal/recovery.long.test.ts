@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
 import type { EncryptionKey } from '../../../core/files/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
@@ -60,14 +61,15 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     const frames = framesOf(original);
     expect(frames.length).toBe(RECORDS);
     const zeros = Buffer.alloc(content.length);
+    // expect() is too slow for a loop over every byte.
     for (let cut = 0; cut <= content.length; cut++) {
       const fs = original.clone();
       fs.setContent(path, content.subarray(0, cut));
       const log = await open(fs, 1500);
       const kept = frames.filter((frame) => frame.path !== path || frame.end <= cut).map((frame) => frame.position);
-      expect([...(await readAll(log)).keys()].join(), `cut at ${cut}`).toBe(kept.join());
-      expect(log.nextPosition).toBe(kept.length);
-      expect(log.gaps).toEqual([]);
+      assert.deepEqual([...(await readAll(log)).keys()], kept, `records after a cut at ${cut}`);
+      assert.equal(log.nextPosition, kept.length);
+      assert.deepEqual(log.gaps, []);
       // The log's frame marker is random and may start with a zero byte, in which case a truncated frame looks like padding.
       const endOfKept = Math.max(
         SEGMENT_HEADER_BYTES,
@@ -75,12 +77,12 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
       );
       const rest = content.subarray(endOfKept, cut);
       const isBoundary = cut >= SEGMENT_HEADER_BYTES && rest.equals(zeros.subarray(0, rest.length));
-      expect(log.isTailCut, `cut at ${cut}`).toBe(!isBoundary);
-      expect(await log.append(payloadOf(1000))).toBe(kept.length);
+      assert.equal(log.isTailCut, !isBoundary, `isTailCut after a cut at ${cut}`);
+      assert.equal(await log.append(payloadOf(1000)), kept.length);
       await log.close();
       const again = await open(fs, 1500);
-      expect((await readAll(again)).get(kept.length)).toBe(payloadOf(1000).toString());
-      expect(again.gaps).toEqual([]);
+      assert.equal((await readAll(again)).get(kept.length), payloadOf(1000).toString());
+      assert.deepEqual(again.gaps, []);
       await again.close();
     }
   });

@@ -49,8 +49,11 @@ export function contentsOf(engine: Engine, descending = false, rowsMax = 1_000):
           if (last !== undefined && (descending ? time >= last : time <= last))
             throw new Error(`${time} after ${last}`);
           last = time;
-          const entries = fields.flatMap(({ name }, at) => (values[at] === null ? [] : [[name, values[at]]]));
-          points.set(time, Object.fromEntries(entries));
+          const point: Record<string, FieldValue> = {};
+          fields.forEach(({ name }, at) => {
+            if (values[at] !== null) point[name] = values[at] as FieldValue;
+          });
+          points.set(time, point);
         }
         if (rows.length === 0 || last === undefined) break;
         if (descending) toNs = last - 1n;

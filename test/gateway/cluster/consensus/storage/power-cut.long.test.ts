@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
@@ -30,8 +31,9 @@ describe('a power cut', () => {
           const again = await openOn(fs.cutAfter(step, unsynced, random)).catch((cause) => {
             throw new Error(about, { cause });
           });
-          expect(lostOf(confirmed, again.recovered), about).toEqual([]);
-          expect(again.isNew && confirmed.hardState.term > 0, about).toBe(false);
+          const lost = lostOf(confirmed, again.recovered);
+          assert(lost.length === 0, `${about}: lost ${lost}`);
+          assert.equal(again.isNew && confirmed.hardState.term > 0, false, about);
           await again.close();
         }
       }
