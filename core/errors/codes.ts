@@ -18,11 +18,12 @@ export const ERROR_CODES = {
   UNREACHABLE: {
     what: 'The connection failed or was closed.',
     remedy:
-      'Check the address and the --data folder. Start a local site with `lattice serve`; reach a remote one with `lattice login`.',
+      'Check the address, and run this in the folder where the site was started, or give --data. Start a local site with `lattice serve`; reach a remote one with `lattice login`.',
   },
   PORT_TAKEN: {
     what: 'A required port is already in use.',
-    remedy: 'Stop the program that uses it, or choose other ports with --port-base N.',
+    remedy:
+      'Stop the program that uses it, such as Mosquitto or Lattice in another folder, or choose other ports with --port-base N.',
   },
   PORT_UNUSABLE: {
     what: 'The operating system refused to bind a required port.',
