@@ -7,6 +7,7 @@ import { basicAuthHeader, releasePassword } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeze } from '../support/freeze.ts';
 import { ENTRY, lattice, run, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 
@@ -203,7 +204,7 @@ it('authenticates and revokes while no gateway responds', async () => {
     for (const { pid } of mesh.endpoints.gateways) process.kill(pid, 'SIGCONT');
   }
   await expectDevice(device, false);
-  await soon(async () => expect((await command('audit list')).stdout).toMatch(/device\.remove .*"porch"/));
+  await patiently(async () => expect((await command('audit list')).stdout).toMatch(/device\.remove .*"porch"/));
 });
 
 it('reports throttling as such', async () => {

@@ -6,6 +6,7 @@ import { type AlertsView, type GatewayStatus, meshTopic, shardOf } from '../../c
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { whileDown } from '../support/mesh-faults.ts';
+import { patiently } from '../support/patiently.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 
 describe('alerts in a mesh', () => {
@@ -113,11 +114,11 @@ describe('alerts in a mesh', () => {
         )
       ).code,
     ).toBe(0);
-    await expect
-      .poll(async () => (await cli('alert', 'list')).stdout)
-      .toContain(
+    await patiently(async () =>
+      expect((await cli('alert', 'list')).stdout).toContain(
         'frost: The rule does not watch barn (DS18B20-1.temperature, DS18B20-2.temperature), cold (air.temperature).',
-      );
+      ),
+    );
     expect((await cli('device', 'set', 'cold', '--label', 'Cold room', '--location', 'Barn')).code).toBe(0);
     expect((await cli('alert', 'edit', 'frost', '--when', 'any temperature < 2')).stdout).not.toContain('Warning');
     // Repeats the readings, since their owners may learn of the change after the gateway that made it.

@@ -1,11 +1,12 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectClient } from '../../cli/clients/mqtt.ts';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { Laptop } from '../support/laptop.ts';
 import { TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 
 const READINGS = 500;
 const SETTINGS = { broker: { wear: 'low' } };
@@ -60,7 +61,7 @@ beforeAll(async () => {
   await device.publishAsync('mesh/v1/home/kitchen/shadow/update', '{"state":{"reported":{"mode":"quiet"}}}', {
     qos: 1,
   });
-  await vi.waitUntil(async () => (await json('shadow get kitchen')).state.reported?.mode === 'quiet', 60_000);
+  await patiently(async () => expect((await json('shadow get kitchen')).state.reported?.mode).toBe('quiet'));
   await Promise.all(
     Array.from({ length: READINGS }, (_, n) => device.publishAsync(kitchen.topic, `{"n":${n}}`, { qos: 1 })),
   );
@@ -78,7 +79,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([mesh.destroy(), shell.destroy()]));
 
 it('restores readings, retention policies, the KV store, users and shadows', async () => {
-  await expect.poll(contents).toEqual(before);
+  await patiently(async () => expect(await contents()).toEqual(before));
   expect((await queryStore(mesh.endpoints, 'SELECT text FROM notes.brief.note'))[0]?.values[0]?.[1]).toBe(TEXT);
 });
 
@@ -97,7 +98,7 @@ it('accepts old passwords, refuses revoked ones, and is healthy', async () => {
   const device = await connect('kitchen', kitchen.password);
   await device.publishAsync(kitchen.topic, '{"n":-1}', { qos: 1 });
   await device.endAsync();
-  await expect.poll(() => json('status')).toMatchObject({ closed: true, storePoints: READINGS + 1 });
+  await patiently(async () => expect(await json('status')).toMatchObject({ closed: true, storePoints: READINGS + 1 }));
 });
 
 it('takes changes on every gateway, and repeats no fencing token', async () => {

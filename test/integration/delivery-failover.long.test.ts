@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { fullStatus } from '../../cli/commands/status/status.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { assertShardsBalanced, kill, readmitGateway, statusOf, whileDown } from '../support/mesh-faults.ts';
@@ -70,7 +71,7 @@ it('loses nothing with the folder of a gateway, which is unhealthy until it is r
     await devices.publish(500, 0);
     await devices.publish(500, 1);
     expected.add({ stored: 1_000 });
-    await settled(async () => expect((await statusOf(mesh)).account.buffered).toBe(1_000));
+    await settled(async () => expect((await fullStatus(mesh.dataDir)).account.buffered).toBe(1_000));
     await kill(mesh, 'gateway-3', { loseFolder: true });
   });
   await settled(async () => {

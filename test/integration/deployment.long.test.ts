@@ -30,6 +30,8 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     lan = new Namespace();
     lan.ip('link add switch0 up type bridge mcast_snooping 0');
     [a, b, c, laptop, sensor] = [new Machine(1), new Machine(2), new Machine(3), new Machine(100), new Machine(101)];
+    // This machine joins, restarts and restores.
+    b.usesLauncher = true;
     for (const machine of [a, b, c, laptop, sensor]) await machine.plugInto(lan);
     captures = {
       site: await Capture.start(lan, 'switch0', `not host ${sensor.address}`),
@@ -81,7 +83,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   async function flowing(...nodes: Machine[]): Promise<void> {
     const before = nodes.map((node) => acknowledged(node).length);
     const fresh = () => nodes.flatMap((node, at) => acknowledged(node).slice(before[at]).slice(0, 16));
-    await expect.poll(() => fresh().length).toBe(16 * nodes.length);
+    await expect.poll(() => fresh().length, { interval: 250 }).toBe(16 * nodes.length);
     for (const node of nodes) await soon(async () => expect(missingFrom(await stored(node), fresh())).toEqual([]));
   }
   const missingFrom = (found: number[], wanted: number[]) => {

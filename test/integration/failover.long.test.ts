@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { MeshStatus } from '../../cli/commands/status/status.ts';
-import { eventually } from '../support/eventually.ts';
 import { FLOATING, FloatingSite, type SiteMachine } from '../support/floating-site.ts';
+import { patiently } from '../support/patiently.ts';
 import { describeOnLan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 
 const PARTITION_MS = 60_000;
@@ -142,7 +142,7 @@ describeOnLan('a site with a floating address and replicated acknowledgements', 
     step('has stored each reading once, and `status` agrees', async () => {
       await flowing();
       await site.clients?.stop();
-      await eventually(
+      await patiently(
         async () => {
           const output = await site.machines[0]?.shell('lattice status --json || true');
           const { delivery, storePoints }: MeshStatus = JSON.parse(output ?? '');

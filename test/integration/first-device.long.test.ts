@@ -13,7 +13,7 @@ describeOnLan('a first device, with the installed package', () => {
     await lan.connect();
     lan.executable = [process.execPath, await installLattice(join(lan.folder, 'installed'))];
 
-    const banner = await lan.up('--listen', '0.0.0.0');
+    const banner = await lan.up('--listen', '0.0.0.0', '--devices', '1');
     expect(banner).toContain('lattice device add NAME');
     const printedUrl = (label: string): string => new URL(banner.match(`${label} +(http\\S+)`)?.[1] ?? '').origin;
     const add = async (name: string) => JSON.parse(await lan.lattice('device', 'add', name, '--json'));

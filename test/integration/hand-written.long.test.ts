@@ -5,6 +5,7 @@ import { generatePassword } from '../../core/auth/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { Laptop } from '../support/laptop.ts';
+import { patiently } from '../support/patiently.ts';
 
 const PORTS = ['1883', '9001', '9883', '8080', '8086', '8087', '8181', '8281'];
 const DERIVED = {
@@ -41,7 +42,7 @@ afterAll(() => Promise.all([server.destroy(), laptop.destroy()]));
 it('the examples carry a reading from a new device to the store group and the console', async () => {
   const { password, topic } = await laptop.json('device add kitchen');
   await laptop.output(`pub ${topic} {"temperature":21.5} --username kitchen --password ${password}`);
-  await expect.poll(() => laptop.json('status')).toMatchObject({ closed: true, storePoints: 1 });
+  await patiently(async () => expect(await laptop.json('status')).toMatchObject({ closed: true, storePoints: 1 }));
   const history = `${urlOf(8080)}/api/history?device=kitchen&metric=temperature`;
   await expect.poll(async () => (await gatewayRequest(history, { account })).text()).toContain('21.5');
 });
@@ -69,9 +70,11 @@ it('saves nothing after a failed login', async () => {
 
 it('refuses a reader every operation that uses the site key', async () => {
   const reader = await laptop.json('user add grafana');
-  await expect
-    .poll(() => laptop.output(`login ${urlOf(8181)} --name viewer --username grafana --password ${reader.password}`))
-    .toContain('viewer');
+  await patiently(async () =>
+    expect(
+      await laptop.output(`login ${urlOf(8181)} --name viewer --username grafana --password ${reader.password}`),
+    ).toContain('viewer'),
+  );
   const ask = (path: string, body?: object) =>
     gatewayRequest(`${urlOf(8181)}/v1/admin/${path}`, { account: reader, body });
   for (const path of [

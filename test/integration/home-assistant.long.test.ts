@@ -6,7 +6,6 @@ import { eventually } from '../support/eventually.ts';
 import { lattice, run, TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
-const ARGUMENTS = ['--no-demo', '--brokers', '1', '--gateways', '1'];
 const CONFIG = 'homeassistant/device/lattice_home_hall/config';
 const ODD = "it's {{ 温度 }}";
 const FIRST = { Temperature: '21.5', items: '3', mode: 'eco', door: 'ON', 'fan.speed': '2', [ODD]: '7' };
@@ -52,7 +51,8 @@ describeWithPeers('Home Assistant', ['/usr/lib/python3/dist-packages/jinja2'], (
   const send = async (reading: object) =>
     (await join(mesh.endpoints)).mqtt.publishAsync('mesh/v1/home/hall/state', JSON.stringify(reading), { qos: 1 });
   beforeAll(async () => {
-    mesh = await TestMesh.start(...ARGUMENTS);
+    mesh = Object.assign(await TestMesh.prepare(), { command: 'serve' });
+    await mesh.up();
   });
   afterAll(() => mesh?.destroy());
 
@@ -67,7 +67,7 @@ describeWithPeers('Home Assistant', ['/usr/lib/python3/dist-packages/jinja2'], (
 
   it('gets the latest values after its birth message, from a restarted gateway, and stores none again', async () => {
     await mesh.interrupt();
-    await mesh.up(...ARGUMENTS);
+    await mesh.up();
     const client = await join();
     await eventually(
       async () => {

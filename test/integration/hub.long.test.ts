@@ -99,9 +99,12 @@ function scenario(): void {
   });
 
   it('loses nothing when the hub and the sites are killed during a transfer', SLOW, async () => {
-    const before = (await hub.stored('kiosk')).length;
+    const query = new URLSearchParams({ db: 'lattice', q: "SELECT count(level) FROM reading WHERE site = 'kiosk'" });
+    const received = async (): Promise<number> =>
+      (await hub.api(`8086/query?${query}`)).results[0].series[0].values[0][1];
+    const before = await received();
     const published = atEach((site) => report(site, 600));
-    await eventually(async () => expect((await hub.stored('kiosk')).length).toBeGreaterThan(before));
+    await eventually(async () => expect(await received()).toBeGreaterThan(before), 60_000, 100);
     await hub.machines[0].node?.stop('SIGKILL');
     await published;
     await Promise.all([crash(hub.machines[0]), crash(kiosk.machines[0]), crash(farm.machines[0])]);

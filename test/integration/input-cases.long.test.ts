@@ -100,7 +100,9 @@ it('decodes every case across a crash and a failover', { timeout: 400_000 }, asy
     const outcome: Outcome = {
       points: [
         ...earlier,
-        ...(await pointsAt(second)).filter((point) => !earlier.some((each) => isDeepStrictEqual(each, point))),
+        ...(await pointsAt(second)).filter(
+          (point) => !earlier.some((each) => each.device === point.device && isDeepStrictEqual(each, point)),
+        ),
       ],
       issues: devices.flatMap(({ device, issues = [] }) => issues.map(({ field }) => ({ device, field }))),
       fromMs,

@@ -7,13 +7,12 @@ import { lattice, TestMesh } from '../support/mesh.ts';
 import { statusOf } from '../support/mesh-faults.ts';
 import { settled } from './delivery.ts';
 
-const LAYOUT = ['--brokers', '1', '--gateways', '1', '--no-demo'];
 let mesh: TestMesh;
 
 beforeAll(async () => {
-  mesh = await TestMesh.prepare();
+  mesh = Object.assign(await TestMesh.prepare(), { command: 'serve' });
   mesh.configure({ inputs: { rules: [{ topic: 'plant/{device}/{metric}', format: 'value', scale: { flow: 0.1 } }] } });
-  await mesh.up(...LAYOUT);
+  await mesh.up();
 });
 afterAll(() => mesh.destroy());
 
@@ -154,7 +153,7 @@ test('remembers aliases and units across a restart', async () => {
   });
   await expectStored('g.n', 'Offset', -5);
   await mesh.interrupt();
-  await mesh.up(...LAYOUT);
+  await mesh.up();
   await publish({ 'homie/h/air/temperature': '50', 'spBv1.0/g/NDATA/n': Buffer.from(sparkplug.data, 'base64') });
   await expectStored('h', 'air.temperature', 10);
   await expectStored('g.n', 'Offset', -7);

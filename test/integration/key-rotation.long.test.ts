@@ -52,11 +52,7 @@ async function underLoad<T>(mesh: TestMesh, prefix: string, change: () => Promis
   const result = await change().finally(() => Promise.all(flows.map((stop) => stop())));
   for (const devices of [numbered, plain]) {
     expect(devices.sent.some(({ acknowledgedMs }) => acknowledgedMs !== undefined)).toBe(true);
-    await eventually(
-      async () => expect(await devices.compare()).toMatchObject({ missing: [], twice: [] }),
-      90_000,
-      500,
-    );
+    await patiently(async () => expect(await devices.compare()).toMatchObject({ missing: [], twice: [] }), 90_000, 500);
   }
   expect((await numbered.compare()).stored).toBe(numbered.sent.length);
   return result;

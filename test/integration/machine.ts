@@ -13,6 +13,8 @@ export class Machine {
   readonly home = mkdtempSync(join(tmpdir(), 'lattice-machine-'));
   readonly #port: string;
   address: string;
+  /** The launcher gives the node the product's own V8 options, but doubles the cost of a start. Benchmarks always use it. */
+  usesLauncher = process.env['VITEST'] === undefined;
   node: NamespaceProcess | undefined;
 
   constructor(host: number) {
@@ -38,7 +40,8 @@ export class Machine {
   /** Starts or restarts its node; resolves with the banner. */
   async serve(...args: string[]): Promise<string> {
     await this.node?.stop();
-    this.node = this.namespace.start(...this.#env(), process.execPath, LAUNCHER, 'serve', ...args);
+    const program = this.usesLauncher ? [process.execPath, LAUNCHER] : [...shortLivedNode(), ENTRY];
+    this.node = this.namespace.start(...this.#env(), ...program, 'serve', ...args);
     await this.node.printed('Ctrl-C');
     return this.node.stdout;
   }

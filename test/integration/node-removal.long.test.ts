@@ -13,9 +13,9 @@ import { syncSchema } from '../../server/messages.ts';
 import { Peers } from '../../server/peers.ts';
 import { apiAddress, type NodeRecord, portsOf } from '../../server/roster.ts';
 import { Gateways } from '../gateway/cluster/transport/gateways.ts';
-import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { nodeCertificate } from '../support/node-certificates.ts';
+import { patiently } from '../support/patiently.ts';
 
 /* The test takes the place of node-3, with everything on that node's disk, and connects to node-1. */
 describe('a removed node', () => {
@@ -94,7 +94,7 @@ describe('a removed node', () => {
     await expect.poll(gateway).toBe('accepted');
     await expect.poll(() => asBroker('broker-3', own, Buffer.alloc(32))).toBe('accepted');
     expect((await sync(own, [])).nodes).toHaveLength(3);
-    await eventually(() => command('node', 'remove', 'node-3', '--force'));
+    await patiently(() => command('node', 'remove', 'node-3', '--force'));
     await expect.poll(gateway).toMatch(/not accepted|not a peer/);
     expect(await asBroker('broker-3', own, Buffer.alloc(32))).toContain('not a peer');
   });

@@ -15,6 +15,8 @@ const CUT_OFF = 'gateway-2';
 let mesh: TestMesh;
 let cutFile: string;
 
+const soon = (check: () => Promise<void>): Promise<void> => eventually(check, 60_000, 150);
+
 beforeAll(async () => {
   mesh = await TestMesh.prepare();
   cutFile = join(mesh.dataDir, 'cut.json');
@@ -26,24 +28,24 @@ afterAll(() => mesh?.destroy());
 
 it('a partition of one gateway against two costs no reading and stores none twice, and afterwards all have the same state', async () => {
   const fleet = runFleet(mesh, 'parted', 14);
-  await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(200));
+  await soon(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(200));
   const ownedBefore = ownedIn(await view('gateway-1'));
   expect(ownedBefore.length).toBeGreaterThan(5);
   const mend = cutOff(mesh, cutFile, CUT_OFF);
-  await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual([]));
+  await soon(async () => expect(ownedIn(await view('gateway-1'))).toEqual([]));
   const [before, storedBefore] = [await statusOf(CUT_OFF), await countOf(mesh, 'parted')];
-  await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(storedBefore + 100));
+  await soon(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(storedBefore + 100));
   // The isolated gateway keeps storing, and loses its leader after its election timeout.
-  await eventually(async () => {
+  await soon(async () => {
     const during = await statusOf(CUT_OFF);
     expect(during.written?.stored).toBeGreaterThan(before.written?.stored ?? 0);
     expect(during.agreement?.leader).toBeUndefined();
   });
   expect(ownedIn(await view(CUT_OFF))).toEqual(ownedBefore);
   mend();
-  await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual(ownedBefore));
+  await soon(async () => expect(ownedIn(await view('gateway-1'))).toEqual(ownedBefore));
   await expectClosedAccount(mesh, 'parted', await fleet);
-  await eventually(async () => {
+  await soon(async () => {
     const [first, ...others] = await Promise.all(mesh.endpoints.gateways.map(({ id }) => sharedBy(id)));
     for (const other of others) expect(other).toEqual(first);
   });

@@ -6,9 +6,9 @@ import { expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { connect, json, type Login } from '../server/served-node.ts';
-import { eventually } from '../support/eventually.ts';
 import { freePort } from '../support/free-port.ts';
 import { ROOT, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
 const DOCUMENTED = /```yaml external\n(.*?)```/s.exec(readFileSync(join(ROOT, 'docs/grafana.md'), 'utf8'))?.[1];
@@ -69,16 +69,16 @@ describeWithPeers('Prometheus', ['prometheus'], () => {
       await client.endAsync(true);
     });
     await json(node, 'device set freezer --location "Kühl\\raum"');
-    await eventually(() => json(node, 'metric set freezer temperature --offset -0.5'));
+    await patiently(() => json(node, 'metric set freezer temperature --offset -0.5'));
 
     const of = (name: string): string => `lattice_${name} freezer "Kühl\\raum"`;
     const always = { up: 1, [of('device_last_seen_timestamp_seconds')]: expect.closeTo(Date.now() / 1_000, -3) };
     const temperature = { [of('sensor_temperature_celsius')]: -18.5 };
     const others = { [of('sensor_humidity_ratio')]: 0.45, [of('sensor_energy_joules_total')]: 7_200_000 };
-    await eventually(async () => expect(await scraped()).toEqual({ ...always, ...temperature, ...others }), 60_000);
+    await patiently(async () => expect(await scraped()).toEqual({ ...always, ...temperature, ...others }));
     reading = { temperature: -18, energy: null };
-    await eventually(async () => expect(await scraped()).toEqual({ ...always, ...temperature }), 60_000);
+    await patiently(async () => expect(await scraped()).toEqual({ ...always, ...temperature }));
     clearInterval(publishing);
-    await eventually(async () => expect(await scraped()).toEqual(always), 60_000);
+    await patiently(async () => expect(await scraped()).toEqual(always));
   });
 });

@@ -71,11 +71,11 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
       if (line.startsWith('device call')) {
         // Start the simulator without awaiting it, since it prints nothing before it is killed.
         laptop.start('sim fleet.yaml --no-check', /^$/).catch(() => {});
-        await expect.poll(() => laptop.output(`device show ${PUMP}`)).toContain('online');
+        await patiently(async () => expect(await laptop.output(`device show ${PUMP}`)).toContain('online'));
       }
       // Wait for the halt to finish: `rollout halt` returns while the leader is still withdrawing the release.
       if (line.startsWith('rollout resume'))
-        await expect.poll(async () => (await laptop.run('rollout status')).stdout).toContain('HALTED');
+        await patiently(async () => expect((await laptop.run('rollout status')).stdout).toContain('HALTED'));
       // Wait for the remaining nodes, which restart their components after `node remove`.
       if (line.startsWith('audit revoke')) await patiently(() => laptop.output('store check'), WAIT_MS);
       if (exit === 'stream') {
@@ -127,9 +127,11 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
     // The backup also counts the point that `store import` mapped to a device. `status` counts only delivered readings.
     const [imported, published] = [1, 1];
     const storePoints = readings - imported + published;
-    await expect.poll(() => hosts.json('status --data new')).toMatchObject({ closed: true, storePoints });
+    await patiently(async () =>
+      expect(await hosts.json('status --data new')).toMatchObject({ closed: true, storePoints }),
+    );
     await serve(`next --join ${(await hosts.json('token create --data new')).token}`);
-    await expect.poll(() => hosts.output('kv get plan --data next')).toContain('summer');
-    await expect.poll(() => hosts.output(`device show ${PUMP} --data next`)).toContain('temperature');
+    await patiently(async () => expect(await hosts.output('kv get plan --data next')).toContain('summer'));
+    await patiently(async () => expect(await hosts.output(`device show ${PUMP} --data next`)).toContain('temperature'));
   });
 });

@@ -12,6 +12,7 @@ import { prepareNode, publishAs } from '../compatibility/serve-scenario.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, ROOT, type TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { TasmotaPlug } from '../support/tasmota-plug.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 
@@ -31,20 +32,21 @@ it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`,
     rmSync(folder, { recursive: true });
   });
   const json = async (node: TestMesh, line: string) =>
-    (await eventually(() => command(node, ...line.split(' ')), 60_000, 250))[0] as {
+    (await patiently(() => command(node, ...line.split(' '))))[0] as {
       token: string;
       password: string;
       nodes: { raft: string }[];
     };
   const untilWhole = (node: TestMesh, versions: string[]) =>
-    eventually(
+    patiently(
       async () => {
-        const listed = (await json(node, 'node list')).nodes;
-        expect(listed).toMatchObject(versions.map((version) => ({ online: true, history: 'complete', version })));
-        expect(listed.map(({ raft }) => raft).sort()).toEqual(['leader', 'voter', 'voter']);
         const { gateways, brokersDown, gatewaysDown } = await fullStatus(node.dataDir);
         expect([...brokersDown, ...gatewaysDown]).toEqual([]);
         expect(gateways.map(({ shards }) => shards.length > 0)).toEqual([true, true, true]);
+        // Last, because it starts a process.
+        const listed = (await json(node, 'node list')).nodes;
+        expect(listed).toMatchObject(versions.map((version) => ({ online: true, history: 'complete', version })));
+        expect(listed.map(({ raft }) => raft).sort()).toEqual(['leader', 'voter', 'voter']);
       },
       90_000,
       500,
@@ -104,7 +106,7 @@ it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`,
   await expect.poll(() => webhook.states).toContain('firing');
   for (const fleet of fleets) {
     expect(new Set(fleet.sent.filter((sent) => sent.acknowledgedMs).map((sent) => sent.broker)).size).toBe(3);
-    await eventually(async () => expect(await fleet.compare()).toMatchObject({ missing: [], twice: [], mistimed: [] }));
+    await patiently(async () => expect(await fleet.compare()).toMatchObject({ missing: [], twice: [], mistimed: [] }));
   }
   for (const node of nodes) await json(node, 'status');
 });

@@ -4,7 +4,7 @@
  * every process (`node --import`), and only the named gateway drops its traffic.
  */
 import { Socket as UdpSocket } from 'node:dgram';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -44,6 +44,7 @@ function follow(path: string): void {
   // Pass the command line to worker threads through the environment, since they cannot see their process's arguments.
   if (isMainThread) process.env[COMMAND] = process.argv.join(' ');
   const ofProcess = process.env[COMMAND] ?? '';
+  if (!/\/gateway-\d+\.yaml/.test(ofProcess)) return;
   let cut: Cut | undefined;
   setInterval(() => {
     const found = readCut(path);
@@ -57,6 +58,7 @@ function follow(path: string): void {
 }
 
 function readCut(path: string): Cut | undefined {
+  if (!existsSync(path)) return undefined;
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as Cut;
   } catch {

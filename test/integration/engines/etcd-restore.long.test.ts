@@ -1,7 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { startEtcd } from '../../gateway/cluster/coordination/etcd-server.ts';
-import { eventually } from '../../support/eventually.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { command, newNode } from './site.ts';
@@ -25,10 +24,10 @@ describeWithPeers('a running node whose etcd is restored', ['etcd', 'etcdctl'], 
     await restore();
     const report = /COORDINATION_ROLLED_BACK.*etcd went back.*lattice\/alerts/;
     await patiently(async () => expect(await command(node, 'status', 1)).toMatch(report));
-    expect(await eventually(token)).toBeGreaterThan(lostToken);
+    expect(await patiently(token)).toBeGreaterThan(lostToken);
     await command(node, 'alert add hot --when temperature>30');
     await command(node, 'pub mesh/v1/home/oven/state {"temperature":40}');
-    await expect.poll(() => command(node, 'alert list')).toMatch(/hot.*firing/is);
+    await patiently(async () => expect(await command(node, 'alert list')).toMatch(/hot.*firing/is));
     expect(await command(node, 'alert list')).not.toContain('lost');
     await expect(logIn()).rejects.toMatchObject({ code: 'AUTH_FAILED' });
     expect(await command(node, 'doctor', 1)).toMatch(report);

@@ -6,6 +6,7 @@ import { type CrashableVictoria, startCrashableVictoria } from '../../gateway/ou
 import { eventually } from '../../support/eventually.ts';
 import { freePorts } from '../../support/free-port.ts';
 import type { TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { command, consoleApi, newNode, Readings } from './site.ts';
 
@@ -53,11 +54,13 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
       for (const name of ['store', 'store-2', 'store-3']) expect(existsSync(join(dataDir, name))).toBe(false);
     }
     await readings.publish(first, 10);
-    await expect
-      .poll(() => command(second, 'shards show'), { interval: 1_000 })
-      .toMatch(/gateway-1 .*\b2[12]\b.*gateway-2 .*\b2[12]\b.*gateway-3 .*\b2[12]\b/s);
+    await patiently(async () =>
+      expect(await command(second, 'shards show')).toMatch(
+        /gateway-1 .*\b2[12]\b.*gateway-2 .*\b2[12]\b.*gateway-3 .*\b2[12]\b/s,
+      ),
+    );
     // The nodes may still be applying the new roster.
-    await eventually(() => command(first, 'kv put plan summer'));
+    await patiently(() => command(first, 'kv put plan summer'));
   });
 
   it('has every reading after an etcd member and the store are killed', async () => {
@@ -71,7 +74,7 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
     await readings.charted(second);
     expect((await consoleApi(third, '/api/mesh')).overview.store.state).toBe('up');
     expect(await command(second, 'status')).toContain(`Store    720 readings in VictoriaMetrics at ${victoria.url}\n`);
-    const { paths } = JSON.parse(await eventually(() => command(third, 'doctor --json')));
+    const { paths } = JSON.parse(await patiently(() => command(third, 'doctor --json')));
     expect(paths).toHaveLength(9);
   });
 

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -18,6 +20,13 @@ import { command, newNode } from './site.ts';
 
 const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 60_000, 250);
 const TANKS = ['tank-0', 'tank-1', 'tank-2', 'tank-3'];
+
+/** Rejects while the port is closed, at a fraction of the cost of an MQTT client. */
+async function probe(port: number): Promise<void> {
+  const socket = createConnection(port, '127.0.0.1');
+  await once(socket, 'connect');
+  socket.destroy();
+}
 
 /** A site of two nodes with one setting of each kind. Its tests share the nodes, and run in order. */
 class Site {
@@ -74,6 +83,7 @@ class Site {
     const early = { broker: () => ({ port }) } as unknown as TestMesh;
     let isUp = false;
     const publish = async (): Promise<void> => {
+      await eventually(() => probe(port), 90_000, 5);
       const client = await eventually(() => connect(early, first.endpoints), 90_000, 5);
       const login = mqttLogin(early, this.revoked);
       do {

@@ -5,6 +5,7 @@ import type { AutomationsView } from '../../../core/protocol/automations.ts';
 import { connect, json, type Login } from '../../server/served-node.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 
 export const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 90_000, 200);
 
@@ -75,7 +76,7 @@ export class Greenhouse {
   async heat(options = ''): Promise<void> {
     const rule = `automation add heat --when temperature<5 --device bed --switch heater --replace ${options}`;
     this.temperature = 20;
-    await soon(() => cli(this.node, rule.trim()));
+    await patiently(() => cli(this.node, rule.trim()), 90_000);
     await this.expect('OFF');
     this.temperature = 2;
     await this.expect('ON');

@@ -10,6 +10,7 @@ import { json, kill } from '../../server/served-node.ts';
 import { FakeClock, HOUR_MS } from '../../support/fake-clock.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { MODBUS_PEERS, type ModbusServer, startModbusServer } from '../../support/modbus.ts';
+import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { automations, cli, Greenhouse, prepareNode, soon } from './greenhouse.ts';
 
@@ -63,12 +64,12 @@ describeWithPeers('a heater on one node', ['faketime', ...MODBUS_PEERS], () => {
       startShim(shimConfigSchema.parse({ ...config, serial }), { log: pino({ level: 'silent' }) });
     let shim = await start({ uno: { path: `${disk}/port` } });
     try {
-      await soon(async () =>
+      await patiently(async () =>
         expect(await cli(node, 'status', 1)).toMatch(/pi, input uno: .*does not exist.*INPUT_FAILED/),
       );
       await shim.stop();
       shim = await start({});
-      await soon(() => cli(node, 'status'));
+      await patiently(() => cli(node, 'status'));
     } finally {
       await shim.stop();
     }

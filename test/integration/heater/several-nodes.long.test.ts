@@ -1,10 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
+import { fullStatus } from '../../../cli/commands/status/status.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { nodeRequest } from '../../../server/client.ts';
 import { json, kill } from '../../server/served-node.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 import { WebhookReceiver } from '../../support/webhook.ts';
 import { automations, cli, Greenhouse, prepareNode, soon } from './greenhouse.ts';
 
@@ -53,9 +55,9 @@ describe('a heater on several nodes', { timeout: 360_000 }, () => {
     house.reboot('OFF');
     await second.up();
     await house.expect('ON');
+    await soon(() => expect(JSON.stringify(webhook.notifications)).toMatch(/unconfirmed/i));
     await soon(async () => expect(await cli(second, 'automation list')).toMatch(/unconfirmed/i));
     await soon(async () => expect(await cli(second, 'status', 1)).toMatch(/unconfirmed/i));
-    await soon(() => expect(JSON.stringify(webhook.notifications)).toMatch(/unconfirmed/i));
     await first.up();
     await soon(async () => expect([house.power, (await automations(second)).automations]).toEqual(['OFF', []]));
   });
@@ -99,10 +101,10 @@ describe('a heater on several nodes', { timeout: 360_000 }, () => {
 
   it('is switched by the last of three with --ack replicated, which acknowledges nothing', async () => {
     await Promise.all([first.up('--ack', 'replicated'), third.up()]);
-    await soon(async () => {
-      const { stdout } = await lattice('status', '--json', '--data', second.dataDir);
-      expect(JSON.parse(stdout).brokers).toMatchObject(Array(3).fill({ replication: { state: 'replicated' } }));
-    });
+    await patiently(async () => {
+      const { brokers } = await fullStatus(second.dataDir);
+      expect(brokers).toMatchObject(Array(3).fill({ replication: { state: 'replicated' } }));
+    }, 90_000);
     await house.openDoor();
     await house.heat('--max-run 10s');
     await Promise.all([kill(first), kill(third)]);
