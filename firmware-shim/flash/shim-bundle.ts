@@ -4,9 +4,14 @@ import { prebuilt } from '../../core/prebuilt.ts';
 
 const ENTRY = fileURLToPath(new URL('../standalone.ts', import.meta.url));
 
+let bundled: string | Promise<string> | undefined;
+
 export async function bundleShim(): Promise<string> {
-  const built = prebuilt('shim.mjs');
-  if (built !== undefined) return built;
+  bundled ??= prebuilt('shim.mjs') ?? bundleSource();
+  return bundled;
+}
+
+async function bundleSource(): Promise<string> {
   const { rolldown } = await import('rolldown');
   // Omits modbus-serial's optional native add-on; core/serial opens ports without it.
   const resolve = { alias: { serialport: false as const } };
