@@ -18,7 +18,9 @@ await eventually(
   120_000,
   500,
 );
-const { context } = cleanup.adopt(await launchBrowser(), (browser) => browser.close());
+const { context } = cleanup.adopt(await launchBrowser({ reducedMotion: 'no-preference' }), (browser) =>
+  browser.close(),
+);
 const page = await context.newPage();
 await page.goto(loginLinkOf(mesh));
 await page.locator('article', { hasText: 'Tomato bed' }).getByText('24 h').waitFor();

@@ -4,6 +4,16 @@ import { join } from 'node:path';
 import { type BrowserContext, chromium } from 'playwright-core';
 import { CHROMIUM } from '../../support/peers.ts';
 
+/** Less garbage collection and compilation, for pages that live for seconds. */
+const V8_FLAGS = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--initial-old-space-size=256',
+  '--max-lazy',
+  '--no-opt',
+  '--no-flush-bytecode',
+];
+
 export interface Browser {
   context: BrowserContext;
   close(): Promise<void>;
@@ -11,16 +21,21 @@ export interface Browser {
 
 /** Debian's Chromium with a fresh profile. */
 export async function launchBrowser(
-  options: { ignoreHTTPSErrors?: boolean; timezoneId?: string } = {},
+  options: { ignoreHTTPSErrors?: boolean; timezoneId?: string; reducedMotion?: 'no-preference' } = {},
 ): Promise<Browser> {
   const dir = mkdtempSync(join(tmpdir(), 'lattice-chromium-'));
   const context = await chromium.launchPersistentContext(dir, {
     executablePath: CHROMIUM,
+    // Without a GPU, an animation is repainted by the CPU at every frame.
+    reducedMotion: 'reduce',
     ...options,
     headless: true,
     viewport: { width: 1280, height: 800 },
     args: [
       '--no-sandbox',
+      // Pages share compiled scripts and fonts. This mode does not support a second browser context.
+      '--single-process',
+      `--js-flags=${V8_FLAGS.join(' ')}`,
       '--disable-gpu',
       '--disable-software-rasterizer',
       '--disable-quic',

@@ -8,6 +8,13 @@ const AXE = readFileSync(new URL(import.meta.resolve('axe-core/axe.min.js')), 'u
 
 type LoadedAxe = typeof axe & { _audit: { rules: axe.Rule[] } };
 
+/** V8 reuses the compiled script on later pages, which it cannot do for the `eval` behind `page.evaluate`. */
+async function loadAxe(page: Page): Promise<void> {
+  const session = await page.context().newCDPSession(page);
+  const { exceptionDetails } = await session.send('Runtime.evaluate', { expression: AXE });
+  expect(exceptionDetails).toBeUndefined();
+}
+
 /** Runs in the page. A rule's impact is that of all its violations, so the lesser rules need not run. */
 async function seriousViolations(): Promise<string[]> {
   const loaded = Reflect.get(window, 'axe') as LoadedAxe;
@@ -22,7 +29,7 @@ async function seriousViolations(): Promise<string[]> {
  * LATTICE_SCREENSHOTS=1, it saves both views in .artifacts/.
  */
 export async function auditPage(page: Page, name: string, screenshot: 'window' | 'page' = 'window'): Promise<void> {
-  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(AXE);
+  if (!(await page.evaluate(() => 'axe' in window))) await loadAxe(page);
   for (const [colorScheme, width] of [
     ['dark', 360],
     ['light', 1280],
