@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
+import { ENTRY } from '../support/mesh.ts';
 
 const SCRIPT = '/usr/bin/script';
 
@@ -13,7 +13,7 @@ it.skipIf(!existsSync(SCRIPT))(
     const env = {
       ...process.env,
       NODE: process.execPath,
-      ENTRY: join(import.meta.dirname, '../../lattice.ts'),
+      ENTRY,
       WORD: 'x\x1b[2J\u009b\u202e',
     };
     const { stdout } = await promisify(execFile)(SCRIPT, ['-qc', '"$NODE" "$ENTRY" "$WORD"; true', '/dev/null'], {

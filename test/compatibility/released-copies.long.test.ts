@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { SESSION } from './copies-scenario.ts';
 import { extractData, releases } from './releases.ts';
 import { command, connectTo } from './scenario.ts';
@@ -16,7 +16,7 @@ it.each(releases('copies.tar.gz'))(
     await expect
       .poll(() => rows(mesh, `SELECT temperature FROM reading WHERE device = 'freezer'`), { timeout: 60_000 })
       .toEqual(HISTORY.map(({ ts, temperature }) => [ts, temperature]));
-    await eventually(() => command(mesh, 'status'), 60_000, 500);
+    await patiently(() => command(mesh, 'status'), 60_000, 500);
 
     const { username, password } = mesh.endpoints;
     const { clientId, ...message } = SESSION;

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { filesWith, newKeyFile } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { extractData, releases } from './releases.ts';
 import {
   ARTIFACT,
@@ -56,10 +57,10 @@ describe.each(CASES)('a data folder of %s, killed mid-flow, opened %s', (release
     username,
     password: recorded.passwords[username]!,
   });
-  const output = (line: string): Promise<unknown[]> => eventually(() => command(mesh, ...line.split(' ')), TIMEOUT_MS);
+  const output = (line: string): Promise<unknown[]> => patiently(() => command(mesh, ...line.split(' ')), TIMEOUT_MS);
 
   async function expectStored(device: Device): Promise<void> {
-    await eventually(async () => expect(await storedRows(mesh, device)).toEqual(rowsOf(device)), TIMEOUT_MS, 200);
+    await patiently(async () => expect(await storedRows(mesh, device)).toEqual(rowsOf(device)), TIMEOUT_MS, 200);
   }
 
   it.each(DEVICES.filter((device) => device !== 'in-shim'))('stores each reading of %s once', expectStored);

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../support/eventually.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { type Peers, startPeers } from './feature-peers.ts';
 import { call, cli, DAY, type FeatureSite, featureFields, plugIn, report, upload } from './feature-scenario.ts';
 import { extractData, fixturePath, releases } from './releases.ts';
@@ -27,7 +28,7 @@ describe.each(CASES)('%s of %s', (file, release) => {
     peers.stop();
   });
 
-  const output = async (line: string) => (await eventually(() => cli(node, line)))[0];
+  const output = async (line: string) => (await patiently(() => cli(node, line)))[0];
   const values = async (device: string, field: string) =>
     (await rows(node, `SELECT "${field}" FROM reading WHERE device = '${device}'`)).map(([, value]) => value);
   const expectValues = (device: string, field: string, expected: unknown[]) =>

@@ -2,6 +2,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../support/eventually.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { Outputs } from './outputs.ts';
 import { extractData, fixturePath, releases } from './releases.ts';
 import { command, connectTo } from './scenario.ts';
@@ -36,7 +37,7 @@ describe.each(CASES)('%s of %s under lattice serve', (file, release) => {
     rmSync(keyFolder, { recursive: true });
   });
 
-  const output = (line: string) => eventually(() => command(node, ...line.split(' ')));
+  const output = (line: string) => patiently(() => command(node, ...line.split(' ')));
   const expectRows = (query: string, expected: unknown[][]) =>
     eventually(async () => expect(await rows(node, query)).toEqual(expected), 60_000, 200);
 
@@ -89,7 +90,7 @@ describe.each(CASES)('%s of %s under lattice serve', (file, release) => {
     const outputs = new Outputs(node);
     const missing = () => released.filter((line) => !outputs.lines.has(line));
     const stop = await outputs.listen(site);
-    await eventually(
+    await patiently(
       async () => {
         await outputs.sample((source) => missing().some((line) => line.startsWith(source)));
         expect(missing()).toEqual([]);

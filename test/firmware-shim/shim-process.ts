@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { ChildMessage } from '../../core/process/index.ts';
+import { ENTRY } from '../support/mesh.ts';
 
 /** A real shim in a child process, started as a mesh's supervisor does. */
 export class ShimProcess {
@@ -14,8 +15,10 @@ export class ShimProcess {
 
   /** Resolves with the detail of the shim's ready message. */
   async start(): Promise<Record<string, unknown>> {
-    const entry = new URL('shim-entry.ts', import.meta.url).pathname;
-    const child = fork(entry, [this.#configFile], { stdio: ['ignore', 'pipe', 'pipe', 'ipc'] });
+    const child = fork(ENTRY, ['shim', '--config', this.#configFile], {
+      execArgv: [],
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
     this.#child = child;
     child.stdout?.on('data', (chunk) => {
       this.output += chunk;

@@ -7,6 +7,7 @@ import { json } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { runAsUser, USER_NODE } from '../support/installed-package.ts';
 import { ROOT, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 
 /** The library's tests, which share the package test's installation in `project`. They run on the user's Node.js. */
 export function describeLibrary(project: string): void {
@@ -60,7 +61,7 @@ export function describeLibrary(project: string): void {
         json(node, 'shadow set greenhouse intervalMs 200'),
       ]);
       expect(JSON.stringify(call)).toContain('watering for 10 s');
-      await eventually(async () =>
+      await patiently(async () =>
         expect(await json(node, 'shadow get greenhouse')).toMatchObject({ state: { reported: { intervalMs: 200 } } }),
       );
       await eventually(() => expect(subscriber()).toMatch(/Z greenhouse \{ temperature: 20[.\d]*, doorOpen: false \}/));

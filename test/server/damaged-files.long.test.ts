@@ -5,6 +5,7 @@ import { type CachedMessages, readAccountCache, readRetained } from '../../core/
 import { accountTopic } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin, storedLevels } from './served-node.ts';
 
 const SESSION = { clientId: 'logger', clean: false };
@@ -54,7 +55,7 @@ async function expectAccess(): Promise<void> {
 }
 
 async function expectStatus(code: number, text: string): Promise<void> {
-  await soon(async () => {
+  await patiently(async () => {
     const status = await lattice('status', '--data', node.dataDir);
     expect([status.code, status.stdout]).toEqual([code, expect.stringContaining(text)]);
   });

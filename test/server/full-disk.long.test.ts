@@ -8,6 +8,7 @@ import { z } from 'zod';
 import { nodeRequest } from '../../server/client.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
+import { patiently } from '../support/patiently.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin, storedLevels } from './served-node.ts';
 
 const disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
@@ -88,7 +89,7 @@ describe.skipIf(!isMounted)(
       await soon(async () => expect(await publish()).toBe(true));
       expect(await health()).toEqual({ ok: true });
       await soon(async () => expect(await storedLevels(served)).toEqual(acknowledged));
-      await soon(async () => {
+      await patiently(async () => {
         const { code, stdout } = await status();
         expect(code, stdout).toBe(0);
       });

@@ -12,6 +12,7 @@ import { openEngine } from '../../store/engine/index.ts';
 import { startStore } from '../../store/index.ts';
 import { freePort } from '../support/free-port.ts';
 import { freeze } from '../support/freeze.ts';
+import { ENTRY } from '../support/mesh.ts';
 import { ask, endProcess, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from './servers.ts';
 
 let folder: ReturnType<typeof tempFolder>;
@@ -126,7 +127,7 @@ describe('an old leader that stalled', () => {
     writeFileSync(configFile, stringify(await storeConfig(join(folder.path, 'data'), { listen: { port } })));
     const target = JSON.stringify({ url, username: USERNAME, password: PASSWORD });
     const run = async (script: string, ...args: string[]): Promise<ChildProcess> => {
-      const child = fork(join(import.meta.dirname, script), args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
+      const child = fork(script, args, { execArgv: [], stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
       stops.push(() => endProcess(child));
       await once(child, 'message');
       return child;
@@ -136,15 +137,16 @@ describe('an old leader that stalled', () => {
       child.send({ timeNs: String(timeNs), value });
       return (await answer)[0];
     };
-    const store = await run('run-store.ts', configFile);
-    const [old, fresh] = await Promise.all([run('run-writer.ts', target, '1'), run('run-writer.ts', target, '2')]);
+    const store = await run(ENTRY, 'store', '--config', configFile);
+    const writer = join(import.meta.dirname, 'run-writer.ts');
+    const [old, fresh] = await Promise.all([run(writer, target, '1'), run(writer, target, '2')]);
     expect(await write(old, 1, 1)).toBe('stored');
 
     await freeze(old.pid!);
     const late = write(old, 2, -1);
     expect(await write(fresh, 2, 2)).toBe('stored');
     await endProcess(store, 'SIGKILL');
-    await run('run-store.ts', configFile);
+    await run(ENTRY, 'store', '--config', configFile);
     old.kill('SIGCONT');
 
     expect(await late).toBe('FENCED');

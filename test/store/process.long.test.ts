@@ -6,6 +6,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import type { ChildMessage } from '../../core/process/index.ts';
 import { freePort } from '../support/free-port.ts';
+import { ENTRY } from '../support/mesh.ts';
 import { ask, endProcess, sendLines, storeConfig, tempFolder } from './servers.ts';
 
 const folder = tempFolder();
@@ -18,7 +19,8 @@ afterEach(async () => {
 
 /** Starts the process and resolves with its first message. */
 async function start(configFile: string): Promise<{ child: ChildProcess; message: ChildMessage }> {
-  const child = fork(join(import.meta.dirname, 'run-store.ts'), [configFile], {
+  const child = fork(ENTRY, ['store', '--config', configFile], {
+    execArgv: [],
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
   });
   children.push(child);

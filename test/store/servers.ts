@@ -12,6 +12,7 @@ import { systemClock } from '../../core/time/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../store/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePort } from '../support/free-port.ts';
+import { ENTRY } from '../support/mesh.ts';
 
 export const USERNAME = 'operator';
 export const PASSWORD = 'correct horse';
@@ -97,8 +98,10 @@ export async function startEmbeddedProcess(overrides: Record<string, unknown> = 
   const configFile = join(folder.path, 'store.yaml');
   const config = await storeConfig(join(folder.path, 'data'), { listen: { port }, ...overrides });
   writeFileSync(configFile, stringify(config));
-  const script = join(import.meta.dirname, 'run-store.ts');
-  const child = fork(script, [configFile], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
+  const child = fork(ENTRY, ['store', '--config', configFile], {
+    execArgv: [],
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+  });
   await once(child, 'message');
   return {
     url: `http://127.0.0.1:${port}`,

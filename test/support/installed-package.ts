@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { cp, mkdir, symlink } from 'node:fs/promises';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
+import { ENTRY, ROOT, SOURCE_ENTRY } from './mesh.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
 const NOT_COPIED = ['.git', '.lattice', '.artifacts', 'node_modules', 'dist'];
 
 /** For a hook or test that builds and installs the package. */
@@ -31,12 +31,18 @@ export async function copyCheckout(target: string): Promise<void> {
   await cp(ROOT, target, { recursive: true, filter: (path) => !NOT_COPIED.includes(relative(ROOT, path)) });
 }
 
-/** Runs `npm pack` on a copy of the working tree in `folder`/source; resolves with the tarball's path. */
-export async function packTarball(folder: string): Promise<string> {
+/**
+ * Runs `npm pack` on a copy of the working tree in `folder`/source; resolves with the tarball's path. With `reuseBuild`, it packs
+ * the checkout's build if that is current.
+ */
+export async function packTarball(folder: string, { reuseBuild = false } = {}): Promise<string> {
   const source = join(folder, 'source');
   await copyCheckout(source);
   await symlink(join(ROOT, 'node_modules'), join(source, 'node_modules'));
-  const { stdout } = await runAsUser(source, 'npm', 'pack', '--silent', '--pack-destination', folder);
+  const isBuilt = reuseBuild && ENTRY !== SOURCE_ENTRY;
+  if (isBuilt) await cp(join(ROOT, 'dist'), join(source, 'dist'), { recursive: true });
+  const flags = isBuilt ? ['--ignore-scripts'] : [];
+  const { stdout } = await runAsUser(source, 'npm', 'pack', '--silent', ...flags, '--pack-destination', folder);
   return join(folder, stdout.trim());
 }
 
@@ -48,7 +54,7 @@ export async function installLattice(
   folder: string,
   options: { spec?: string; global?: boolean } = {},
 ): Promise<string> {
-  const { spec = await packTarball(folder), global = false } = options;
+  const { spec = await packTarball(folder, { reuseBuild: true }), global = false } = options;
   await mkdir(folder, { recursive: true });
   const flags = ['--prefix', folder, '--prefer-offline', '--no-audit', '--no-fund', ...(global ? ['--global'] : [])];
   await runAsUser(folder, 'npm', 'install', ...flags, spec);

@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { brokerHealthSchema, linkGapSchema, meshTopic } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freeze } from '../../support/freeze.ts';
+import { ROOT } from '../../support/mesh.ts';
 import { cleanup, connect, OPERATOR, SITE } from '../support/harness.ts';
 import { type BrokerProcess, startProcess } from '../support/process.ts';
 import { RawClient } from '../support/raw-client.ts';
@@ -23,6 +24,8 @@ const GROWTH_BYTES_MAX = 64 * 1024 * 1024;
 const TOPIC = meshTopic(SITE, 'd1', 'state');
 const PUBACK_BYTES = 4;
 const MIB = 1024 * 1024;
+/** Starts the broker whose memory is measured, without the larger heap that short-lived.cjs gives to others. */
+const LAUNCHER = join(ROOT, 'bin/lattice.js');
 
 interface Pair {
   a: BrokerProcess;
@@ -41,7 +44,7 @@ async function startPair(journal: Record<string, number> = {}): Promise<Pair> {
     links: { listen: { port: 0 }, peers: [{ id: 'a', host, port: 1 }] },
   });
   const links = { peers: [{ id: 'b', host, port: b.detail['linkPort'] }] };
-  const restartA = (): Promise<BrokerProcess> => startProcess(folderOfA, { id: 'a', links, journal });
+  const restartA = (): Promise<BrokerProcess> => startProcess(folderOfA, { id: 'a', links, journal }, LAUNCHER);
   return { a: await restartA(), b, restartA, dataDirOfA: join(folderOfA, 'data') };
 }
 

@@ -4,6 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import type { ChildMessage } from '../../../core/process/index.ts';
+import { ENTRY } from '../../support/mesh.ts';
 import { withSnapshot } from '../../support/startup-snapshot.ts';
 import { cleanup, testConfig } from './harness.ts';
 
@@ -15,12 +16,15 @@ export interface BrokerProcess {
   end(signal: NodeJS.Signals): Promise<number | null>;
 }
 
-/** Starts a broker in a child process through runBroker. It is stopped when the test ends. */
-export async function startProcess(dataDir: string, parts: Record<string, unknown> = {}): Promise<BrokerProcess> {
+/** Starts `lattice broker`. It is stopped when the test ends. */
+export async function startProcess(
+  dataDir: string,
+  parts: Record<string, unknown> = {},
+  entry = ENTRY,
+): Promise<BrokerProcess> {
   const file = join(dataDir, 'broker.yaml');
   await writeFile(file, stringify(await testConfig(join(dataDir, 'data'), parts)));
-  const entry = join(import.meta.dirname, 'broker-process.ts');
-  const child = spawn(process.execPath, [entry, file], {
+  const child = spawn(process.execPath, [entry, 'broker', '--config', file], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     env: { ...withSnapshot(), LATTICE_LOG_LEVEL: 'silent' },
   });

@@ -7,9 +7,11 @@ import { meshTopic } from '../../../core/protocol/index.ts';
 import { rows } from '../../compatibility/serve-scenario.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { auditPage } from '../support/page-audit.ts';
+import { loginLinkOf } from '../support/session.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -35,12 +37,14 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
   const visit = (device: string) => page.goto(new URL(`/devices/${device}`, mesh.endpoints.console).href);
 
   beforeAll(async () => {
-    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '1');
+    mesh = await TestMesh.prepare();
+    mesh.command = 'serve';
+    await mesh.up();
     const { username, password } = mesh.endpoints;
     client = await mqtt.connectAsync({ host: mesh.broker(0).host, port: mesh.broker(0).port, username, password });
     browser = await launchBrowser();
     page = await browser.context.newPage();
-    await page.goto(mesh.endpoints.console);
+    await page.goto(loginLinkOf(mesh));
   });
 
   afterAll(async () => {
@@ -59,7 +63,7 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
         $declare: { roles: { grid: 'net' }, units: { grid: 'kWh' } },
       });
     }
-    await eventually(async () =>
+    await patiently(async () =>
       expect(await table('house')).toMatch(
         /glitch.*Total +96\n.*IMPORT +EXPORT +NET.*Total +64 +16 +48\n.*\? +unknown-kind.*metric set house rain --kind/s,
       ),
@@ -76,11 +80,11 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
 
   it('does not count a backfill across a new offset', async () => {
     for (const hour of [0, 1, 2]) await publish('well', hour, { energy: 500 + hour });
-    await eventually(async () =>
+    await patiently(async () =>
       expect(await run('metric', 'set', 'well', 'energy', '--offset', '3')).toContain('offset 3'),
     );
     for (const hour of [3, 4, 5]) await publish('well', hour, { energy: 500 + hour });
-    await eventually(async () => expect(await table('well')).toMatch(/Total +5\n/));
+    await patiently(async () => expect(await table('well')).toMatch(/Total +5\n/));
   });
 
   it('takes the kind of an imported metric from the console', async () => {

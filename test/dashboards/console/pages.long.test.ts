@@ -14,6 +14,7 @@ import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { hasFocus, press, tabTo } from '../support/keyboard.ts';
 import { auditPage } from '../support/page-audit.ts';
+import { loginLinkOf } from '../support/session.ts';
 
 const EXPLORE = '/explore?device=freezer&metric=temperature&range=15m';
 const NAME = '=HYPERLINK("x") <b>Freezer</b>';
@@ -60,7 +61,9 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
 
   beforeAll(async () => {
     await once(webhook.listen(0, '127.0.0.1'), 'listening');
-    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '1');
+    mesh = await TestMesh.prepare();
+    mesh.command = 'serve';
+    await mesh.up();
     const { username, password } = mesh.endpoints;
     client = await mqtt.connectAsync({ host: mesh.broker(0).host, port: mesh.broker(0).port, username, password });
     browser = await launchBrowser();
@@ -70,7 +73,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
       'console',
       (message) => message.text().includes('Content Security Policy') && pageErrors.push(message.text()),
     );
-    await page.goto(mesh.endpoints.console);
+    await page.goto(loginLinkOf(mesh));
   });
 
   afterAll(async () => {

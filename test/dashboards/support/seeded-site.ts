@@ -16,8 +16,8 @@ import {
   type TestServer,
   USERNAME,
 } from '../../store/servers.ts';
-import { eventually } from '../../support/eventually.ts';
 import type { TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 import type { Range, Store } from './grafana-view.ts';
 import { SITE } from './mesh.ts';
 import { brokerPoint, gatewayPoint } from './points.ts';
@@ -257,7 +257,7 @@ export class SeededSite {
 
   /** Retries until the store shows what was written. */
   async until(check: () => Promise<unknown>): Promise<void> {
-    await eventually(
+    await patiently(
       async () => {
         if (this.driver === 'victoriametrics') await fetch(`${this.reader.url}/internal/force_flush`);
         await check();

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { systemClock } from '../../../core/time/index.ts';
@@ -59,6 +60,9 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     const { ca, cert, key } = await siteCertificate();
     front = await tlsFront({ cert, key }, broker.port);
     const brokers = [`mqtts://127.0.0.1:${front.port}`];
+    // Compressing all of Node.js takes seconds, so the payload is made from its start, and then gets all of it at level 0.
+    const node = readFileSync(arm64Node());
+    writeFileSync(at('node'), node.subarray(0, 1024));
     const { files } = planFiles({
       identity: {
         node: 'kitchen',
@@ -72,7 +76,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
         sshKeys: [],
         releaseKeys: [],
       },
-      payload: await makePayload(at('cache'), arm64Node()),
+      payload: { ...(await makePayload(at('cache'), at('node'))), 'node.gz': gzipSync(node, { level: 0 }) },
       overlays: [],
       read: (path) => BOOT_FILES['cloud-init'][path],
     });

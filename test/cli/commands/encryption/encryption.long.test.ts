@@ -8,6 +8,7 @@ import { scratchFolder } from '../../../core/wal/support.ts';
 import { filesWith, newKeyFile } from '../../../support/encryption.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { ENTRY, lattice, run, TestMesh } from '../../../support/mesh.ts';
+import { patiently } from '../../../support/patiently.ts';
 
 const MARKER = 'marker-7f3a9c51e2d84b60';
 const TIMEOUT_MS = 60_000;
@@ -46,7 +47,7 @@ async function expectPlanted(mesh: TestMesh, ...more: string[][]): Promise<void>
     ['shadow', 'get', 'pump'],
   ];
   for (const args of [...reads, ...more]) {
-    await eventually(async () => expect(JSON.stringify(await command(mesh, ...args))).toContain(MARKER), TIMEOUT_MS);
+    await patiently(async () => expect(JSON.stringify(await command(mesh, ...args))).toContain(MARKER), TIMEOUT_MS);
   }
 }
 

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectTo } from '../../../compatibility/scenario.ts';
 import { sample } from '../../../core/data-files/read.ts';
-import { eventually } from '../../../support/eventually.ts';
 import { lattice, TestMesh } from '../../../support/mesh.ts';
+import { patiently } from '../../../support/patiently.ts';
 
 let node: TestMesh;
 beforeAll(async () => {
@@ -66,7 +66,7 @@ it('stores live readings after a history of integers and text', async () => {
   const { client } = await connectTo(node, { username: 'tank', password: String(account?.['password']) });
   await client.publishAsync('mesh/v1/home/tank/state', '{"depth":4.5,"level":80}', { qos: 1 });
   await client.endAsync();
-  await eventually(async () => {
+  await patiently(async () => {
     const rows = await output('data export --device tank');
     expect(rows.map(({ metric, value }) => `${metric} ${value}`)).toEqual([
       'depth 5',

@@ -14,6 +14,7 @@ import { REPORTS } from '../../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../../core/operations/settings.ts';
 import { USERS } from '../../../../core/operations/users.ts';
 import { addMonths, monthName } from '../../../../core/report/calendar.ts';
+import { patiently } from '../../../support/patiently.ts';
 import type { Farm } from '../../support/farm.ts';
 import { logIn } from '../../support/session.ts';
 
@@ -150,9 +151,9 @@ export default (farm: Farm): void => {
       await page.getByText('Not delivered').waitFor();
       await farm.check(page, 'record-mail');
       await expect.poll(async () => JSON.stringify(await farm.call(GATEWAY.status)), POLL).toContain('REPORT_NOT_SENT');
-      await expect
-        .poll(async () => (await farm.run('kv', 'get', 'lattice/jobs/report-mails')).stdout, POLL)
-        .toContain('nextDueMs');
+      await patiently(async () =>
+        expect((await farm.run('kv', 'get', 'lattice/jobs/report-mails')).stdout).toContain('nextDueMs'),
+      );
       await page.getByRole('button', { name: 'Try again' }).click();
       await page.getByText(`Last sent: ${monthName(lastMonth)}`).waitFor();
       expect(mails).toHaveLength(2);

@@ -9,6 +9,7 @@ import { expectReported, expectTimeStays, watchLiveState } from '../../../suppor
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../../../support/fake-clock.ts';
 import { lattice, TestMesh } from '../../../support/mesh.ts';
+import { patiently } from '../../../support/patiently.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { storedPoints, TimedDevices } from '../../../support/timed-devices.ts';
 
@@ -67,7 +68,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
   }
 
   const allAtTrueTime = () =>
-    eventually(
+    patiently(
       async () => {
         devices.assertStored(await storedPoints(node));
         const { closed, delivery, gateways } = await fullStatus(node.dataDir);
@@ -103,7 +104,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     const left = ['new 1', 'new 2', 'new 85', 'spiky 1', 'spiky 2'];
     expect([await levels(), await levels('WHERE time > now() - 1h')]).toEqual([left, left]);
     // `status` fails during each pass of the correction, and another pass may follow.
-    await eventually(async () => {
+    await patiently(async () => {
       const { code, stdout } = await lattice('status', '--data', node.dataDir);
       expect([code, stdout], stdout).toEqual([0, expect.stringContaining(' 4 readings were deleted on purpose')]);
     });
@@ -113,7 +114,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     node.configure({ gateway: { retention: { readingsDays: 30 } } });
     const offsetMs = offsetTo1970Ms();
     await boot(offsetMs);
-    await eventually(async () =>
+    await patiently(async () =>
       expect((await lattice('jobs', 'run', 'retention', '--data', node.dataDir)).code).toBe(0),
     );
     const stop = await devices.publish(node, node.broker(0));
@@ -139,7 +140,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await Promise.all(stops.map((stop) => stop()));
     await live.stopped(devices.lastIdOf('plain'));
     await allAtTrueTime();
-    await eventually(async () => expect((await lattice('status', '--data', node.dataDir)).code).toBe(0));
+    await patiently(async () => expect((await lattice('status', '--data', node.dataDir)).code).toBe(0));
   });
 
   it('keeps a time that an operator set over a restart, and shows it', SLOW, async () => {
@@ -148,7 +149,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await boot(0);
     await expectTimeStays(node, 5 * HOUR_MS);
     const shown = { code: 0, stdout: expect.stringContaining('An operator set mesh time, 5 h ahead') };
-    await eventually(
+    await patiently(
       async () => expect(await lattice('status', '--data', node.dataDir)).toMatchObject(shown),
       60_000,
       500,
