@@ -88,10 +88,11 @@ function suite(site: SeededSite): void {
   async function compare(name: string, range: Range, picks: Record<string, string>): Promise<void> {
     const view = await open(name, range, picks);
     for (const [variable, value] of Object.entries(picks)) expect(view.choices[variable]).toContain(value);
+    const { readings, rolledUpMs } = site;
     for (const { title = '' } of view.panels) {
       const check = PANEL_CHECKS[name]?.[title];
       if (check === undefined) throw new Error(`"${title}" of ${name} has no entry in PANEL_CHECKS`);
-      await check({ view, title, range, isMetricsQl, readings: site.readings, days, consumption }).catch((error) => {
+      await check({ view, title, range, isMetricsQl, readings, rolledUpMs, days, consumption }).catch((error) => {
         throw Object.assign(error, { message: `"${title}" for ${Object.values(picks)}: ${error.message}` });
       });
     }

@@ -10,6 +10,7 @@ export interface Case {
   range: Range;
   isMetricsQl: boolean;
   readings: Exported[];
+  rolledUpMs: number;
   /** `data export --every 1d` and `data consumption`. */
   days: Exported[];
   consumption: Exported[];
@@ -200,7 +201,7 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
       if (!each.isMetricsQl) says(each, 'first and last intervals are approximate');
       // An interval's mean is halfway between those of its readings and of its rollups, which lack the unfinished hour.
       const isHourly = each.view.intervalMs(each.view.panel(each.title)) >= HOUR;
-      const rolledUpMs = isHourly ? Math.floor(each.range.toMs / HOUR) * HOUR : 0;
+      const rolledUpMs = isHourly ? Math.min(each.rolledUpMs, Math.floor(each.range.toMs / HOUR) * HOUR) : 0;
       const meanOf = (rows: Exported[]): number => {
         const parts = [rows, rows.filter(({ ts }) => ts < rolledUpMs)].filter(({ length }) => length > 0);
         return REDUCERS.mean(parts.map(valuesOf).map(REDUCERS.mean));

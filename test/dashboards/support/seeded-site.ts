@@ -165,6 +165,8 @@ export class SeededSite {
   reader!: Store;
   /** Exported before any expired. */
   readings: Exported[] = [];
+  /** Where the hourly rollups before NOW_MS end. On InfluxDB, an hour gets its rollup only 3 minutes after it has ended. */
+  rolledUpMs = 0;
   #started: Promise<void> | undefined;
   #node!: TestMesh;
   #server: TestServer | undefined;
@@ -188,7 +190,8 @@ export class SeededSite {
         : startVictoriaMetrics('-retentionPeriod=2y', '-search.disableCache'));
     const external = this.#server && { driver, url: this.#server.url, username: USERNAME, password: PASSWORD };
     this.#node = await newNode();
-    this.#node.configure({ gateway: { timeZone: NEPAL.name, store: external } });
+    // Only #age makes rollups, so that they do not change during the comparisons.
+    this.#node.configure({ gateway: { timeZone: NEPAL.name, store: external, jobs: { rollups: '0 0 29 2 *' } } });
     await this.#node.up();
     const { store, username, password } = this.#node.endpoints;
     const target = storeTargetSchema.parse({ url: store.url, username, password, timeoutMs: 60_000, ...external });
@@ -231,6 +234,10 @@ export class SeededSite {
     const job = (name: string) => this.until(() => this.run(`jobs run ${name}`));
     if (this.driver !== 'victoriametrics') {
       await job('rollups');
+      const hourMs = Math.floor(NOW_MS / HOUR) * HOUR;
+      const rollups = await this.query(`SELECT * FROM "1h"."reading" WHERE time = ${hourMs - HOUR}ms`);
+      this.rolledUpMs = rollups.length > 0 ? hourMs : hourMs - HOUR;
+      expect(NOW_MS - this.rolledUpMs).toBeLessThan(HOUR + 3 * MINUTE);
       await this.#store.query(`ALTER RETENTION POLICY "autogen" ON "lattice" DURATION ${RETENTION_DAYS}d`);
       // InfluxDB looks for expired shards only twice an hour.
       const shards = this.driver === 'influx' ? await this.#store.query('SHOW SHARDS') : [];
