@@ -74,9 +74,10 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
     await readings.charted(second);
     expect((await consoleApi(third, '/api/mesh')).overview.store.state).toBe('up');
     expect(await command(second, 'status')).toContain(`Store    720 readings in VictoriaMetrics at ${victoria.url}\n`);
-    const { paths } = JSON.parse(await patiently(() => command(third, 'doctor --json')));
+    // A node that joins on a busy machine can first synchronize inexactly. `doctor` fails while it slews, at 30 ms a minute.
+    const { paths } = JSON.parse(await patiently(() => command(third, 'doctor --json'), 480_000));
     expect(paths).toHaveLength(9);
-  });
+  }, 660_000);
 
   it('keeps the KV store, locks and accounts working on the two other members', async () => {
     expect(await command(third, 'kv get plan')).toContain('summer');
