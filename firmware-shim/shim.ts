@@ -3,18 +3,16 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { assertUnreserved } from '../core/auth/index.ts';
 import { ShadowClient } from '../core/device/link/index.ts';
-import { readDeviceTls } from '../core/device/tls/index.ts';
 import { openUplink, type Uplink } from '../core/device/uplink/index.ts';
-import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
-import type { DeviceMeta, ShadowState } from '../core/protocol/index.ts';
+import type { ShadowState } from '../core/protocol/index.ts';
 import { type Random, systemRandom } from '../core/random/index.ts';
 import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';
-import { VERSION } from '../core/version.ts';
 import { openShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
 import { inputNames } from './inputs/config.ts';
+import { prepareUplink } from './prepare-uplink.ts';
 import { Sampling } from './sampling.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
 import { openSettings } from './settings.ts';
@@ -35,7 +33,6 @@ export interface Shim {
 const DRAIN_TIMEOUT_MS = 2_000;
 /** Limits the wait for a running sample: thermometers may take ten seconds, but shutdown has only four. */
 const SAMPLE_TIMEOUT_MS = 1_000;
-const BOOT_ID_FILE = 'proc/sys/kernel/random/boot_id';
 
 /**
  * Starts a shim: sensors, inputs and the socket feed the log, which is published to the broker. Rejects with DATA_LOCKED, DISK_FULL and
@@ -58,26 +55,14 @@ export async function startShim(
   const fs = nodeSensorFs(config.sysfsRoot);
   // A shim that has run under such a name keeps it.
   if (config.siteKey !== undefined && !existsSync(join(config.dataDir, 'readings'))) assertUnreserved(config.device);
-  await useEncryption(config);
-  const tls = config.brokers.some(isTlsUrl) ? readDeviceTls(config) : undefined;
-  const watched = [...inputNames(config).map((name) => `${name}_status`), ...Object.keys(config.gpio.inputs)];
-  const meta: DeviceMeta = {
-    name: config.device,
-    manufacturer: 'lattice-shim',
-    model: `${process.platform} ${process.arch}`,
-    software: VERSION,
-    source: 'sensor',
-    updates: config.updates?.program ?? false,
-    ...(watched.length > 0 && { inputs: watched }),
-    ...(config.area === undefined ? {} : { area: config.area }),
-  };
+  const { tls, meta, osBootId } = await prepareUplink(config);
   const uplink: Uplink = await openUplink(config, {
     clock,
     random,
     log: logger,
     tls,
     meta,
-    osBootId: await fs.read(BOOT_ID_FILE),
+    osBootId,
     order: () => settings.current.backfill ?? config.buffer.backfill,
     events: {
       up: (broker) => {

@@ -1,10 +1,12 @@
 import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../core/errors/index.ts';
 import {
   checkPorts,
   checkSiteName,
+  configFile,
   LOOPBACK,
   loadSecrets,
   loadSettings,
@@ -42,7 +44,7 @@ export interface NodeChoice extends NetworkChoice, EngineOptions {
   roles?: Role[] | undefined;
   join?: string | undefined;
   chooseReplaced?: ChooseReplaced;
-  /** Empties the further brokers and gateways of a `lattice up` folder, or throws. */
+  /** Empties the shim and the further brokers and gateways of a `lattice up` folder, or throws. */
   drainFolder?: (dataDir: string, counts: MeshCounts, network: MeshNetwork) => Promise<void>;
   /** An IPv4 address, or `none`. */
   floatingAddress?: string | undefined;
@@ -70,7 +72,8 @@ export async function prepareNode(
     siteLayout({ dataDir, state, network, settings }),
     tcpPorts({ ...own, roles: runningRoles(own, settings) }),
   );
-  const counts = saved === undefined && state.nodes.length > 1 ? readCounts(dataDir) : undefined;
+  const hasMoreParts = state.nodes.length > 1 || existsSync(configFile(dataDir, 'shim'));
+  const counts = saved === undefined && hasMoreParts ? readCounts(dataDir) : undefined;
   if (counts !== undefined && !choice.forceLayout) {
     await (choice.drainFolder ?? refuse(`${dataDir} must be drained first.`))(dataDir, counts, network);
     state = { ...state, drainedBrokers: removedParts(state.nodes, 'broker') };

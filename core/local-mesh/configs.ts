@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { type ConfiguredAccount, consoleCredentials, derivedPassword, storeCredentials } from '../auth/index.ts';
 import { makePrivateDirectory, writeProtectedFile } from '../files/index.ts';
@@ -234,11 +234,14 @@ const GENERATED_HEADER = `# Regenerated at every start of the mesh. Put override
 # in a section per process type ("gateway:") or per process name.
 `;
 
+export function configFile(dataDir: string, name: string): string {
+  return join(dataDir, 'config', `${name}.yaml`);
+}
+
 /** Returns the file's path. Only the owner can read it, since it holds secrets. */
 export async function writeConfig(dataDir: string, { name, config }: ProcessConfig): Promise<string> {
-  const directory = join(dataDir, 'config');
-  await makePrivateDirectory(directory);
-  const path = join(directory, `${name}.yaml`);
+  const path = configFile(dataDir, name);
+  await makePrivateDirectory(dirname(path));
   await writeProtectedFile(path, `${GENERATED_HEADER}${stringify(config)}`);
   return path;
 }

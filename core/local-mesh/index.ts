@@ -3,6 +3,7 @@ export { certificateRenewer, siteDirOf } from './certificates.ts';
 export {
   accountsOf,
   brokerUrlsOf,
+  configFile,
   meshConfigs,
   type ProcessConfig,
   type ProcessKind,

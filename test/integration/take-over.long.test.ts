@@ -1,20 +1,38 @@
+import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
+import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../cli/clients/gateway-api.ts';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { fullStatus } from '../../cli/commands/status/status.ts';
+import { loadConfig } from '../../core/config/index.ts';
+import { configFile, writeConfig } from '../../core/local-mesh/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import { BACKUPS } from '../../core/operations/backups.ts';
 import { BOARDS } from '../../core/operations/boards.ts';
 import { DELIVERY } from '../../core/operations/delivery.ts';
 import { PRICES } from '../../core/operations/prices.ts';
+import { shimConfigSchema, startShim } from '../../firmware-shim/index.ts';
 import { extractData } from '../compatibility/releases.ts';
 import { command, connectTo, DEVICES, type Recorded, storedRows } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 
 const SLOW = { timeout: 300_000 };
+
+/** Gives the demo's shim a reading while its brokers are stopped. */
+async function bufferInShim(data: string, values: object): Promise<void> {
+  const config = loadConfig(configFile(data, 'shim'), shimConfigSchema);
+  const shim = await startShim(config, { log: pino({ level: 'silent' }) });
+  const socket = connect(config.socketPath!);
+  socket.write(`${JSON.stringify(values)}\n`);
+  await once(socket, 'data');
+  socket.destroy();
+  await shim.stop();
+}
 
 it('takes over a 0.3.0 folder with queued readings, after a first attempt was killed', SLOW, async () => {
   const mesh = await TestMesh.prepare();
@@ -23,6 +41,8 @@ it('takes over a 0.3.0 folder with queued readings, after a first attempt was ki
   extractData('0.3.0', data);
   const recorded: Recorded = JSON.parse(readFileSync(join(data, 'recorded.json'), 'utf8'));
   for (const folder of ['gateway-1/artifacts', 'logs']) rmSync(join(data, folder), { recursive: true, force: true });
+  const shim = { device: 'in-shim', username: 'in-shim', password: recorded.passwords['in-shim'] };
+  await writeConfig(data, { name: 'shim', kind: 'shim', config: { ...shim, dataDir: join(data, 'moved/shim') } });
   mesh.command = 'serve';
   const killed = mesh.up().catch(() => {});
   await eventually(() => expect(readFileSync(join(data, 'logs/gateway-2.log'), 'utf8')).not.toBe(''));
@@ -32,8 +52,7 @@ it('takes over a 0.3.0 folder with queued readings, after a first attempt was ki
   expect(existsSync(join(data, 'node/node.json'))).toBe(false);
 
   await mesh.up();
-  for (const device of DEVICES.filter((each) => each !== 'in-shim'))
-    expect(await storedRows(mesh, device), device).toHaveLength(10);
+  for (const device of DEVICES) expect(await storedRows(mesh, device), device).toHaveLength(10);
   await (await connectTo(mesh, { username: 'pump', password: recorded.passwords['pump']! })).client.endAsync();
   const [{ keyValues }] = recorded.outputs['kv get app/ --prefix'] as [{ keyValues: object[] }];
   expect(await command(mesh, 'kv', 'get', 'app/', '--prefix')).toMatchObject([{ keyValues }]);
@@ -56,10 +75,17 @@ it("takes over the demo after Ctrl-C, and removes only the demo's devices and ru
     await client.endAsync();
   };
   await publish(1, 1);
+  await callSite(site, BACKUPS.set, { at: mesh.endpoints.gateways[1]!, body: { schedule: 'off' } });
   await mesh.interrupt();
+  await bufferInShim(site.data, { level: 7 });
 
   mesh.command = 'serve';
   await mesh.up();
+  expect((await callSite(site, BACKUPS.get)).backups).toMatchObject({ gateway: 'gateway-1', schedule: 'off' });
+  await eventually(async () => {
+    const [series] = await queryStore(mesh.endpoints, "SELECT level FROM reading WHERE device = 'this-machine'");
+    expect(series?.values.map(([, value]) => value)).toEqual([7]);
+  });
   await eventually(async () => expect(await rules()).toEqual(['demo-battery', 'demo-warm', 'frost']));
   await mesh.interrupt();
   await mesh.up('--remove-demo');

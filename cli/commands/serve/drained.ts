@@ -2,8 +2,8 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import type { MeshStatus } from '../status/status.ts';
 
 /** Longer than the interval of a site's batches to its hub. */
-const STALL_MS = 90_000;
-const POLL_MS = 250;
+export const STALL_MS = 90_000;
+export const POLL_MS = 250;
 const UNKNOWN = Number.POSITIVE_INFINITY;
 
 const sum = (numbers: number[]): number => numbers.reduce((total, each) => total + each, 0);

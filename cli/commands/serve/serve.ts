@@ -54,8 +54,10 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     replaced = await (await import('./replace.ts')).chooseReplaced(offline, options.replace);
     return replaced;
   };
+  let takeOver: typeof import('./take-over.ts') | undefined;
   const drainFolder: NodeChoice['drainFolder'] = async (...args) => {
-    await (await import('./take-over.ts')).drainFolder(...args, options.portBase);
+    takeOver = await import('./take-over.ts');
+    await takeOver.drainFolder(...args, options.portBase);
     if (!options.removeDemo && existsSync(join(dataDir, 'shim')))
       tell("The demo's devices no longer run. To remove them, start once with --remove-demo.");
   };
@@ -80,6 +82,9 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     };
     const prepared = async (): Promise<boolean> => {
       if (isJoining) await joined();
+      await takeOver
+        ?.adoptBackups(dataDir)
+        .catch((error) => tell(`Choose the folder of \`lattice backups\` again: ${messageOf(error)}`));
       if (!options.removeDemo) return true;
       const { removeDemo } = await import('./remove-demo.ts');
       tell(await removeDemo(dataDir, stopped.signal).catch((error) => `The demo was not removed: ${messageOf(error)}`));

@@ -1,0 +1,59 @@
+import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { loadConfig } from '../../../core/config/index.ts';
+import { openUplink } from '../../../core/device/uplink/index.ts';
+import type { LatticeError } from '../../../core/errors/index.ts';
+import { configFile, type ProcessConfig } from '../../../core/local-mesh/index.ts';
+import { systemRandom } from '../../../core/random/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import { type ShimConfig, shimConfigSchema } from '../../../firmware-shim/config.ts';
+import { prepareUplink } from '../../../firmware-shim/prepare-uplink.ts';
+import { POLL_MS, STALL_MS } from './drained.ts';
+
+const ignore = (): void => {};
+
+/** Publishes the buffer of the shim that `lattice up` ran, without touching its sensors or outputs. Returns the obstacle, if any. */
+export async function drainShim(dataDir: string, generated: ProcessConfig, clock: Clock): Promise<string | undefined> {
+  const config = lastConfig(dataDir, generated);
+  if (config === undefined) return undefined;
+  let refusal: LatticeError | undefined;
+  const refused = (error: LatticeError): void => {
+    refusal = error;
+  };
+  const uplink = await openUplink(config, {
+    ...(await prepareUplink(config)),
+    clock,
+    random: systemRandom(),
+    log: { info: ignore, warn: ignore, error: (_, message) => process.stderr.write(`${message}\n`) },
+    order: () => 'oldest-first',
+    events: { up: ignore, down: ignore, heard: ignore, refused },
+  });
+  try {
+    uplink.start();
+    for (let least = uplink.buffered, sinceMs = clock.monotonicMs(); least > 0; await delay(clock, POLL_MS)) {
+      if (uplink.buffered < least) [least, sinceMs] = [uplink.buffered, clock.monotonicMs()];
+      else if (refusal?.code === 'AUTH_FAILED' || clock.monotonicMs() - sinceMs > STALL_MS)
+        return `${config.device} cannot send its ${least} buffered readings${refusal ? ` (${refusal.code})` : ''}. Start the demo until they are sent, or discard them by deleting ${config.dataDir}`;
+    }
+    return undefined;
+  } finally {
+    await uplink.stop(POLL_MS);
+  }
+}
+
+/**
+ * Only the config of the shim's last run says whose readings the buffer holds and how large it may be, since `serve` allows no
+ * `shim` section in the settings. Its ports, paths and derived password may be outdated.
+ */
+function lastConfig(dataDir: string, { name, config }: ProcessConfig): ShimConfig | undefined {
+  if (!existsSync(configFile(dataDir, name))) return undefined;
+  const last = loadConfig(configFile(dataDir, name), shimConfigSchema);
+  const now = shimConfigSchema.parse(config);
+  // In a moved or copied data folder, the saved path leads to the original.
+  const wasInFolder = basename(last.dataDir) === name && existsSync(configFile(dirname(last.dataDir), name));
+  const folder = wasInFolder || !existsSync(last.dataDir) ? now.dataDir : last.dataDir;
+  if (!existsSync(join(folder, 'readings'))) return undefined;
+  const { password } = last.username === now.username ? now : last;
+  const time = last.time.mode === 'system' ? last.time : now.time;
+  return { ...last, brokers: now.brokers.slice(0, 1), caFile: now.caFile, dataDir: folder, password, time };
+}
