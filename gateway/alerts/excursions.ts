@@ -46,6 +46,8 @@ interface Excursion {
   lagMs: number;
   /** Whether the condition has held for the rule's duration. */
   hasHeld: boolean;
+  /** Set if no normal reading followed. */
+  isOpen?: boolean;
   peak?: { value: number; excess: number; text: string };
 }
 
@@ -132,7 +134,7 @@ export class Excursions {
       for (const [rule, open] of track.open) if (this.#isKnown(open)) track.open.delete(rule);
       // The next start will not know of a breach at the end of a backlog, and its first reading may be normal again.
       if (isLast && nowMs - track.latest.atMs > AGE_MS.min) {
-        for (const open of track.open.values()) if (open.hasHeld) this.#end(open);
+        for (const open of track.open.values()) if (open.hasHeld) this.#end({ ...open, isOpen: true });
         track.open.clear();
       }
       const silentMs = nowMs - Math.max(track.oldMs, track.latest.atMs);
@@ -246,6 +248,7 @@ export class Excursions {
         ? `, the worst of ${excursions.length} times${isGroup ? ` on ${devices.length} devices` : ''}`
         : '';
     const span = `${duration(worst.toMs - worst.fromMs)}, from ${localTime(worst.fromMs, timeZone())} to ${localTime(worst.toMs, timeZone())}`;
+    const caveat = excursions.some(({ isOpen }) => isOpen) ? ' It still held at the last reading.' : '';
     const notification = {
       id: eventId(rule.id, [devices, sinceMs]),
       site,
@@ -259,7 +262,7 @@ export class Excursions {
       value: peak?.value,
       sinceMs,
       atMs,
-      summary: `${name}: ${when} held during an outage, for ${span}${others}.${peak === undefined ? '' : ` ${peak.text}.`}`,
+      summary: `${name}: ${when} held during an outage, for ${span}${others}.${peak === undefined ? '' : ` ${peak.text}.`}${caveat}`,
     } as const;
     const firingMs = Math.max(...excursions.map(({ fromMs, toMs }) => toMs - fromMs)) - rule.forMs;
     return { notification, isSilenced, isReminder: false, targets: isSilenced ? [] : targetsOf(rule, firingMs) };

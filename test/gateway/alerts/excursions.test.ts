@@ -68,7 +68,8 @@ describe('an excursion within an outage', () => {
     await site.settle(site.service.engine.stop());
     site.boot('gateway-1');
     await site.pass(30 * S);
-    expect(site.sent).toContainEqual(expect.objectContaining({ isPast: true, value: -3 }));
+    const summary = expect.stringContaining('It still held at the last reading.');
+    expect(site.sent).toContainEqual(expect.objectContaining({ isPast: true, value: -3, summary }));
   });
 
   it('respects --for', async () => {
