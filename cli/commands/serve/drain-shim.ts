@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { loadConfig } from '../../../core/config/index.ts';
 import { openUplink } from '../../../core/device/uplink/index.ts';
 import type { LatticeError } from '../../../core/errors/index.ts';
@@ -33,7 +33,7 @@ export async function drainShim(dataDir: string, generated: ProcessConfig, clock
     for (let least = uplink.buffered, sinceMs = clock.monotonicMs(); least > 0; await delay(clock, POLL_MS)) {
       if (uplink.buffered < least) [least, sinceMs] = [uplink.buffered, clock.monotonicMs()];
       else if (refusal?.code === 'AUTH_FAILED' || clock.monotonicMs() - sinceMs > STALL_MS)
-        return `${config.device} cannot send its ${least} buffered readings${refusal ? ` (${refusal.code})` : ''}. Start the demo until they are sent, or discard them by deleting ${config.dataDir}`;
+        return `${config.device} cannot send its ${least} buffered readings${refusal ? ` (${refusal.code})` : ''}. Run the demo with its former \`shim\` settings until they are sent, or discard them by deleting ${config.dataDir}`;
     }
     return undefined;
   } finally {
@@ -49,9 +49,10 @@ function lastConfig(dataDir: string, { name, config }: ProcessConfig): ShimConfi
   if (!existsSync(configFile(dataDir, name))) return undefined;
   const last = loadConfig(configFile(dataDir, name), shimConfigSchema);
   const now = shimConfigSchema.parse(config);
-  // In a moved or copied data folder, the saved path leads to the original.
-  const wasInFolder = basename(last.dataDir) === name && existsSync(configFile(dirname(last.dataDir), name));
-  const folder = wasInFolder || !existsSync(last.dataDir) ? now.dataDir : last.dataDir;
+  // In a moved or copied data folder, the saved paths lead to the original. Either default path shows where that is.
+  const usual = [dirname(last.socketPath ?? ''), last.dataDir].find((each) => basename(each) === name);
+  const inner = usual === undefined ? '..' : relative(dirname(usual), last.dataDir);
+  const folder = inner.startsWith('..') ? last.dataDir : join(dataDir, inner);
   if (!existsSync(join(folder, 'readings'))) return undefined;
   const { password } = last.username === now.username ? now : last;
   const time = last.time.mode === 'system' ? last.time : now.time;

@@ -54,10 +54,10 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     replaced = await (await import('./replace.ts')).chooseReplaced(offline, options.replace);
     return replaced;
   };
-  let takeOver: typeof import('./take-over.ts') | undefined;
+  let isTakenOver = false;
   const drainFolder: NodeChoice['drainFolder'] = async (...args) => {
-    takeOver = await import('./take-over.ts');
-    await takeOver.drainFolder(...args, options.portBase);
+    await (await import('./take-over.ts')).drainFolder(...args, options.portBase);
+    isTakenOver = true;
     if (!options.removeDemo && existsSync(join(dataDir, 'shim')))
       tell("The demo's devices no longer run. To remove them, start once with --remove-demo.");
   };
@@ -82,9 +82,10 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
     };
     const prepared = async (): Promise<boolean> => {
       if (isJoining) await joined();
-      await takeOver
-        ?.adoptBackups(dataDir)
-        .catch((error) => tell(`Choose the folder of \`lattice backups\` again: ${messageOf(error)}`));
+      if (isTakenOver)
+        await (await import('./adopt-backups.ts'))
+          .adoptBackups(dataDir)
+          .catch((error) => tell(`Choose the folder of \`lattice backups\` again: ${messageOf(error)}`));
       if (!options.removeDemo) return true;
       const { removeDemo } = await import('./remove-demo.ts');
       tell(await removeDemo(dataDir, stopped.signal).catch((error) => `The demo was not removed: ${messageOf(error)}`));

@@ -26,16 +26,13 @@ import {
   withSettings,
 } from '../../../core/local-mesh/index.ts';
 import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
-import { BACKUPS } from '../../../core/operations/backups.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { refuse } from '../../../server/refuse.ts';
-import { eventually } from '../../clients/eventually.ts';
-import { callSite } from '../../clients/gateway-api.ts';
 import { meshStatus } from '../status/status.ts';
 import { freePorts } from '../up/free-ports.ts';
 import { Supervisor } from '../up/supervisor.ts';
 import { drainShim } from './drain-shim.ts';
-import { awaitDrained, POLL_MS, STALL_MS } from './drained.ts';
+import { awaitDrained } from './drained.ts';
 import { handOverFiles } from './gateway-files.ts';
 
 /** Generous, because the first gateway saves the final counts as it stops. */
@@ -84,13 +81,6 @@ export async function drainFolder(
   } finally {
     await supervisor.stop();
   }
-}
-
-/** Moves scheduled backups from a removed gateway to the running node, which is on the same machine. */
-export async function adoptBackups(data: string): Promise<void> {
-  const { backups } = await eventually(() => callSite({ data }, BACKUPS.get), STALL_MS, POLL_MS);
-  if (backups !== undefined && backups.gateway !== 'gateway-1')
-    await callSite({ data }, BACKUPS.set, { body: { folder: backups.folder } });
 }
 
 /** Sends bridged and polled readings to the first broker only. Without `admin`, no scheduled backup starts. */

@@ -69,6 +69,10 @@ export class LiveReadings {
     }
   }
 
+  get unacknowledged(): number {
+    return this.#sent.length + this.#waiting.length;
+  }
+
   start(): void {
     this.#timer ??= repeat(this.#options.clock, KEEP_INTERVAL_MS, () => this.#keep());
     void this.#followStamps();

@@ -23,7 +23,7 @@ export interface Uplink {
   readonly timestamps: Timestamps;
   readonly account: DeviceLogin;
   readonly link: Pick<Link, 'isUp' | 'publish'>;
-  /** The readings in the disk buffer that no broker has acknowledged, including those of earlier runs. */
+  /** The readings that no broker has acknowledged, including those of earlier runs. */
   readonly buffered: number;
   counts(): { recorded: number; acknowledged: number; dropped: number };
   /** Publishes the reply to a method call; resolves when it is acknowledged, or at once while offline. */
@@ -149,7 +149,7 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
     get buffered() {
       const first = Math.max(log.firstPosition, cursor.position);
       const lengths = published.left.map(({ from, to }) => Math.min(to, log.durablePosition) - Math.max(from, first));
-      return lengths.reduce((sum, length) => sum + Math.max(0, length), 0);
+      return lengths.reduce((sum, length) => sum + Math.max(0, length), live?.unacknowledged ?? 0);
     },
     counts: () => ({
       recorded: recorder.recorded,

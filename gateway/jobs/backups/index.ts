@@ -1,2 +1,2 @@
-export { backupCommand } from './files.ts';
+export { backupCommand, checkFolder } from './files.ts';
 export { ScheduledBackups } from './scheduled-backups.ts';
