@@ -18,6 +18,7 @@ const DEVICES = Array.from({ length: 1_000 }, (_, at) => `sensor-${at}`);
 const LAG_MS_MAX = 2_000;
 const SAMPLE_MS = 200;
 const WARM_UP_MS = 3_000;
+const RECOUNT_MS = 10_000;
 const DRAIN_MS_MAX = 30_000;
 
 const HELP = `npm run bench:postgres [-- OPTIONS]
@@ -66,10 +67,16 @@ await runIn(options.data, 'bench-postgres', async (folder) => {
     if (clock.wallMs() > startMs + durationMs + DRAIN_MS_MAX) break;
   }
   const { acknowledged } = await publishing;
-  const [nodeMs = 0, serverMs = 0] = cpu().map((ms, at) => ms - (cpuBefore[at] as number));
-  // The count's snapshot is taken now, so a backlog that was skipped to keep the newest rows fresh shows as missing.
-  const elapsedS = (clock.wallMs() - startMs) / 1_000;
-  const stored = await number('SELECT count(*) FROM (SELECT DISTINCT device, seq FROM lattice_readings) readings');
+  // A copy that falls behind writes the newest readings first, so older ones may still be buffered.
+  let atEnd: number | undefined;
+  let [stored, before, elapsedS, nodeMs, serverMs] = [0, -1, 0, 0, 0];
+  while (stored < acknowledged && stored > before) {
+    if (before >= 0) await delay(clock, RECOUNT_MS);
+    [nodeMs = 0, serverMs = 0] = cpu().map((ms, at) => ms - (cpuBefore[at] as number));
+    [before, elapsedS] = [stored, (clock.wallMs() - startMs) / 1_000];
+    stored = await number('SELECT count(*) FROM (SELECT DISTINCT device, seq FROM lattice_readings) readings');
+    atEnd ??= stored;
+  }
   const rows = await number('SELECT count(*) FROM lattice_readings');
   const bytes = await number("SELECT pg_total_relation_size('lattice_readings')");
   await node.stop();
@@ -93,6 +100,7 @@ await runIn(options.data, 'bench-postgres', async (folder) => {
   const wanted = (perSecond * durationMs) / 1_000;
   const figures = [
     figureOf('readings in PostgreSQL', stored, '', `= ${wanted}`, stored === wanted && acknowledged === wanted),
+    figureOf('backlog when the newest arrived', acknowledged - (atEnd ?? 0), '', '= 0', atEnd === acknowledged),
     figureOf('rate, until the last row', Math.round(stored / elapsedS), 'readings/s'),
     figureOf('rows', Math.round(rows / elapsedS), 'rows/s'),
     figureOf('lag, median', Math.round(percentile(lagsMs, 0.5)), 'ms'),
