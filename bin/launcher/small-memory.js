@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 
 const MARKER = '--heap-growing-percent=30';
+const YOUNG_MAX = '--max-semi-space-size=16';
 /** With so small a young generation, waking helper threads costs more CPU than they save. */
 const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
 /**
@@ -23,10 +24,10 @@ export function execWithSmallMemory() {
   const { execPath, execArgv, argv, env, platform } = process;
   // V8 accepts a factor of 1 only at run time. server/heap-growth.ts raises it under load.
   if (execArgv.includes(MARKER)) setFlagsFromString('--semi-space-growth-factor=1');
+  // V8 reads this when it creates a heap, so it now applies only to worker threads.
+  if (execArgv.includes(YOUNG_MAX)) setFlagsFromString('--max-semi-space-size=4');
   if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
-  const young = env['NODE_OPTIONS']?.includes('semi-space')
-    ? []
-    : ['--min-semi-space-size=2', '--max-semi-space-size=16'];
+  const young = env['NODE_OPTIONS']?.includes('semi-space') ? [] : ['--min-semi-space-size=2', YOUNG_MAX];
   const flags = [MARKER, ...young, ...BOUNDED_YOUNG, ...FEW_THREADS, '--disable-warning=ExperimentalWarning'];
   process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], { ...MALLOC, ...env });
 }
