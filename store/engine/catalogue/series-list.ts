@@ -19,17 +19,19 @@ export class SeriesList {
   get sorted(): readonly Series[] {
     const old = this.#sorted;
     if (old.length === this.log.length) return old;
-    const merged: Series[] = [];
-    let at = 0;
-    for (const series of this.log.slice(old.length).sort(byKey)) {
-      for (let end = old.length; at < end; ) {
-        const middle = (at + end) >>> 1;
-        if (byKey(old[middle] as Series, series) > 0) end = middle;
-        else while (at <= middle) merged.push(old[at++] as Series);
+    const added = this.log.slice(old.length).sort(byKey);
+    // Merges from the end and in place, so that a long list is allocated only once.
+    const merged = old.concat(added);
+    for (let last = added.length - 1, end = old.length; last >= 0; last--) {
+      const series = added[last] as Series;
+      for (let start = 0; start < end; ) {
+        const middle = (start + end) >>> 1;
+        if (byKey(old[middle] as Series, series) < 0) start = middle + 1;
+        else for (; end > middle; end--) merged[end + last] = old[end - 1] as Series;
       }
-      merged.push(series);
+      merged[end + last] = series;
     }
-    this.#sorted = merged.concat(old.slice(at));
+    this.#sorted = merged;
     logs.set(this.#sorted, this.log);
     return this.#sorted;
   }
