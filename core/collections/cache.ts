@@ -23,11 +23,18 @@ export class Cache<K, V> extends Map<K, V> {
 
 const INTERNED_CHARS_MAX = 2_048;
 const values = new Cache<string, unknown>(1_000);
+/** The latest lists, which are found without building a key. */
+const recent: unknown[][] = [];
+const RECENT_MAX = 8;
 
 /** Returns an equal, earlier value if there is one, so that similar devices share it. For JSON values that are never changed. */
 export function interned<T extends object>(value: T): T {
+  if (Array.isArray(value))
+    for (const list of recent)
+      if (list.length === value.length && list.every((item, at) => item === value[at])) return list as T;
   const key = JSON.stringify(value);
   const known = values.get(key) as T | undefined;
   if (known === undefined && key.length <= INTERNED_CHARS_MAX) values.set(key, value);
+  if (Array.isArray(known) && recent.unshift(known) > RECENT_MAX) recent.pop();
   return known ?? value;
 }

@@ -1,6 +1,6 @@
 export { FLAGS, liveValue, NONE, ReadingBatch } from './batch.ts';
 export { type BatteryScale, isBareBattery, mayBeBattery, nextScale } from './battery-scale.ts';
 export { decodedFields, interned, Reshape, type Stage } from './reshape.ts';
-export { Column, DeviceRow, SeriesRow, Shape, type StoredFields } from './rows.ts';
+export { Column, DeviceRow, Layout, Shape, type StoredFields } from './rows.ts';
 export { nextIntervalMs, staleAfterMs } from './staleness.ts';
 export { SeriesTable } from './table.ts';

@@ -1,4 +1,4 @@
-import { interned } from '../../core/collections/index.ts';
+import { Cache } from '../../core/collections/index.ts';
 import { deviceKey, isProbe, type MetricValue, shardOf } from '../../core/protocol/index.ts';
 
 /** A row of the series table. Its cells hold the pipeline stages' state, and are deleted with it. */
@@ -24,47 +24,21 @@ export class Column<R extends Row, T> {
   }
 }
 
-/** A stored field of a device. */
-export class SeriesRow implements Row {
-  static columns = 0;
-  readonly cells: unknown[] = new Array(SeriesRow.columns);
-  readonly device: DeviceRow;
-  /** The field's name, as a key of the object that `storedMetrics` returns. */
-  readonly name: string;
-
-  constructor(device: DeviceRow, name: string) {
-    this.device = device;
-    this.name = name;
-  }
-}
-
 export type ValueKind = 'number' | 'boolean' | 'string';
 
-/** The ordered, typed field list of a reading. A device's readings with the same fields share one Shape. */
-export class Shape implements Row {
+/** An ordered, typed field list. A site's devices share it, and so do the gateways of one process, so its cells must hold no state. */
+export class Layout implements Row {
   static columns = 0;
-  readonly cells: unknown[] = new Array(Shape.columns);
-  readonly device: DeviceRow;
-  readonly series: readonly SeriesRow[];
+  readonly cells: unknown[] = new Array(Layout.columns);
+  readonly site: string;
+  /** The names are keys of the object that `storedMetrics` returns. */
+  readonly series: readonly { readonly name: string }[];
   readonly kinds: readonly ValueKind[];
-  /** The first `metricCount` fields are metrics. Raw values, the strings that metrics were parsed from and the unavailable list follow. */
-  readonly metricCount: number;
-  readonly unavailable: readonly string[] | undefined;
-  /** The units of metrics that are not in the built-in metric table, as the device last stated them. */
-  units: Record<string, string> | undefined;
-  /** The metrics whose raw values follow the metrics, in that order. */
-  rawOf: readonly string[] | undefined;
-  /** The decoded shape, if a stage has derived this one from it. */
-  source: Shape | undefined;
 
-  constructor(device: DeviceRow, stored: StoredFields, metricCount: number, unavailable?: readonly string[]) {
-    this.device = device;
-    const series = Object.keys(stored).map((name) => device.seriesOf(name));
-    const isAll = series.length === device.series.length && series.every((row, at) => row === device.series[at]);
-    this.series = isAll ? device.series : series;
-    this.kinds = interned(Object.values(stored).map((value) => typeof value as ValueKind));
-    this.metricCount = metricCount;
-    this.unavailable = unavailable;
+  constructor(site: string, stored: StoredFields) {
+    this.site = site;
+    this.series = Object.keys(stored).map((name) => ({ name }));
+    this.kinds = Object.values(stored).map((value) => typeof value as ValueKind);
   }
 
   matches(stored: StoredFields): boolean {
@@ -77,12 +51,55 @@ export class Shape implements Row {
   }
 }
 
+const LAYOUT_CHARS_MAX = 4_096;
+const layouts = new Cache<string, Layout>(1_000);
+let lastLayout = new Layout('', {});
+
+function layoutOf(site: string, stored: StoredFields): Layout {
+  if (lastLayout.site === site && lastLayout.matches(stored)) return lastLayout;
+  const layout = new Layout(site, stored);
+  const key = JSON.stringify([site, Object.keys(stored), layout.kinds]);
+  lastLayout = layouts.get(key) ?? layout;
+  if (key.length <= LAYOUT_CHARS_MAX) layouts.set(key, lastLayout);
+  return lastLayout;
+}
+
+/** The device and fields of a reading. A device's readings with the same fields share one Shape. */
+export class Shape implements Row {
+  static columns = 0;
+  readonly cells: unknown[] = new Array(Shape.columns);
+  readonly device: DeviceRow;
+  readonly layout: Layout;
+  /** The first `metricCount` fields are metrics. Raw values, the strings that metrics were parsed from and the unavailable list follow. */
+  readonly metricCount: number;
+  readonly unavailable: readonly string[] | undefined;
+  /** The units of metrics that are not in the built-in metric table, as the device last stated them. */
+  units: Record<string, string> | undefined;
+  /** The metrics whose raw values follow the metrics, in that order. */
+  rawOf: readonly string[] | undefined;
+  /** The decoded shape, if a stage has derived this one from it. */
+  source: Shape | undefined;
+
+  constructor(device: DeviceRow, stored: StoredFields, metricCount: number, unavailable?: readonly string[]) {
+    this.device = device;
+    this.layout = layoutOf(device.site, stored);
+    this.metricCount = metricCount;
+    this.unavailable = unavailable;
+  }
+
+  get series(): Layout['series'] {
+    return this.layout.series;
+  }
+
+  get kinds(): Layout['kinds'] {
+    return this.layout.kinds;
+  }
+}
+
 /** A reading's fields as they are stored: its metrics, the raw strings they were parsed from, and the list of unavailable metrics. */
 export type StoredFields = Readonly<Record<string, MetricValue>>;
 
 const SHAPES_MAX = 16;
-/** Limit on a device's cached series rows. It exceeds the most metric and text fields that a device may have; others go uncached. */
-const SERIES_MAX = 2_100;
 
 export class DeviceRow implements Row {
   static columns = 0;
@@ -94,34 +111,27 @@ export class DeviceRow implements Row {
   readonly shard: number;
   readonly isProbe: boolean;
   isDeleted = false;
-  // The array is replaced on each addition, since `push` would reserve 16 more elements in each device.
-  series: readonly SeriesRow[] = [];
-  #shapes: readonly Shape[] = [];
+  /** Newest first. Most devices have one shape, which needs no array. */
+  #shapes: Shape | readonly Shape[] = [];
 
   constructor(site: string, device: string) {
-    this.site = site;
+    // Shares the string, of which each parsed topic has a copy.
+    this.site = site === lastLayout.site ? lastLayout.site : site;
     this.device = device;
     this.key = deviceKey(site, device);
     this.shard = shardOf(site, device);
     this.isProbe = isProbe(device);
   }
 
-  seriesOf(name: string): SeriesRow {
-    const known = this.series.find((row) => row.name === name);
-    if (known !== undefined) return known;
-    const row = new SeriesRow(this, name);
-    if (this.series.length < SERIES_MAX) this.series = this.series.concat([row]);
-    return row;
-  }
-
   shapeOf(stored: StoredFields, metricCount = Object.keys(stored).length, unavailable?: readonly string[]): Shape {
     const missing = unavailable?.join(' ');
-    for (const shape of this.#shapes) {
-      if (shape.metricCount === metricCount && shape.matches(stored) && shape.unavailable?.join(' ') === missing)
+    const shapes = this.#shapes instanceof Shape ? [this.#shapes] : this.#shapes;
+    for (const shape of shapes) {
+      if (shape.metricCount === metricCount && shape.layout.matches(stored) && shape.unavailable?.join(' ') === missing)
         return shape;
     }
     const shape = new Shape(this, stored, metricCount, unavailable);
-    this.#shapes = [shape].concat(this.#shapes.slice(0, SHAPES_MAX - 1));
+    this.#shapes = shapes.length === 0 ? shape : [shape].concat(shapes.slice(0, SHAPES_MAX - 1));
     return shape;
   }
 }

@@ -1,7 +1,6 @@
 import { type Alert, deviceKey, type StampedReading } from '../../../core/protocol/index.ts';
-import { Column, DeviceRow, FLAGS, ReadingBatch, SeriesRow, SeriesTable, type Shape } from '../../series/index.ts';
-import { isWarm } from './forecast.ts';
-import { type Series, type SeriesEvent, startSeries, step } from './series.ts';
+import { Column, DeviceRow, FLAGS, ReadingBatch, SeriesTable, type Shape } from '../../series/index.ts';
+import { DeviceSeries, type SeriesEvent } from './series.ts';
 
 export interface DetectorOptions {
   /** The detector's name in its alerts. */
@@ -16,15 +15,12 @@ export interface DetectorOptions {
 interface Watched {
   shard: number;
   lastMs: number;
-  series: readonly Series[];
+  series: DeviceSeries;
   isForgotten: boolean;
 }
 
 const WATCHED = new Column<DeviceRow, Watched>(DeviceRow);
-/** Caches each series row's detector state; null for a metric that is not monitored. */
-const SERIES = new Column<SeriesRow, Series | null>(SeriesRow);
 
-const SERIES_PER_DEVICE_MAX = 256;
 const CACHED_NAMES_MAX = 4_096;
 /** Matches setpoint metrics. They jump by design, so they are not monitored like the quantity in their name. */
 const SETPOINT = /target|set_?point/i;
@@ -63,13 +59,7 @@ export class Detector {
 
   /** The open anomaly of a device, in one metric or any. Undefined while the detector has not learned what is normal. */
   anomalyOf(site: string, device: string, metric?: string): { metric: string; value: number } | 'normal' | undefined {
-    let verdict: 'normal' | undefined;
-    for (const series of this.#devices.get(deviceKey(site, device))?.series ?? []) {
-      if (metric !== undefined && series.metric !== metric) continue;
-      if (series.alert !== undefined) return { metric: series.metric, value: series.alert.last.value };
-      if (isWarm(series)) verdict = 'normal';
-    }
-    return verdict;
+    return this.#devices.get(deviceKey(site, device))?.series.anomalyOf(metric);
   }
 
   monitors(metric: string): boolean {
@@ -94,7 +84,7 @@ export class Detector {
   }
 
   #note(batch: ReadingBatch, index: number): void {
-    const { device, series: rows, kinds, metricCount } = batch.shapes[index] as Shape;
+    const { device, series, kinds, metricCount } = batch.shapes[index] as Shape;
     const cached = WATCHED.get(device);
     const watched = cached?.isForgotten === false ? cached : this.#watch(device, batch.shard[index] as number);
     const tsMs = batch.tsMs[index] as number;
@@ -103,27 +93,15 @@ export class Detector {
     watched.lastMs = tsMs;
     const at = batch.valueAt[index] as number;
     for (let field = 0; field < metricCount; field++) {
-      const row = rows[field] as SeriesRow;
-      const known = SERIES.get(row);
-      if (known === null || kinds[field] !== 'number') continue;
-      const value = batch.values[at + field] as number;
-      const series = known ?? this.#resolve(watched, row, value);
-      const event = series && step(series, value, tsMs);
-      if (event !== undefined) this.#report(row, event);
+      const { name } = series[field]!;
+      const scaleMin = kinds[field] === 'number' ? this.#noiseFloorOf(name) : null;
+      if (scaleMin === null) continue;
+      const event = watched.series.note(name, scaleMin, batch.values[at + field] as number, tsMs);
+      if (event !== undefined) this.#report(device, name, event);
     }
   }
 
-  /** Finds or creates the detector state for a row. Undefined if the metric is not monitored, or this is its first value. */
-  #resolve(watched: Watched, row: SeriesRow, value: number): Series | undefined {
-    const known = watched.series.find(({ metric }) => metric === row.name);
-    if (known !== undefined) return SERIES.set(row, known);
-    const scaleMin = watched.series.length < SERIES_PER_DEVICE_MAX ? this.#noiseFloorOf(row.name) : null;
-    const started = SERIES.set(row, scaleMin === null ? null : startSeries(row.name, value, scaleMin));
-    if (started !== null) watched.series = watched.series.concat([started]);
-    return undefined;
-  }
-
-  #report({ device, name }: SeriesRow, event: SeriesEvent): void {
+  #report(device: DeviceRow, name: string, event: SeriesEvent): void {
     if (event.state === 'open') this.alerts++;
     const alert = { metric: name, ...event, expected: rounded(event.expected), deviations: rounded(event.deviations) };
     this.#options.onAlert(device.site, device.device, { ...alert, by: this.#options.by });
@@ -146,9 +124,13 @@ export class Detector {
       this.unwatched++;
       return undefined;
     }
-    const watched = known ?? { shard, lastMs: Number.NEGATIVE_INFINITY, series: [], isForgotten: false };
+    const watched = known ?? {
+      shard,
+      lastMs: Number.NEGATIVE_INFINITY,
+      series: new DeviceSeries(),
+      isForgotten: false,
+    };
     this.#devices.set(row.key, watched);
-    for (const series of row.series) SERIES.set(series, undefined);
     return WATCHED.set(row, watched);
   }
 }

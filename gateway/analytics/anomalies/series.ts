@@ -1,3 +1,4 @@
+import { interned } from '../../../core/collections/index.ts';
 import { type Forecast, isWarm, learn } from './forecast.ts';
 
 /**
@@ -11,10 +12,7 @@ const USUAL_VALUES = 12;
 /** After an alert has lasted this many values, the anomaly is accepted as the new normal. */
 const ALERT_VALUES_MAX = 240;
 
-export interface Series extends Forecast {
-  readonly metric: string;
-  /** The noise floor, in the metric's unit. */
-  readonly scaleMin: number;
+interface Series extends Forecast {
   alert: OpenAlert | undefined;
 }
 
@@ -38,16 +36,63 @@ export interface SeriesEvent extends Anomaly {
   fromMs: number;
 }
 
-export function startSeries(metric: string, value: number, scaleMin: number): Series {
-  return { level: value, scale: 0, count: 1, metric, scaleMin, alert: undefined };
+const SERIES_PER_DEVICE_MAX = 256;
+const unpacked: Series = { level: Number.NaN, scale: Number.NaN, count: Number.NaN, alert: undefined };
+
+/** A device's series, packed into one array, which takes a third of the memory of an object for each. */
+export class DeviceSeries {
+  #metrics: readonly string[] = [];
+  /** The level, scale and count of each metric. */
+  #forecasts: number[] = [];
+  #alerts: (OpenAlert | undefined)[] | undefined;
+
+  /** `scaleMin` is the noise floor, in the metric's unit. */
+  note(metric: string, scaleMin: number, value: number, tsMs: number): SeriesEvent | undefined {
+    const slot = this.#metrics.indexOf(metric);
+    if (slot < 0) {
+      if (this.#metrics.length >= SERIES_PER_DEVICE_MAX) return undefined;
+      this.#metrics = interned(this.#metrics.concat([metric]));
+      this.#forecasts = this.#forecasts.concat([value, 0, 1]);
+      return undefined;
+    }
+    const series = this.#unpack(slot);
+    const event = step(series, scaleMin, value, tsMs);
+    this.#forecasts[3 * slot] = series.level;
+    this.#forecasts[3 * slot + 1] = series.scale;
+    this.#forecasts[3 * slot + 2] = series.count;
+    if (event === undefined) return undefined;
+    this.#alerts ??= [];
+    this.#alerts[slot] = series.alert;
+    return event;
+  }
+
+  anomalyOf(wanted?: string): { metric: string; value: number } | 'normal' | undefined {
+    let verdict: 'normal' | undefined;
+    for (const [slot, metric] of this.#metrics.entries()) {
+      if (wanted !== undefined && metric !== wanted) continue;
+      const series = this.#unpack(slot);
+      if (series.alert !== undefined) return { metric, value: series.alert.last.value };
+      if (isWarm(series)) verdict = 'normal';
+    }
+    return verdict;
+  }
+
+  /** The result is valid until the next call. */
+  #unpack(slot: number): Series {
+    unpacked.level = this.#forecasts[3 * slot] as number;
+    unpacked.scale = this.#forecasts[3 * slot + 1] as number;
+    unpacked.count = this.#forecasts[3 * slot + 2] as number;
+    unpacked.alert = this.#alerts?.[slot];
+    return unpacked;
+  }
 }
 
 /**
  * Processes a value, and returns an event when an alert opens or ends. Learning pauses during an alert, so that the anomaly does
  * not skew the forecast.
  */
-export function step(series: Series, value: number, tsMs: number): SeriesEvent | undefined {
-  const { level: expected, scaleMin, alert } = series;
+function step(series: Series, scaleMin: number, value: number, tsMs: number): SeriesEvent | undefined {
+  const { level: expected, alert } = series;
   const deviations = Math.abs(value - expected) / Math.max(series.scale, scaleMin);
   if (alert === undefined) {
     if (!isWarm(series) || deviations < OPEN_DEVIATIONS) {

@@ -1,6 +1,6 @@
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
-import { Column, SeriesRow } from '../../series/index.ts';
+import { Column, Layout, NONE, Shape } from '../../series/index.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX, type Changes, type DeviceChange } from './changes.ts';
 import { seriesKey } from './places.ts';
 
@@ -12,8 +12,10 @@ const FINE_MIN = 10;
 const COARSE_MIN = 5;
 const SILENT_MIN = 60;
 
-/** Caches each series' index into the value arrays, offset by `#base` at the time of caching so that a stale index is detected. */
-const PLACE = new Column<SeriesRow, number>(SeriesRow);
+/** Caches each metric's index into the value arrays; only the first one if they are consecutive. */
+const PLACES = new Column<Shape, number | number[]>(Shape);
+const GENERATION = new Column<Shape, number>(Shape);
+const KEYS = new Column<Layout, string[]>(Layout);
 
 /** A snapshot of all values, by array index. */
 interface Snapshot {
@@ -26,7 +28,7 @@ export class DeviceChanges {
   /** Indexes into the arrays below, by series and device. Kept here since the series table evicts rows at a lower device count. */
   readonly #places = new Map<string, Map<string, number>>();
   /** Grows whenever an index is freed, which invalidates the indexes cached in rows. */
-  #base = 0;
+  #generation = 0;
   readonly #values: number[] = [];
   /** For each value, its minute and shard packed into one number: minute * SHARD_COUNT + shard. */
   readonly #heard: number[] = [];
@@ -40,12 +42,18 @@ export class DeviceChanges {
     return { used: this.#values.length - this.#free.length, max: FOLLOWED_MAX };
   }
 
-  note(row: SeriesRow, shard: number, value: number, nowMs: number): void {
-    const cached = (PLACE.get(row) ?? -1) - this.#base;
-    const place = cached >= 0 ? cached : this.#follow(row);
-    if (place === undefined) return;
-    this.#heard[place] = minuteOf(nowMs) * SHARD_COUNT + shard;
-    this.#values[place] = value;
+  /** Notes a reading whose values start at `values[at]`. */
+  note(shape: Shape, shard: number, values: ArrayLike<number>, at: number, nowMs: number): void {
+    const places = GENERATION.get(shape) === this.#generation ? PLACES.get(shape)! : this.#placesOf(shape);
+    for (let field = 0; field < shape.metricCount; field++) {
+      if (shape.kinds[field] !== 'number') continue;
+      const place = typeof places === 'number' ? places + field : (places[field] as number);
+      if (place === NONE) this.unfollowed++;
+      else {
+        this.#heard[place] = minuteOf(nowMs) * SHARD_COUNT + shard;
+        this.#values[place] = values[at + field] as number;
+      }
+    }
   }
 
   /** Stops tracking the devices of these shards. Call it when the shards move to other gateways. */
@@ -64,7 +72,7 @@ export class DeviceChanges {
         for (const each of [this.#values, this.#heard]) each[place] = each[other]!;
       this.#release(other);
     }
-    this.#base += FOLLOWED_MAX;
+    this.#generation++;
   }
 
   #release(place: number): void {
@@ -117,17 +125,23 @@ export class DeviceChanges {
     return undefined;
   }
 
-  #follow(row: SeriesRow): number | undefined {
-    const { site, device } = row.device;
-    const key = seriesKey(site, row.name);
+  #placesOf(shape: Shape): number | number[] {
+    const { layout, series, kinds, metricCount, device: row } = shape;
+    const keys = KEYS.get(layout) ?? series.map(({ name }) => seriesKey(row.site, name));
+    const places = KEYS.set(layout, keys)
+      .slice(0, metricCount)
+      .map((key, field) => (kinds[field] === 'number' ? this.#follow(key, row.device) : NONE));
+    const [first = NONE] = places;
+    GENERATION.set(shape, this.#generation);
+    return PLACES.set(shape, places.every((place, field) => place === first + field) ? first : places);
+  }
+
+  #follow(key: string, device: string): number {
     const places = this.#places.get(key) ?? new Map<string, number>();
     const place = places.get(device) ?? this.#free.pop() ?? this.#values.length;
-    if (place >= FOLLOWED_MAX) {
-      this.unfollowed++;
-      return undefined;
-    }
+    if (place >= FOLLOWED_MAX) return NONE;
+    if (place === this.#values.length) this.#values.push(Number.NaN);
     this.#places.set(key, places.set(device, place));
-    PLACE.set(row, this.#base + place);
     return place;
   }
 
@@ -141,7 +155,7 @@ export class DeviceChanges {
       }
       if (places.size === 0) this.#places.delete(key);
     }
-    if (this.#free.length > freeBefore) this.#base += FOLLOWED_MAX;
+    if (this.#free.length > freeBefore) this.#generation++;
   }
 }
 

@@ -3,7 +3,7 @@ import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { deviceName } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
-import { Column, DeviceRow, FLAGS, type ReadingBatch, SeriesRow, type Shape } from '../../series/index.ts';
+import { Column, DeviceRow, FLAGS, type Layout, type ReadingBatch, type Shape } from '../../series/index.ts';
 import { encodeChanges } from './changes.ts';
 import { compactCells } from './compact-cells.ts';
 import { type Counted, decodeCounted, encodeCounted, nothingCounted } from './counted.ts';
@@ -39,7 +39,6 @@ const LATE_MS = 60_000;
 /** Limit on metrics across all sites. It exceeds the default `state.metricNamesMax`, so no device can crowd out another's. */
 const SERIES_MAX = 5_000;
 
-const NUMBERS = new Column<SeriesRow, Pending<Numbers>>(SeriesRow);
 const DEVICES = new Column<DeviceRow, Pending<Devices>>(DeviceRow);
 const HASH = new Column<DeviceRow, number>(DeviceRow);
 
@@ -70,6 +69,7 @@ export class Gatherer {
   readonly #devices = new PendingSeries(Devices);
   readonly #totals = new Map<string, Map<TotalName, number>>();
   readonly changes = new DeviceChanges();
+  readonly #numbersByField = new WeakMap<Layout, Pending<Numbers>[]>();
   readonly #doubtful: DoubtfulReadings;
   readonly #counted: Counted;
   readonly #hasSaved: boolean;
@@ -244,21 +244,20 @@ export class Gatherer {
       return;
     }
     this.#window = window;
-    const { device, series, kinds, metricCount } = shape;
+    const { device, layout, series, kinds, metricCount } = shape;
     const devices = DEVICES.get(device) ?? DEVICES.set(device, this.#devices.of(seriesKey(device.site, ALL_READINGS)));
     const hash =
       HASH.get(device) ??
       HASH.set(device, deviceName(device.site, this.#options.ownName?.(device) ?? device.device).hash | 0);
     devices.at(window).add(hash);
     // Only recent values enter the change ranking, since newer ones may have arrived before a late value.
-    const isRecent = tsMs > nowMs - LATE_MS;
+    if (tsMs > nowMs - LATE_MS) this.changes.note(shape, shard, values, at, nowMs);
+    const numbers = this.#numbersByField.get(layout) ?? [];
+    if (numbers.length === 0) this.#numbersByField.set(layout, numbers);
     for (let field = 0; field < metricCount; field++) {
       if (kinds[field] !== 'number') continue;
-      const row = series[field] as SeriesRow;
-      const value = values[at + field] as number;
-      const numbers = NUMBERS.get(row) ?? NUMBERS.set(row, this.#numbers.of(seriesKey(device.site, row.name)));
-      numbers.at(window).add(value);
-      if (isRecent) this.changes.note(row, shard, value, nowMs);
+      numbers[field] ??= this.#numbers.of(seriesKey(device.site, series[field]!.name));
+      numbers[field]!.at(window).add(values[at + field] as number);
     }
   }
 

@@ -15,7 +15,7 @@ import type { MetricSettings } from '../../metrics/index.ts';
 import type { BatteryScale } from '../../series/index.ts';
 import type { DeviceEntry, LiveDevice } from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
-import { type Freshness, freshnessOf, isUnchanged } from './freshness.ts';
+import { DEFAULT_FRESHNESS, type Freshness, freshnessOf, isUnchanged } from './freshness.ts';
 import type { LastValues } from './last-values.ts';
 import {
   ADDRESS_LEAF,
@@ -139,8 +139,8 @@ export class SharedDevices {
   /** The saved freshness, updated with the device's unsaved readings; the same array if they change nothing. */
   freshness(own: LiveDevice): Freshness {
     const doc = this.#state.doc(DEVICES, own.row.key);
-    const freshness = freshnessIn(doc);
-    if (own.hasSavedFreshness && freshness !== undefined && isUnchanged(own, freshness)) return freshness;
+    const freshness = freshnessIn(doc) ?? DEFAULT_FRESHNESS;
+    if (own.hasSavedFreshness && isUnchanged(own, freshness)) return freshness;
     const numbers: string[] = [];
     for (const { leaf, value } of doc?.leaves() ?? []) {
       const metric = typeof value === 'number' ? metricOf(leaf) : undefined;

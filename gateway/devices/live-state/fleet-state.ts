@@ -12,6 +12,7 @@ import type { LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
 import { type FieldNote, FieldNotes } from './field-notes.ts';
+import { DEFAULT_FRESHNESS } from './freshness.ts';
 import { GatewayLink } from './gateway-link.ts';
 import { LastValues } from './last-values.ts';
 import { MetricBudget } from './metric-budget.ts';
@@ -101,7 +102,8 @@ export class FleetState {
       },
       beforeWrite: (device) => {
         const [{ key }, freshness] = [device.row, this.devices.freshness(device) as StateValue];
-        if (freshness !== this.#get(key, FRESHNESS_LEAF)) this.#set(key, FRESHNESS_LEAF, freshness);
+        if (freshness !== (this.#get(key, FRESHNESS_LEAF) ?? DEFAULT_FRESHNESS))
+          this.#set(key, FRESHNESS_LEAF, freshness);
         device.hasSavedFreshness = true;
       },
       read: (key, leaf) => this.#get(key, leaf),

@@ -18,6 +18,9 @@ export interface SavedDevice {
 
 type Arrivals = Pick<LiveDevice, 'lastSeenMs' | 'forEachArrival'>;
 
+/** The freshness of a device that has none saved, as before its second reading. */
+export const DEFAULT_FRESHNESS: Freshness = [staleAfterMs(0), {}];
+
 const MINUTE_MS = 60_000;
 /** A metric is late once its device has reported without it for this many of its intervals. */
 const LATE_INTERVALS = 1.5;
@@ -49,7 +52,8 @@ export function freshnessOf(device: Arrivals, saved: SavedDevice): Freshness {
   });
   const [[usualMs] = [staleAfterMs(0)]] = ages.values();
   const exceptions = [...ages].filter(([, age]) => age.length > 1 || age[0] !== usualMs);
-  return exceptions.length === 0 ? interned<Freshness>([usualMs, {}]) : [usualMs, Object.fromEntries(exceptions)];
+  if (exceptions.length > 0) return [usualMs, Object.fromEntries(exceptions)];
+  return usualMs === DEFAULT_FRESHNESS[0] ? DEFAULT_FRESHNESS : interned<Freshness>([usualMs, DEFAULT_FRESHNESS[1]]);
 }
 
 /** A cheap test for the usual case, in which `freshnessOf` would return its previous result. */

@@ -33,7 +33,14 @@ const LISTED = 8;
 const UNSAVED = 16;
 const NEW_NUMBER = NUMBER | LISTED | UNSAVED;
 
-/** For each metric of a shape, its index in the LiveDevice's value arrays. */
+// A slot has its flags, its number, when that last arrived (NaN if not in this process), and its reporting interval.
+const VALUE = 1;
+const ARRIVAL = 2;
+const INTERVAL = 3;
+const WIDTH = 4;
+const EMPTY_SLOT = [0, Number.NaN, Number.NaN, 0];
+
+/** For each metric of a shape, its slot in the LiveDevice. */
 const SLOTS = new Column<Shape, readonly number[]>(Shape);
 
 /** A device's latest values, attached to its series table row. Each metric has an array slot, which readings overwrite in place. */
@@ -57,12 +64,9 @@ export class LiveDevice {
   lateMs = Number.NEGATIVE_INFINITY;
   // Uses -Infinity instead of undefined, since V8 updates a field that is always a number without allocating.
   #seenMs = Number.NEGATIVE_INFINITY;
-  // These grow by `concat`, since `push` would reserve 16 more elements in each device.
   #names: readonly string[] = [];
-  #bits: number[] = [];
-  #numbers: number[] = [];
-  /** Two numbers for each slot: when its number last arrived (NaN if not in this process), and its reporting interval. */
-  #arrivals: number[] = [];
+  /** WIDTH numbers for each slot. It grows by `concat`, since `push` would reserve 16 more elements in each device. */
+  #cells: number[] = [];
   #others: (string | boolean)[] | undefined;
   /** The raw value by slot, or NaN if the latest value is unchanged. Undefined until a reading has a raw value. */
   #raws: number[] | undefined;
@@ -79,7 +83,7 @@ export class LiveDevice {
   /** Moves the metrics' own receive times by as much. */
   set lastSeenMs(seenMs: number | undefined) {
     const byMs = (seenMs ?? Number.NaN) - this.#seenMs;
-    this.#arrivals = this.#arrivals.map((each, at) => (at % 2 === 0 ? each + byMs : each));
+    for (let at = ARRIVAL; at < this.#cells.length; at += WIDTH) this.#cells[at]! += byMs;
     this.lateMs += Number.isFinite(byMs) ? byMs : 0;
     this.#seenMs = seenMs ?? Number.NEGATIVE_INFINITY;
   }
@@ -95,9 +99,7 @@ export class LiveDevice {
   update(batch: ReadingBatch, index: number, seenMs: number): number {
     const shape = batch.shapes[index] as Shape;
     const slots = SLOTS.get(shape) ?? this.#addSlots(shape);
-    const bits = this.#bits;
-    const numbers = this.#numbers;
-    const arrivals = this.#arrivals;
+    const cells = this.#cells;
     const at = batch.valueAt[index] as number;
     let change = 0;
     this.#seenMs = seenMs;
@@ -105,16 +107,19 @@ export class LiveDevice {
     if (seenMs - this.tsMs > LATE_MS) this.lateMs = seenMs;
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
-      arrivals[2 * slot + 1] = nextIntervalMs(arrivals[2 * slot + 1]!, seenMs - arrivals[2 * slot]!);
-      arrivals[2 * slot] = seenMs;
-      if (shape.kinds[field] !== 'number' || ((bits[slot] as number) | UNSAVED) !== NEW_NUMBER) {
+      cells[WIDTH * slot + INTERVAL] = nextIntervalMs(
+        cells[WIDTH * slot + INTERVAL]!,
+        seenMs - cells[WIDTH * slot + ARRIVAL]!,
+      );
+      cells[WIDTH * slot + ARRIVAL] = seenMs;
+      if (shape.kinds[field] !== 'number' || ((cells[WIDTH * slot] as number) | UNSAVED) !== NEW_NUMBER) {
         change |= this.#set(slot, liveValue(batch, index, field), UNSAVED);
         continue;
       }
       const value = batch.values[at + field] as number;
-      if (numbers[slot] !== value) change |= CHANGE.number;
-      numbers[slot] = value;
-      bits[slot] = NEW_NUMBER;
+      if (cells[WIDTH * slot + VALUE] !== value) change |= CHANGE.number;
+      cells[WIDTH * slot + VALUE] = value;
+      cells[WIDTH * slot] = NEW_NUMBER;
     }
     if (shape.unavailable !== undefined) for (const name of shape.unavailable) change |= this.#setUnavailable(name);
     if (shape.rawOf !== undefined || this.#raws !== undefined) this.#setRaws(shape, slots, batch.values, at);
@@ -124,9 +129,9 @@ export class LiveDevice {
   /** Visits the available numbers that this process has received. An interval of 0 is not known yet. */
   forEachArrival(visit: (metric: string, seenMs: number, intervalMs: number) => void): void {
     for (let slot = 0; slot < this.#names.length; slot++) {
-      const seenMs = this.#arrivals[2 * slot] as number;
-      if (((this.#bits[slot] as number) & (NUMBER | UNAVAILABLE)) === NUMBER && Number.isFinite(seenMs))
-        visit(this.#names[slot] as string, seenMs, this.#arrivals[2 * slot + 1] as number);
+      const seenMs = this.#cells[WIDTH * slot + ARRIVAL] as number;
+      if (((this.#cells[WIDTH * slot] as number) & (NUMBER | UNAVAILABLE)) === NUMBER && Number.isFinite(seenMs))
+        visit(this.#names[slot] as string, seenMs, this.#cells[WIDTH * slot + INTERVAL] as number);
     }
   }
 
@@ -165,7 +170,7 @@ export class LiveDevice {
   /** Deletes a metric's value, until a reading has it again. */
   forgetMetric(name: string): void {
     const slot = this.#names.indexOf(name);
-    if (slot >= 0) this.#bits[slot] = 0;
+    if (slot >= 0) this.#cells[WIDTH * slot] = 0;
   }
 
   isToggledBy(batch: ReadingBatch, index: number): boolean {
@@ -180,7 +185,7 @@ export class LiveDevice {
   /** Null while its sensor is unavailable. */
   get(name: string): MetricValue | null | undefined {
     const slot = this.#names.indexOf(name);
-    return slot >= 0 && (this.#bits[slot] as number) & LISTED ? this.#valueAt(slot) : undefined;
+    return slot >= 0 && (this.#cells[WIDTH * slot] as number) & LISTED ? this.#valueAt(slot) : undefined;
   }
 
   values(): Values {
@@ -194,9 +199,9 @@ export class LiveDevice {
 
   /** Visits the values that readings have set since the last call. */
   takeUnsaved(visit: (name: string, value: MetricValue | null) => void): void {
-    for (let slot = 0; slot < this.#bits.length; slot++) {
-      const bits = this.#bits[slot] as number;
-      this.#bits[slot] = bits & ~UNSAVED;
+    for (let slot = 0; slot < this.#names.length; slot++) {
+      const bits = this.#cells[WIDTH * slot] as number;
+      this.#cells[WIDTH * slot] = bits & ~UNSAVED;
       if (bits & UNSAVED) visit(this.#names[slot] as string, this.#valueAt(slot));
     }
   }
@@ -214,23 +219,26 @@ export class LiveDevice {
 
   #collect<T>(mask: number, read: (slot: number) => T): Record<string, T> {
     const found: Record<string, T> = {};
-    for (const [slot, name] of this.#names.entries()) if ((this.#bits[slot] as number) & mask) found[name] = read(slot);
+    for (const [slot, name] of this.#names.entries())
+      if ((this.#cells[WIDTH * slot] as number) & mask) found[name] = read(slot);
     return found;
   }
 
   #valueAt(slot: number): MetricValue | null {
-    return (this.#bits[slot] as number) & UNAVAILABLE ? null : this.#sampleAt(slot);
+    return (this.#cells[WIDTH * slot] as number) & UNAVAILABLE ? null : this.#sampleAt(slot);
   }
 
   #sampleAt(slot: number): MetricValue {
-    return ((this.#bits[slot] as number) & NUMBER ? this.#numbers[slot] : this.#others?.[slot]) as MetricValue;
+    return (
+      (this.#cells[WIDTH * slot] as number) & NUMBER ? this.#cells[WIDTH * slot + VALUE] : this.#others?.[slot]
+    ) as MetricValue;
   }
 
   #set(slot: number, value: MetricValue, moreBits: number): number {
-    const hadValue = ((this.#bits[slot] as number) & HAS_VALUE) !== 0;
+    const hadValue = ((this.#cells[WIDTH * slot] as number) & HAS_VALUE) !== 0;
     const isSame = hadValue && this.#valueAt(slot) === value;
-    this.#bits[slot] = (typeof value === 'number' ? NUMBER : OTHER) | LISTED | moreBits;
-    if (typeof value === 'number') this.#numbers[slot] = value;
+    this.#cells[WIDTH * slot] = (typeof value === 'number' ? NUMBER : OTHER) | LISTED | moreBits;
+    if (typeof value === 'number') this.#cells[WIDTH * slot + VALUE] = value;
     else {
       this.#others ??= new Array(this.#names.length);
       this.#others[slot] = value;
@@ -254,10 +262,10 @@ export class LiveDevice {
   }
 
   #fill(slot: number, value: MetricValue | null): number {
-    const bits = this.#bits[slot] as number;
+    const bits = this.#cells[WIDTH * slot] as number;
     if (bits & HAS_VALUE) return 0;
     if (value !== null) return this.#set(slot, value, bits);
-    this.#bits[slot] = bits | UNAVAILABLE | LISTED;
+    this.#cells[WIDTH * slot] = bits | UNAVAILABLE | LISTED;
     return 0;
   }
 
@@ -265,8 +273,8 @@ export class LiveDevice {
   #setUnavailable(name: string): number {
     if (this.#names.length >= METRICS_MAX && !this.#names.includes(name)) return 0;
     const slot = this.#slotOf(name);
-    const bits = this.#bits[slot] as number;
-    this.#bits[slot] = bits | UNAVAILABLE | UNSAVED;
+    const bits = this.#cells[WIDTH * slot] as number;
+    this.#cells[WIDTH * slot] = bits | UNAVAILABLE | UNSAVED;
     return bits & UNAVAILABLE ? 0 : CHANGE.state;
   }
 
@@ -288,8 +296,6 @@ export class LiveDevice {
 
   #add(names: readonly string[]): void {
     this.#names = interned(this.#names.concat(names));
-    this.#bits = this.#bits.concat(names.map(() => 0));
-    this.#numbers = this.#numbers.concat(names.map(() => Number.NaN));
-    this.#arrivals = this.#arrivals.concat(names.concat(names).map((_, at) => (at % 2 === 0 ? Number.NaN : 0)));
+    this.#cells = this.#cells.concat(...names.map(() => EMPTY_SLOT));
   }
 }

@@ -6,7 +6,7 @@ import {
   type RowField,
   type RowWrite,
 } from '../../../core/store-client/index.ts';
-import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
+import { Column, Layout, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
 const NS_PER_MS = 1_000_000;
 /** The highest timestamp sent as a binary row: in the year 2255, shortly before the end of the store's time range. */
@@ -23,6 +23,8 @@ const PLAIN_FIELD = /^[^\\\r\n]+$/;
  * validation. A row id identifies a field layout in binary writes.
  */
 const FIRST_ID = new Column<Shape, number>(Shape);
+/** The declared fields of each variant, as JSON. */
+const FIELDS = new Column<Layout, string[]>(Layout);
 /** For each row id, the store to which its field layout has been declared. */
 const declaredTo: (LocalStore | undefined)[] = [];
 /** Row ids of garbage-collected shapes. Reusing them limits the store's declarations to the peak number of shapes. */
@@ -95,14 +97,20 @@ function firstIdOf(shape: Shape): number {
 }
 
 /** Declares a row id's series key and fields to the store. They must match the layout of `ReadingPoint`. */
-function declarationOf({ device, series, kinds }: Shape, first: number, variant: number): RowDeclaration {
+function declarationOf({ device, layout }: Shape, first: number, variant: number): RowDeclaration {
+  const fields = FIELDS.get(layout) ?? FIELDS.set<string[]>(layout, []);
+  fields[variant] ??= fieldsOf(layout, variant);
+  const measurement = device.isProbe ? MEASUREMENTS.probe : MEASUREMENTS.reading;
+  const key = `${measurement},device=${device.device},site=${device.site}`;
+  return { id: first + variant, key, fields: fields[variant] };
+}
+
+function fieldsOf({ series, kinds }: Layout, variant: number): string {
   const fields = series.map(
     ({ name }, at): RowField => (kinds[at] === 'string' ? [textField(name), 'string'] : [name, 'float']),
   );
   if (variant & VARIANT.seq) fields.push(['seq', 'integer']);
   if (variant & VARIANT.boot) fields.push(['boot', 'string']);
   fields.push(['tq', 'string']);
-  const measurement = device.isProbe ? MEASUREMENTS.probe : MEASUREMENTS.reading;
-  const key = `${measurement},device=${device.device},site=${device.site}`;
-  return { id: first + variant, key, fields: JSON.stringify(fields) };
+  return JSON.stringify(fields);
 }

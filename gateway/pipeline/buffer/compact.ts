@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
-import { Column, FLAGS, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
+import { Column, FLAGS, Layout, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
 /*
  * A binary format for readings and gaps, half the size of JSON and faster. Numbers are varints; text is length-prefixed UTF-8.
@@ -48,28 +48,32 @@ const TEXT_BYTES_MAX = 64 * 1024;
 
 const writer = new ByteWriter();
 
-/** Caches a shape's encoded site and device, then each field name, as Latin-1 strings, which take far less memory than buffers. */
-const TEMPLATES = new Column<Shape, string[]>(Shape);
+/** The encoded site and device, and each field name, as Latin-1 strings, which take far less memory than buffers. */
+const SOURCE = new Column<Shape, string>(Shape);
+const FIELDS = new Column<Layout, string[]>(Layout);
 
-function templateOf({ device, series }: Shape): string[] {
+function sourceOf({ device }: Shape): string {
   writer.reset();
   writer.text(device.site);
   writer.text(device.device);
-  const source = writer.written().toString('latin1');
-  const names = series.map(({ name }) => {
+  return writer.written().toString('latin1');
+}
+
+function fieldsOf({ series }: Layout): string[] {
+  return series.map(({ name }) => {
     writer.reset();
     const place = PLACES.get(name) ?? 0;
     writer.varint(place);
     if (place === 0) writer.text(name);
     return writer.written().toString('latin1');
   });
-  return [source].concat(names);
 }
 
 /** The reading's timestamp must not be before 1970. */
 export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: number): void {
   const shape = batch.shapes[index] as Shape;
-  const template = TEMPLATES.get(shape) ?? TEMPLATES.set(shape, templateOf(shape));
+  const source = SOURCE.get(shape) ?? SOURCE.set(shape, sourceOf(shape));
+  const fields = FIELDS.get(shape.layout) ?? FIELDS.set(shape.layout, fieldsOf(shape.layout));
   const boot = batch.boot[index] as number;
   const seq = batch.seq[index] as number;
   const tieBreak = batch.tieBreak[index] as number;
@@ -80,7 +84,7 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   const marks = (batch.has(index, FLAGS.plain) ? PLAIN : 0) + (hasShard ? HAS_SHARD : 0);
   into.byte(receipt ? RECEIPT_MARK : READING_MARK);
   into.byte(has + 8 * (batch.timeQuality[index] as number) + marks);
-  into.ascii(template[0] as string);
+  into.ascii(source);
   if (boot !== NONE) into.text(batch.strings[boot] as string);
   if (seq !== NONE) into.varint(seq);
   into.varint(batch.tsMs[index] as number);
@@ -92,7 +96,7 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   const first = batch.valueAt[index] as number;
   into.varint(kinds.length);
   for (let field = 0; field < kinds.length; field++) {
-    into.ascii(template[field + 1] as string);
+    into.ascii(fields[field] as string);
     if (kinds[field] === 'number') writeNumber(into, batch.values, first + field);
     else if (kinds[field] === 'boolean') into.byte(batch.value(index, field) ? VALUE.true : VALUE.false);
     else {

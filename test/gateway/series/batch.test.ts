@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Column, SeriesRow, SeriesTable, type Shape, type StoredFields } from '../../../gateway/series/index.ts';
+import { SeriesTable, type StoredFields } from '../../../gateway/series/index.ts';
 import { batchOf } from './batch-of.ts';
 
 const reading = (metrics: StoredFields, more = {}) => ({
@@ -22,7 +22,7 @@ it('returns each reading as it was appended, while its columns grow', () => {
   expect(readings.map((_, at) => batch.reading(at))).toEqual(readings);
 });
 
-it('shares a shape between readings of one form, and a row between shapes', () => {
+it('shares a shape between readings of one form, and a layout between the devices of a site', () => {
   const table = new SeriesTable();
   const { shapes } = batchOf(
     [{ t: 1, h: 2 }, { t: 3, h: 4 }, { h: 5 }, { t: 'x', h: 4 }].map((m) => reading(m)),
@@ -30,10 +30,8 @@ it('shares a shape between readings of one form, and a row between shapes', () =
   );
   expect(shapes[1]).toBe(shapes[0]);
   expect(new Set(shapes).size).toBe(3);
-  const [first, , third] = shapes as [Shape, Shape, Shape];
-  const column = new Column(SeriesRow);
-  column.set(first.series[1] as SeriesRow, 'kept');
-  expect(column.get(third.series[0] as SeriesRow)).toBe('kept');
-  table.delete(first.device);
-  expect(column.get(table.rowOf('home', 'a').seriesOf('h'))).toBeUndefined();
+  const { layout } = table.rowOf('home', 'c').shapeOf({ t: 1, h: 2 });
+  expect(table.rowOf('home', 'b').shapeOf({ t: 5, h: 6 }).layout).toBe(layout);
+  expect(table.rowOf('barn', 'b').shapeOf({ t: 5, h: 6 }).layout).not.toBe(layout);
+  expect(table.rowOf('home', 'b').shapeOf({ t: true, h: 6 }).kinds).toEqual(['boolean', 'number']);
 });
