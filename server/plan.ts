@@ -27,8 +27,8 @@ export const STORE_COPIES = 3;
 const TAKEOVER_AFTER_MS = 5_000;
 /** Half the default probe rate. A failed probe and its suspicion still take 2.25 s together. */
 const PROBING = { probePeriodMs: 500, suspicionPeriods: 3.5 };
-/** A quarter of the default, since clock probes are the largest cost of an idle site. */
-const CLOCK_PROBES = 4;
+/** At the default rate, clock probes would be the largest cost of an idle site. */
+const CLOCK_PROBING = { probesPerRound: 4, stableBackoff: 5 };
 export const LOG_LEVEL = process.env['LATTICE_LOG_LEVEL'] ?? 'warn';
 
 /** Settings that users may not override: other nodes and commands derive them from the roster, and could no longer connect. */
@@ -141,7 +141,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
           : { members: (others.length > 0 ? others : [own]).map(raftMember) }),
       },
       membership: { ...PROBING, listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
-      time: { probesPerRound: CLOCK_PROBES },
+      time: CLOCK_PROBING,
       machines: Object.fromEntries(
         activeNodes(nodes).flatMap((node) =>
           runningRoles(node, setup.settings)

@@ -14,6 +14,12 @@ const listen = z.strictObject({
 /** Clock synchronisation between a site's gateways. Applies only to gateways with consensus enabled (the `agreement` setting). */
 export const clockConfigSchema = z.strictObject({
   roundMs: z.int().min(100).max(60_000).default(CLOCK_NODE_DEFAULTS.roundMs).describe('Interval between sync rounds.'),
+  stableBackoff: z
+    .int()
+    .min(1)
+    .max(5)
+    .default(CLOCK_NODE_DEFAULTS.stableBackoff)
+    .describe('Multiplies `roundMs` while all clocks are stable; the same on all gateways. `lattice serve` uses 5.'),
   probesPerRound: z.int().min(1).max(64).default(CLOCK_NODE_DEFAULTS.probesPerRound).describe('Probes per peer.'),
   average: z
     .enum(AVERAGE_NAMES)

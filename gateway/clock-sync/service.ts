@@ -75,6 +75,7 @@ export class ClockService {
   #timer: Timer | undefined;
   #stops: (() => void)[] = [];
   #saving: Promise<void> = Promise.resolve();
+  #probedText = '';
   #isStopped = false;
 
   constructor(options: ClockServiceOptions) {
@@ -257,10 +258,10 @@ export class ClockService {
 
   #newNode(saved: SavedClock | undefined): ClockNode {
     const { config, own, clock } = this.#options;
-    const { roundMs, probesPerRound, average, gammaMs, trusted, uncertaintyMsMax } = config;
-    const options = { ...CLOCK_NODE_DEFAULTS, roundMs, probesPerRound, average, gammaMs, trusted, uncertaintyMsMax };
+    const { roundMs, stableBackoff, probesPerRound, average, gammaMs, trusted, uncertaintyMsMax } = config;
+    const options = { roundMs, stableBackoff, probesPerRound, average, gammaMs, trusted, uncertaintyMsMax };
     const start = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs(), saved };
-    return new ClockNode({ ...options, name: own.name, boot: this.#boot }, start);
+    return new ClockNode({ ...CLOCK_NODE_DEFAULTS, ...options, name: own.name, boot: this.#boot }, start);
   }
 
   #onRole({ peers, ...role }: Role): void {
@@ -268,7 +269,10 @@ export class ClockService {
     const known = new Map<string, ProbePeer>([...peers, ...config.peers].map((peer) => [peer.name, peer]));
     // A member without a known address can still be probed over the transports that need none, such as MQTT.
     const others = role.members.filter((name) => name !== own.name);
-    this.#probes.setPeers(others.map((name) => known.get(name) ?? { name, ...NO_ADDRESS }));
+    const probed = others.map((name) => known.get(name) ?? { name, ...NO_ADDRESS });
+    const text = JSON.stringify(probed);
+    if (text !== this.#probedText) this.#probes.setPeers(probed);
+    this.#probedText = text;
     this.#do({ type: 'role', ...role });
   }
 

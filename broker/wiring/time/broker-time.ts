@@ -60,7 +60,8 @@ export class BrokerTime {
       servers: time?.servers ?? [],
       device: id,
       password: derivedPassword(siteKey, 'device', id),
-      follower: POLLING,
+      // With several servers, one lost packet should not cause a change of server.
+      follower: { ...POLLING, ...(time?.servers.length === 1 && { asksWhenStable: 1 }) },
       onNote: (note) => {
         logNote(log, note);
         this.#onNote(note);

@@ -16,6 +16,8 @@ export interface TrackerOptions {
   slotMs: number;
   /** Window length, in slots. */
   slots: number;
+  /** When samples are sparse, slots older than `slots` times `slotMs` are dropped, down to this many. Default: none are. */
+  slotsMin?: number;
   /** The largest rate difference between two clocks: twice one crystal's tolerance. */
   skewPpmMax: number;
   /** How far a rate may wander within the window. */
@@ -157,7 +159,10 @@ export class LineTracker {
   }
 
   #closeSlot(): void {
-    if (this.#slots.length >= this.#options.slots) this.#slots.shift();
+    const { slots, slotMs, slotsMin = slots } = this.#options;
+    if (this.#slots.length >= slots) this.#slots.shift();
+    const isExpired = ({ startMs }: Slot): boolean => startMs < this.#sampledAtMs - slots * slotMs;
+    while (this.#slots.length >= slotsMin && isExpired(this.#slots[0] as Slot)) this.#slots.shift();
     this.#fit();
   }
 

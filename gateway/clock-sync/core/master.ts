@@ -26,6 +26,8 @@ import {
   SET_ROUNDS,
   SETTLED_ROUNDS,
   SLEWED_MS_MAX,
+  STABLE_ROUNDS,
+  STABLE_SHARE,
   STALE_ROUNDS,
   UNSETTLED_PPM,
 } from './options.ts';
@@ -94,6 +96,7 @@ export class Master {
   /** Why the members' system clocks did not confirm mesh time in the last round; undefined if they did. */
   doubt: Adjust['doubt'];
   #outvotedRounds = 0;
+  #stableRounds = 0;
   epoch: string | undefined;
   round = 0;
   #setInRound = Number.NEGATIVE_INFINITY;
@@ -119,6 +122,11 @@ export class Master {
     return this.#isSettled;
   }
 
+  /** Whether the clocks have needed so little correction lately that fewer rounds suffice. */
+  get isStable(): boolean {
+    return this.#options.stableBackoff > 1 && this.#stableRounds >= STABLE_ROUNDS;
+  }
+
   get views(): readonly MemberView[] {
     return [...this.#views.values()];
   }
@@ -128,10 +136,13 @@ export class Master {
   }
 
   setMembers(names: readonly string[]): void {
+    const { tracker, stableBackoff } = this.#options;
+    // Fewer rounds must not lengthen the window over which a crystal is assumed to hold its rate.
+    const slotsMin = tracker.slots / stableBackoff;
     for (const name of this.#views.keys()) if (!names.includes(name)) this.#views.delete(name);
     for (const name of names) {
       if (name !== this.#options.name && !this.#views.has(name)) {
-        this.#views.set(name, new MemberView(name, this.#options.tracker));
+        this.#views.set(name, new MemberView(name, { ...tracker, slotsMin }));
       }
     }
   }
@@ -163,7 +174,21 @@ export class Master {
     else if (!isFirst) this.#followMembers(measured, nowMs);
     this.#adoptOwn(nowMs);
     this.doubt = systemDoubt(this.#systemClocks(nowMs), this.#electorate(nowMs));
+    this.#stableRounds = this.#isStableRound(measured, nowMs) ? this.#stableRounds + 1 : 0;
     return measured.map((member) => this.#correction(member, nowMs));
+  }
+
+  /** A site with an external reference always gets the full precision. */
+  #isStableRound(measured: Measured[], nowMs: number): boolean {
+    const { roundMs, uncertaintyMsMax } = this.#options;
+    const isClose = ({ view, estimate, clock }: Measured): boolean =>
+      view.verdict === 'accepted' &&
+      estimate.sampledAtMs > nowMs - roundMs &&
+      clock?.epoch === this.epoch &&
+      estimate.slots > STABLE_ROUNDS &&
+      estimate.uncertaintyMs < STABLE_SHARE * uncertaintyMsMax;
+    const isUndisputed = this.#outvotedRounds === 0 && (this.isPinned || this.doubt === undefined);
+    return this.#own.kind === 'relative' && isUndisputed && measured.filter(isClose).length === this.#views.size;
   }
 
   set({ shownMs, uncertaintyMs, kind, cause }: Step, nowMs: number): void {
@@ -172,6 +197,7 @@ export class Master {
     // Start a new epoch (the id of a time origin), so that members that have not stepped yet are not compared with the new time.
     this.epoch = `${this.#options.name} ${this.#options.boot} ${this.term} ${this.stepCount}`;
     this.#outvotedRounds = 0;
+    this.#stableRounds = 0;
     this.#setInRound = this.round;
     this.#time = { atMs: nowMs, shownMs, rate: this.#time?.rate ?? this.#own.target.rate };
     this.#basis = { atMs: nowMs, quality: { ...this.#quality(nowMs), kind, uncertaintyMs } };

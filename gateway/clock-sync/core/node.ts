@@ -55,6 +55,7 @@ export class ClockNode {
   #isAlarmed = false;
   #phase: 'begin' | 'end' = 'begin';
   #dueMs: number;
+  #earliestRoundMs = 0;
   #saveDueMs: number;
   #disagreements = 0;
 
@@ -85,6 +86,8 @@ export class ClockNode {
 
   step(event: ClockEvent, nowMs: number): ClockEffect[] {
     this.#effects = [];
+    if (this.#phase === 'begin' && this.#master?.isStable && this.#needsRound(event))
+      this.#dueMs = Math.max(nowMs, this.#earliestRoundMs);
     switch (event.type) {
       case 'role':
         this.#onRole(event, nowMs);
@@ -103,6 +106,7 @@ export class ClockNode {
         break;
       case 'system':
         this.#onSystemJump(event, nowMs);
+        this.#requestRound(nowMs);
         break;
       case 'slept':
         this.#onSlept(event.forMs, nowMs);
@@ -160,13 +164,29 @@ export class ClockNode {
     };
   }
 
+  /** Whether an event ends a stable master's long pause between rounds. */
+  #needsRound(event: ClockEvent): boolean {
+    if (event.type === 'role') return event.members.some((name) => !this.#members.includes(name));
+    if (event.type === 'message') return event.message?.type === 'report';
+    return event.type !== 'tick' && event.type !== 'exchange';
+  }
+
+  /** Sends an unsolicited report, so that a stable master starts its next round now. */
+  #requestRound(nowMs: number): void {
+    if (this.#options.stableBackoff === 1) return;
+    const leader = this.#members.find((name) => name === this.#leader);
+    if (leader !== undefined && leader !== this.#options.name) this.#report(leader, this.#term, this.#round, nowMs);
+  }
+
   #onRole(event: ClockEvent & { type: 'role' }, nowMs: number): void {
     const { term, isMaster, leader, members } = event;
     this.#members = members;
+    const isNewLeader = leader !== this.#leader;
     this.#leader = leader;
     this.#term = Math.max(this.#term, term);
     if (!isMaster) {
       this.#resign();
+      if (isNewLeader && this.clock.kind === 'none') this.#requestRound(nowMs);
       return;
     }
     if (this.#master?.term === term) {
@@ -197,10 +217,10 @@ export class ClockNode {
 
   #onTick(nowMs: number): void {
     if (nowMs < this.#dueMs) return;
-    const { roundMs } = this.#options;
+    const { roundMs, stableBackoff } = this.#options;
     const master = this.#master;
     if (master === undefined) {
-      this.#dueMs = nowMs + roundMs;
+      this.#dueMs = nowMs + roundMs * stableBackoff;
     } else if (this.#phase === 'begin') {
       this.#beginRound(master);
       this.#phase = 'end';
@@ -208,7 +228,8 @@ export class ClockNode {
     } else {
       this.#endRound(master, nowMs);
       this.#phase = 'begin';
-      this.#dueMs = nowMs + roundMs * (1 - COLLECT_SHARE);
+      this.#earliestRoundMs = nowMs + roundMs * (1 - COLLECT_SHARE);
+      this.#dueMs = this.#earliestRoundMs + (master.isStable ? roundMs * (stableBackoff - 1) : 0);
     }
     this.#watch(nowMs);
     if (nowMs >= this.#saveDueMs) this.#save(nowMs);
@@ -245,6 +266,9 @@ export class ClockNode {
   }
 
   #onMessage(from: string, message: ClockMessage | undefined, nowMs: number): void {
+    // An unsolicited report can reach a new leader before it has become master.
+    const mayBecomeMaster = this.#master === undefined && (this.#leader ?? this.#options.name) === this.#options.name;
+    if (message?.type === 'report' && mayBecomeMaster && message.term >= this.#term) return;
     const reason = this.#refusal(from, message);
     if (reason !== undefined) {
       this.#refused[reason] += 1;

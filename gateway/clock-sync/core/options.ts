@@ -14,6 +14,8 @@ export interface ClockNodeOptions {
   boot: string;
   /** Interval between the master's rounds. */
   roundMs: number;
+  /** While all clocks are stable, rounds are this many times further apart. */
+  stableBackoff: number;
   /** Probes per member and round, sent in a quick burst so that the code and CPU are warm. */
   probesPerRound: number;
   probeSpacingMs: number;
@@ -31,6 +33,7 @@ export interface ClockNodeOptions {
 
 export const CLOCK_NODE_DEFAULTS: Omit<ClockNodeOptions, 'name' | 'boot'> = {
   roundMs: 1_000,
+  stableBackoff: 1,
   probesPerRound: 16,
   probeSpacingMs: 2,
   average: 'cluster',
@@ -49,6 +52,9 @@ export const CLOCK_NODE_DEFAULTS: Omit<ClockNodeOptions, 'name' | 'boot'> = {
 export const REFERENCE_TRACKER = { slotMs: 16_000, slots: 24, wanderPpm: 2 };
 /** The clock enters holdover when the external reference has been silent this long. */
 export const REFERENCE_STALE_MS = 300_000;
+/** Clocks are stable after this many consecutive rounds in which all were measured to STABLE_SHARE of `uncertaintyMsMax`. */
+export const STABLE_ROUNDS = 4;
+export const STABLE_SHARE = 0.04;
 /** A member counts as offline after this many rounds without a measurement. */
 export const STALE_ROUNDS = 10;
 /** Uncertainty of the measured length of a suspend. */

@@ -8,6 +8,8 @@ export interface FollowerOptions {
   asksAtStart: number;
   /** Requests in each later round; the fastest responses count. */
   asksPerRound: number;
+  /** Requests in a round once successful rounds have reached the longest interval. Default: `asksPerRound`. */
+  asksWhenStable?: number;
   /** The delay between requests in a round. */
   spacingMs: number;
   /** How long to wait for responses after a round's last request. */

@@ -74,7 +74,9 @@ export class Rounds {
     if (outcome !== 'well') this.#server = (this.#server + 1) % servers.length;
     if (outcome === 'unready' || (outcome === 'silent' && isFirstFailure)) this.#intervalMs = intervalMsMin;
     const isAnotherLeft = outcome === 'silent' && this.#silentInRow % servers.length !== 0;
-    this.#begin(asksPerRound, nowMs + (isAnotherLeft ? 0 : this.#jittered(this.#intervalMs)));
+    const isStable = outcome === 'well' && this.#intervalMs === intervalMsMax;
+    const asks = (isStable ? this.#options.asksWhenStable : undefined) ?? asksPerRound;
+    this.#begin(asks, nowMs + (isAnotherLeft ? 0 : this.#jittered(this.#intervalMs)));
     const longestMs = outcome === 'silent' ? silentIntervalMsMax : intervalMsMax;
     if (!isAnotherLeft) this.#intervalMs = Math.min(longestMs, this.#intervalMs * 2);
     return outcome;

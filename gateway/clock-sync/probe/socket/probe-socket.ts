@@ -77,7 +77,7 @@ export class ProbeSocket implements ProbeSource {
   onExchange: ProbeSource['onExchange'] = (listener) => this.#listeners.onExchange(listener);
   onUnanswered: ProbeSource['onUnanswered'] = (listener) => this.#listeners.onUnanswered(listener);
 
-  /** The probe counters. They may be a second old, since the socket thread reports once a second. */
+  /** The probe counters. They may be a second old, since the socket thread reports at most once a second. */
   counters(): ProbeCounters {
     return addCounters(this.#countedBefore, this.#reported.counters);
   }

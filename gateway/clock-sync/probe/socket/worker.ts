@@ -7,7 +7,7 @@ import { performance } from 'node:perf_hooks';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { errnoOf, messageOf } from '../../../../core/errors/index.ts';
 import { PeerAddresses } from '../../../../core/net/datagram/index.ts';
-import { type Clock, repeat, systemClock } from '../../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../../core/time/index.ts';
 import { ProbeDriver } from '../driver.ts';
 import { LoopLag } from '../loop-lag.ts';
 import type { FromWorker, ToWorker, WorkerSettings } from './messages.ts';
@@ -23,7 +23,20 @@ function tell(message: FromWorker): void {
   main.postMessage(message);
 }
 
+let isReportDue = false;
+
+/** The counters change only in a callback, so an idle thread has no timer. */
+function reportSoon(): void {
+  if (isReportDue) return;
+  isReportDue = true;
+  clock.setTimer(REPORT_INTERVAL_MS, () => {
+    isReportDue = false;
+    tell({ type: 'report', counters: driver.counters(), refusals: driver.refusals() });
+  });
+}
+
 function enterAt(nowMs: number): number {
+  reportSoon();
   return lag.enter(nowMs, performance.eventLoopUtilization().idle);
 }
 
@@ -121,9 +134,6 @@ try {
   await bind(await addressOf(listen.host));
   // Any later error ends the thread; the main thread starts another.
   main.on('message', accounted(onMain));
-  repeat(clock, REPORT_INTERVAL_MS, () =>
-    tell({ type: 'report', counters: driver.counters(), refusals: driver.refusals() }),
-  );
   tell({ type: 'listening', port: socket.address().port });
 } catch (error) {
   tell({ type: 'listenFailed', errno: errnoOf(error), reason: messageOf(error) });

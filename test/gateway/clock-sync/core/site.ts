@@ -27,10 +27,14 @@ export class Site {
   readonly steps: [string, ClockStep][] = [];
   /** Members that send messages in the 0.2.0 format. */
   readonly released = new Set<string>();
+  probes = 0;
   nowMs = 1_000;
   #away = new Set<string>();
 
-  constructor(walls: Record<string, number>) {
+  readonly #options;
+
+  constructor(walls: Record<string, number>, options = {}) {
+    this.#options = { ...CLOCK_NODE_DEFAULTS, ...options };
     for (const [name, wallMs] of Object.entries(walls)) this.add(name, wallMs);
   }
 
@@ -38,7 +42,7 @@ export class Site {
     const aheadMs = name.charCodeAt(name.length - 1) * 1_000;
     const boot = `boot ${name} ${this.nowMs}`;
     const start = { monotonicMs: this.nowMs + aheadMs, wallMs: WALL_MS + this.nowMs + offMs, saved };
-    const member = { node: new ClockNode({ ...CLOCK_NODE_DEFAULTS, name, boot }, start), boot, aheadMs };
+    const member = { node: new ClockNode({ ...this.#options, name, boot }, start), boot, aheadMs };
     this.members.set(name, member);
     return member;
   }
@@ -110,6 +114,7 @@ export class Site {
     const { aheadMs } = this.get(from);
     if (effect.type === 'note') this.notes.push([from, effect.note.kind]);
     if (effect.type === 'step') this.steps.push([from, effect.step]);
+    if (effect.type === 'probe') this.probes += effect.count;
     if (effect.type === 'save') this.saved.set(from, effect.saved);
     const to = effect.type === 'send' ? effect.to : effect.type === 'probe' ? effect.peer : undefined;
     if (to === undefined || this.#away.has(to) || this.#away.has(from)) return;
