@@ -217,7 +217,7 @@ export class MemberIncarnation {
     const { clock } = this.#options.deps;
     const isLeader = this.#replica?.role === 'StateLeader';
     this.#isSteadyTick = this.#replica?.hasLeader === true;
-    const { lengthMs, electionTicks } = this.#pace.beginTick(isLeader, clock.monotonicMs(), this.#isSteadyTick);
+    const { lengthMs, electionTicks, batch } = this.#pace.beginTick(isLeader, clock.monotonicMs(), this.#isSteadyTick);
     this.#timer?.cancel();
     this.#isIdleTick = !this.#wasActive && this.#replica?.isIdle === true;
     this.#wasActive = false;
@@ -228,10 +228,13 @@ export class MemberIncarnation {
       setImmediate(() => {
         if (this.#isOver) return;
         this.step({ type: 'tick', electionTicks });
+        for (let done = 1; done < (batch ?? 1) && this.#replica?.hasLeader; done++)
+          this.step({ type: 'tick', electionTicks });
         if (!this.#isOver) this.#armTick();
       });
     };
-    this.#timer = this.#isIdleTick ? clock.setTimer(IDLE_TICK_MS, onDue, 'coarse') : clock.setTimer(lengthMs, onDue);
+    const precision = this.#isIdleTick || batch !== undefined ? 'coarse' : undefined;
+    this.#timer = clock.setTimer(this.#isIdleTick ? IDLE_TICK_MS : lengthMs, onDue, precision);
   }
 
   #carryOut(effect: ReplicaEffect): void {

@@ -1,3 +1,4 @@
+import { COARSE_GRID_MS } from '../../../../core/time/index.ts';
 import type { Message, NodeId } from '../raft/index.ts';
 
 /** The election timeout is kept at this multiple of the expected gap between messages from a healthy peer. */
@@ -10,11 +11,17 @@ const HEARTBEAT_TYPES = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'Msg
 
 /** The Raft tick length while a leader is known. The resulting 2 s election timeout outlasts a full garbage collection under load. */
 export const STEADY_TICK_MS = 200;
+/** A heartbeat interval from this up to COARSE_GRID_MS is rounded up to the grid. */
+const BATCHED_MS_MIN = 400;
+/** A batch counts for a little less than its length. A heartbeat may arrive just before one, so four must not make a timeout. */
+const BATCH_COUNTS_MS = 480;
 
 export interface Tick {
   lengthMs: number;
-  /** The tick's weight towards the election timeout: 1 or less. */
+  /** The tick's weight towards the election timeout. */
   electionTicks: number;
+  /** If set, this many ticks of that weight run together, after `lengthMs` on a coarse timer. */
+  batch?: number;
 }
 
 /**
@@ -28,13 +35,15 @@ export interface Tick {
  * process do not count.
  *
  * While a leader is known, ticks are longer by `slackMs`, so that a sudden stall causes no election and an idle group uses little
- * CPU. Elections run at the short tick.
+ * CPU. At the default length, the ticks of one heartbeat also share a wakeup with the process's other periodic work. Elections run
+ * at the short tick.
  */
 export class Pace {
   readonly #tickMs: number;
   readonly #electionMs: number;
   readonly #slackMs: number;
   readonly #heartbeatSlackMs: number;
+  readonly #batch: number | undefined;
   #term = 0;
   /** When each peer was last heard in this term, measured in elapsed tick lengths so that stalls of this process do not count. */
   readonly #heardAtMs = new Map<NodeId, number>();
@@ -47,7 +56,10 @@ export class Pace {
 
   constructor(tickMs: number, electionTicks: number, { slackMs = 0, heartbeatTicks = 1 } = {}) {
     this.#slackMs = slackMs;
-    this.#heartbeatSlackMs = slackMs * heartbeatTicks;
+    const heartbeatMs = (tickMs + slackMs) * heartbeatTicks;
+    const isBatched = slackMs > 0 && heartbeatMs >= BATCHED_MS_MIN && heartbeatMs <= COARSE_GRID_MS;
+    this.#batch = isBatched ? heartbeatTicks : undefined;
+    this.#heartbeatSlackMs = (isBatched ? COARSE_GRID_MS : heartbeatMs) - tickMs * heartbeatTicks;
     this.#tickMs = tickMs;
     this.#electionMs = tickMs * electionTicks;
   }
@@ -70,6 +82,11 @@ export class Pace {
     const stretch = Math.min(STRETCH_MAX, Math.max(1, (SILENCES_PER_ELECTION * this.#secondMs) / this.#electionMs));
     const slackMs = hasLeader ? this.#slackMs : 0;
     const stretchedMs = this.#tickMs * stretch + slackMs;
+    const batch = this.#batch;
+    if (hasLeader && batch !== undefined) {
+      this.#tick = { startMs: nowMs, lengthMs: COARSE_GRID_MS };
+      return { lengthMs: COARSE_GRID_MS, electionTicks: BATCH_COUNTS_MS / batch / stretchedMs, batch };
+    }
     const lengthMs = isLeader ? this.#tickMs + slackMs : stretchedMs;
     this.#tick = { startMs: nowMs, lengthMs };
     return { lengthMs, electionTicks: lengthMs / stretchedMs };
