@@ -24,7 +24,7 @@ export interface OpenMembershipOptions {
   log: Logger;
 }
 
-const POLL_INTERVAL_MS = 1_000;
+const POLL_INTERVAL_MS = 5_000;
 
 /** Starts failure detection for the cluster's members. `stop` notifies the peers. */
 export async function openMembership(options: OpenMembershipOptions): Promise<Membership> {
@@ -42,7 +42,7 @@ export async function openMembership(options: OpenMembershipOptions): Promise<Me
   return membership;
 }
 
-/** Reports the members immediately, and their hosts once known. Addresses are polled every second. */
+/** Reports the members immediately, and their hosts once known. Addresses are read when a peer connects, and polled. */
 function follow(agreement: Agreed, clock: Clock, tell: Parameters<Follow>[0]): () => void {
   let names: string[] = [];
   let hosts = new Map<string, string>();
@@ -61,11 +61,13 @@ function follow(agreement: Agreed, clock: Clock, tell: Parameters<Follow>[0]): (
     tell(names.map((name) => ({ name, host: hosts.get(name) })));
     void look();
   });
+  const stopWatching = agreement.transport.onPeerUp(() => void look());
   const looking = repeat(clock, POLL_INTERVAL_MS, look);
   return () => {
     isStopped = true;
     looking.cancel();
     stopListening();
+    stopWatching();
   };
 }
 

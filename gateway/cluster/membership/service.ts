@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { ErrorCode } from '../../../core/errors/index.ts';
 import type { MembershipStatus } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type Clock, COARSE_GRID_MS, type Timer } from '../../../core/time/index.ts';
 import { Carrier } from './carrier.ts';
 import type { MembershipConfig } from './config.ts';
 import { type StateChange, SWIM_DEFAULTS, Swim, type SwimEffect, type SwimEvent, type SwimNote } from './core/index.ts';
@@ -54,6 +54,7 @@ export class Membership {
       refusedTimeoutMs,
       name: own.name,
       random: random.fork('swim'),
+      heardAtMs: (name) => connections.heardAtMs?.(name),
     });
     this.#carrier = new Carrier({
       own: own.name,
@@ -187,11 +188,13 @@ export class Membership {
     if (this.#state !== 'started' || dueMs === Number.POSITIVE_INFINITY || this.#armedForMs === dueMs) return;
     this.#timer?.cancel();
     this.#armedForMs = dueMs;
-    this.#timer = clock.setTimer(Math.max(1, Math.ceil(dueMs - clock.monotonicMs())), () => {
+    const onDue = (): void => {
       this.#armedForMs = Number.POSITIVE_INFINITY;
       if (this.#swim.nextDueMs <= clock.monotonicMs()) this.#do({ type: 'tick' });
       else this.#arm();
-    });
+    };
+    const precision = dueMs % COARSE_GRID_MS === 0 ? 'coarse' : undefined;
+    this.#timer = clock.setTimer(Math.max(1, Math.ceil(dueMs - clock.monotonicMs())), onDue, precision);
   }
 
   #carryOut(effect: SwimEffect): void {

@@ -1,6 +1,6 @@
 import type { Transport } from '../transport/index.ts';
 
-export type Connections = Pick<Transport, 'send' | 'onFrame' | 'onPeerUp' | 'onPeerDown'>;
+export type Connections = Pick<Transport, 'send' | 'onFrame' | 'onPeerUp' | 'onPeerDown' | 'heardAtMs'>;
 
 export interface ClusterMember {
   name: string;

@@ -101,6 +101,8 @@ export interface Transport {
   removePeer(peer: PeerId): void;
   peers(): PeerState[];
   isUp(peer: PeerId): boolean;
+  /** The monotonic time at which the peer's data last arrived; undefined unless it is connected in both directions. */
+  heardAtMs?(peer: PeerId): number | undefined;
   /** Never blocks. Returns false if the frame was dropped, which is counted; true does not guarantee delivery. */
   send(peer: PeerId, channel: string, bytes: Uint8Array): boolean;
   /**

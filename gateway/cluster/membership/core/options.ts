@@ -4,6 +4,8 @@ export interface SwimOptions {
   /** Name of this gateway. */
   name: string;
   random: Random;
+  /** When other traffic from a member, such as a Raft heartbeat, last arrived. It replaces a probe for one period. */
+  heardAtMs?: (name: string) => number | undefined;
   /** Interval between probes, each of one member. Smaller detects failures sooner and sends more traffic. */
   probePeriodMs: number;
   /** Time before indirect pings start, which get the rest of the period. Must exceed the network round trip. */

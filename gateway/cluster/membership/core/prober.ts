@@ -9,6 +9,9 @@ import { isLive, type MemberTable, type MemberView } from './table.ts';
 
 type PingReq = Extract<SwimMessage, { type: 'pingReq' }>;
 
+/** How long other traffic replaces a probe. The excess allows for the jitter of a heartbeat with the same period. */
+const HEARD_PERIODS = 1.1;
+
 /** Probes one member per period in turn, and relays indirect pings for other members. */
 export class Prober {
   readonly #options: SwimOptions;
@@ -129,7 +132,9 @@ export class Prober {
     const endMs = nowMs + probePeriodMs * multiplier;
     this.#probe = undefined;
     this.#dueMs = endMs;
-    const target = this.#order.next((name) => isLive(this.#table.get(name)));
+    const target = this.#order.next((name) => this.#needsProbe(name, nowMs));
+    // With nothing to probe, wake at a multiple of the period, as the process's other periodic work does.
+    if (target === undefined) this.#dueMs = Math.round(endMs / probePeriodMs) * probePeriodMs;
     const view = target === undefined ? undefined : this.#table.get(target);
     if (target === undefined || view === undefined) return;
     const sequence = this.nextSequence();
@@ -145,6 +150,14 @@ export class Prober {
     this.#dueMs = nowMs + pingTimeoutMs * multiplier;
     this.#counters.probes += 1;
     this.#outbox.send(target, 'udp', { type: 'ping', sequence }, this.#outbox.doubts());
+  }
+
+  /** Other traffic neither ends a suspicion nor restores local health; only an ack does. */
+  #needsProbe(name: string, nowMs: number): boolean {
+    const { heardAtMs, probePeriodMs } = this.#options;
+    const view = this.#table.get(name);
+    if (view?.state !== 'alive' || this.#health.score > 0) return isLive(view);
+    return nowMs - (heardAtMs?.(name) ?? Number.NEGATIVE_INFINITY) > probePeriodMs * HEARD_PERIODS;
   }
 
   #askOthers(probe: Probe): void {

@@ -112,7 +112,9 @@ export class Swim {
       incarnation: this.#outbox.incarnation,
       localHealth: this.#health.score,
       members: [...this.#table.all()].map(({ name, state, incarnation, sinceMs, heardMs }) => {
-        return { name, state, incarnation, sinceMs, heardMs };
+        const otherMs = this.#options.heardAtMs?.(name);
+        const lastMs = otherMs === undefined ? heardMs : Math.max(otherMs, heardMs ?? otherMs);
+        return { name, state, incarnation, sinceMs, heardMs: lastMs };
       }),
       queued: this.#outbox.queue.size,
       queueDropped: this.#outbox.queue.dropped,

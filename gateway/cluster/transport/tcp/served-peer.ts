@@ -23,6 +23,8 @@ export interface ServedPeerOptions {
 
 /** An incoming connection from a peer: receives its frames and streams, and answers its pings. */
 export class ServedPeer {
+  /** When data last arrived, in monotonic time. */
+  heardAtMs: number | undefined;
   readonly #options: ServedPeerOptions;
   readonly #streams: IncomingStreams;
   readonly #watch: SilenceWatch;
@@ -49,6 +51,7 @@ export class ServedPeer {
     });
     connection.onBytes = () => {
       this.#watch.heard();
+      this.heardAtMs = clock.monotonicMs();
       this.#isKeepaliveDue = true;
     };
     connection.onFrame = (frame) => this.#onFrame(frame);

@@ -148,6 +148,10 @@ export class TcpTransport implements Transport {
     return this.#links.get(id)?.isUp ?? false;
   }
 
+  heardAtMs(id: PeerId): number | undefined {
+    return this.isUp(id) ? this.#served.get(id)?.heardAtMs : undefined;
+  }
+
   send(id: PeerId, channel: string, bytes: Uint8Array): boolean {
     if (bytes.length > MESSAGE_BYTES_MAX) {
       this.#counters.droppedTooLarge += 1;
