@@ -20,6 +20,7 @@ export class NodeKeys {
   readonly #inTurn = serial();
   /** Identifies the version of secrets.json that was last read. */
   #version: string | undefined;
+  #hashed: { secrets: NodeSetup['secrets']; state: string } | undefined;
 
   constructor(setup: NodeSetup) {
     this.#setup = setup;
@@ -30,7 +31,9 @@ export class NodeKeys {
   }
 
   get state(): string {
-    return keyStateOf(this.#setup.secrets);
+    const { secrets } = this.#setup;
+    if (this.#hashed?.secrets !== secrets) this.#hashed = { secrets, state: keyStateOf(secrets) };
+    return this.#hashed.state;
   }
 
   /** Reloads secrets.json and merges a peer's keys into it. Resolves once they are on disk. */

@@ -13,7 +13,7 @@ import {
   tlsOf,
 } from '../core/local-mesh/index.ts';
 import { interfaceAddresses, reachableHosts } from '../core/net/index.ts';
-import { systemClock as clock, delay, waitAtMost } from '../core/time/index.ts';
+import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { VERSION } from '../core/version.ts';
 import { siteAck } from './ack-setting.ts';
@@ -41,6 +41,8 @@ import { sharedSettings } from './shared-settings.ts';
 import { hashOf } from './tokens.ts';
 
 const INTERVAL_MS = 1_000;
+/** A quiet node checks its addresses and its peers' rosters only every this many intervals. */
+const QUIET_TICKS = 5;
 const RETRY_MS = 3_000;
 const MEMBER_CHANGE_TIMEOUT_MS = 5_000;
 
@@ -64,6 +66,8 @@ export class SiteNode {
   #appliedKeys: string | undefined;
   #appliedSettings: NodeSetup['settings'] | undefined;
   #hasUnsavedEndpoints = false;
+  readonly #tasks: (() => void)[] = [];
+  #ticker: Timer | undefined;
 
   constructor(setup: NodeSetup, log: Logger, onFatal: (error: unknown) => void) {
     const read = (name: keyof Credentials): string => readCredential(setup.dataDir, name);
@@ -104,20 +108,26 @@ export class SiteNode {
     // Sync with the peers before starting any service, because the roster may have changed while this node was offline.
     await waitAtMost(clock, INTERVAL_MS, this.#peers.exchange().catch(unlessDiskFull));
     await this.apply();
-    void this.#loop('exchange the roster', async () => {
+    const exchange = async (): Promise<void> => {
       await this.#followAddress();
       await this.#peers.exchange((node) => this.#isSteady(node));
       if (!this.#stopped.signal.aborted) await this.#peers.updateSearch();
+    };
+    this.#loop('exchange the roster', exchange, this.#unlessQuiet());
+    this.#loop('serve the floating address', () => this.floating.refresh());
+    this.#loop('read the site key', () => this.keys.refresh());
+    this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
+    this.#loop('change the Raft membership', () => this.#reconcileRaft());
+    this.#loop('copy earlier readings', () => this.#seedStore());
+    if (this.#stopped.signal.aborted) return;
+    this.#ticker = repeat(clock, INTERVAL_MS, () => {
+      for (const task of this.#tasks) task();
     });
-    void this.#loop('serve the floating address', () => this.floating.refresh());
-    void this.#loop('read the site key', () => this.keys.refresh());
-    void this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
-    void this.#loop('change the Raft membership', () => this.#reconcileRaft());
-    void this.#loop('copy earlier readings', () => this.#seedStore());
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort();
+    this.#ticker?.cancel();
     this.floating.stop();
     await this.#applying(() => this.parts.stop());
     await this.#peers.stop();
@@ -257,17 +267,37 @@ export class SiteNode {
     });
   }
 
-  async #loop(task: string, step: () => Promise<void>): Promise<void> {
+  /** Runs the step now, and every second while `isDue`. A slow or failing task does not delay the others. */
+  #loop(task: string, step: () => Promise<void>, isDue = (): boolean => true): void {
     const { signal } = this.#stopped;
-    while (!signal.aborted) {
+    let isRunning = false;
+    const run = async (): Promise<void> => {
+      isRunning = true;
       try {
-        await step();
-        await delay(clock, INTERVAL_MS, signal, 'coarse');
+        if (!signal.aborted) await step();
       } catch (error) {
         if (!signal.aborted) this.log.warn({ reason: messageOf(error) }, `failed to ${task}; retrying`);
         await delay(clock, RETRY_MS, signal);
       }
-    }
+      isRunning = false;
+    };
+    this.#tasks.push(() => {
+      if (!isRunning && isDue()) void run();
+    });
+    void run();
+  }
+
+  /** Returns an `isDue` that holds on every QUIET_TICKS-th call, and on each while a peer is unsteady or this node changes. */
+  #unlessQuiet(): () => boolean {
+    let last: unknown[] = [];
+    let ticks = 0;
+    return () => {
+      const { state, settings } = this.setup;
+      const now = [state, this.keys.state, settings, this.#applied, this.#appliedKeys];
+      const isSame = now.every((each, index) => each === last[index]);
+      last = now;
+      return ++ticks % QUIET_TICKS === 0 || !isSame || !this.#peers.others.every((node) => this.#isSteady(node));
+    };
   }
 
   /** Updates this node's address in the roster if the machine no longer has that address but has another one. */

@@ -12,6 +12,7 @@ import {
   type Seen,
   type SweepWork,
   sweep,
+  TRANSACTIONS_PREFIX,
 } from './core/index.ts';
 import { run, type SiteGroup } from './run.ts';
 import { randomId, TRANSACTOR_LIMITS } from './transactor.ts';
@@ -91,10 +92,13 @@ export class Recovery {
 
   async #records(): Promise<KeyValue[]> {
     const records: KeyValue[] = [];
+    // A local read costs no round of messages, and there is usually no record.
+    const local = await this.#group().range(
+      { prefix: TRANSACTIONS_PREFIX },
+      { ...this.#call(), limit: 1, consistency: 'serializable' },
+    );
+    if (local.keyValues.length === 0 && this.#seen.size === 0) return records;
     for (const prefix of SWEPT_PREFIXES) {
-      // A local read costs no round of messages, and there is usually no record.
-      const local = await this.#group().range({ prefix }, { ...this.#call(), limit: 1, consistency: 'serializable' });
-      if (local.keyValues.length === 0 && this.#seen.size === 0 && records.length === 0) continue;
       const { keyValues } = await this.#group().range({ prefix }, { ...this.#call(), limit: KEYS_PER_SWEEP_MAX });
       records.push(...keyValues);
     }
