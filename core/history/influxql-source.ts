@@ -43,6 +43,22 @@ export function influxQlSource(
       fromMs = await firstMs({ ...scan, fromMs: toMs });
     }
   }
+  async function fieldsOfEach(devices: readonly string[]): Promise<Map<string, Map<string, boolean>>> {
+    const found = new Map(devices.map((device) => [device, new Map<string, boolean>()]));
+    const anyOf = devices.map((device) => `"device" = ${quoted(device)}`).join(' OR ');
+    const selected = devices.length === 1 ? anyOf : `(${anyOf}) GROUP BY "device"`;
+    for (const level of levels) {
+      const last = `SELECT last(${level ? '/_last$/' : '*'}) ${table(level)}`;
+      for (const { tags, columns, values } of await all(`${last} WHERE "site" = ${quoted(site)} AND ${selected}`)) {
+        const fields = found.get(tags?.['device'] ?? (devices[0] as string));
+        for (const [at, value] of (values[0] ?? []).entries()) {
+          const name = columns[at]?.slice('last_'.length, level && -'_last'.length);
+          if (name && value !== null) fields?.set(name, typeof value === 'number');
+        }
+      }
+    }
+    return found;
+  }
   return {
     hasRollups,
     firstMs,
@@ -71,17 +87,8 @@ export function influxQlSource(
       const tags = await run(`SHOW TAG VALUES FROM "${READING}" WITH KEY = "device" ${where}`);
       return (tags?.values ?? []).map(([, name]) => String(name));
     },
-    async fields(device) {
-      const fields = new Map<string, boolean>();
-      for (const level of levels) {
-        const last = await run(`SELECT last(${level ? '/_last$/' : '*'}) ${from({ device, level })}`);
-        for (const [at, value] of (last?.values[0] ?? []).entries()) {
-          const name = last?.columns[at]?.slice('last_'.length, level && -'_last'.length);
-          if (name && value !== null) fields.set(name, typeof value === 'number');
-        }
-      }
-      return fields;
-    },
+    fieldsOfEach,
+    fields: async (device) => (await fieldsOfEach([device])).get(device) ?? new Map(),
     async *rows(scan) {
       const pageRows = Math.ceil(PAGE_VALUES / scan.fields.length);
       // Readings may share a millisecond, so a page starts at the last one's and skips those that it has seen.

@@ -21,6 +21,8 @@ export interface Source {
   devices(): Promise<string[]>;
   /** Each field that the device has ever had, and whether it is numeric. */
   fields(device: string): Promise<Map<string, boolean>>;
+  /** `fields` for one or more devices in one query, if the store can do that. */
+  fieldsOfEach?(devices: readonly string[]): Promise<Map<string, Map<string, boolean>>>;
   /** Pages of rows, oldest first. */
   rows(scan: Scan): AsyncGenerator<FieldRow[]>;
   firstMs(scan: Scan): Promise<number | undefined>;

@@ -17,6 +17,7 @@ const INTERVAL_MS = { settle: 2_000, check: 60_000, perDevice: 100, lookup: 3_60
 /** Per site, by name. It limits the work at a site that is too large for a chart of all devices anyway. */
 const DEVICES_MAX = 5_000;
 const LOOKUPS_PER_CHECK = 250;
+const LOOKUPS_PER_QUERY = 25;
 const LOOKUP_BACKOFF = 4;
 const BATCH_POINTS = 1_000;
 /** A reading's header fields, its strings and its values before calibration. */
@@ -28,7 +29,7 @@ export interface SensorListOptions {
   names: () => Iterable<{ site: string; device: string }>;
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   labels: { isLoaded: boolean; labelOf: (device: string) => DeviceLabel | undefined };
-  source: Pick<Source, 'devices' | 'fields' | 'rows'>;
+  source: Pick<Source, 'devices' | 'fields' | 'fieldsOfEach' | 'rows'>;
   outputs: { store: Pick<TimeSeriesStore, 'write'>; descriptor: OutputDescriptor }[];
   clock: Clock;
   log: Logger;
@@ -109,8 +110,15 @@ export class SensorListWriter {
     due.sort(([, a], [, b]) => a.dueMs - b.dueMs);
     // A device with only history comes first, since it is not listed without its lookup.
     const { imported = [], live = [] } = Object.groupBy(due, ([name]) => (entryIn(site, name) ? 'live' : 'imported'));
-    for (const [name, known] of [...imported, ...live].slice(0, LOOKUPS_PER_CHECK)) {
-      const fields = [...(await source.fields(name))];
+    const chosen = [...imported, ...live].slice(0, LOOKUPS_PER_CHECK);
+    let batch: Map<string, Map<string, boolean>> | undefined;
+    for (const [at, [name, known]] of chosen.entries()) {
+      if (at % LOOKUPS_PER_QUERY === 0) {
+        const next = chosen.slice(at, at + LOOKUPS_PER_QUERY).map(([each]) => each);
+        // A store that refuses so large a query is asked for each device.
+        batch = await source.fieldsOfEach?.(next).catch(this.#report);
+      }
+      const fields = [...(batch?.get(name) ?? (await source.fields(name)))];
       known.metrics = fields.flatMap(([field, isNumber]) =>
         isNumber && isFieldName(field) && !NO_METRIC.test(field) ? field : [],
       );
