@@ -9,6 +9,14 @@ const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
  * the young generation by tens of MB. Node.js exits on a flag that its V8 lacks, so other versions do not get it.
  */
 const BOUNDED_YOUNG = process.versions.v8.startsWith('13.') ? ['--no-separate-gc-phases'] : [];
+/** At V8's thresholds, a quiet node spends a tenth of its CPU on optimizing code that runs only a few times a second. */
+const LATE_JIT = process.versions.v8.startsWith('13.')
+  ? [
+      '--invocation-count-for-maglev=4000',
+      '--invocation-count-for-maglev-with-delay=6000',
+      '--invocation-count-for-turbofan=12000',
+    ]
+  : [];
 /**
  * glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). The threshold lies
  * below the store's decoded columns (up to 64 KiB), which fragment the heap with each compaction, and above OpenSSL's buffers (17 KiB).
@@ -28,6 +36,13 @@ export function execWithSmallMemory() {
   if (execArgv.includes(YOUNG_MAX)) setFlagsFromString('--max-semi-space-size=4');
   if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
   const young = env['NODE_OPTIONS']?.includes('semi-space') ? [] : ['--min-semi-space-size=2', YOUNG_MAX];
-  const flags = [MARKER, ...young, ...BOUNDED_YOUNG, ...FEW_THREADS, '--disable-warning=ExperimentalWarning'];
+  const flags = [
+    MARKER,
+    ...young,
+    ...BOUNDED_YOUNG,
+    ...LATE_JIT,
+    ...FEW_THREADS,
+    '--disable-warning=ExperimentalWarning',
+  ];
   process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], { ...MALLOC, ...env });
 }
