@@ -3,7 +3,7 @@ import { useEncryption } from '../core/encryption/index.ts';
 import { ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { machineBoot, makePrivateDirectory } from '../core/files/index.ts';
 import type { Service } from '../core/process/index.ts';
-import { HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
+import { HEALTH_INTERVAL_MS, HealthRetention, meshTopic } from '../core/protocol/index.ts';
 import { delay, repeatAligned } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { openLog } from '../core/wal/index.ts';
@@ -65,7 +65,8 @@ async function run(site: Site, features: readonly Feature[]): Promise<GatewaySer
   await site.features.start(features, site);
   const { app, url } = await listen(site);
   await site.start();
-  const health = repeatAligned(clock, HEALTH_INTERVAL_MS, () => publishHealth(site));
+  const retention = new HealthRetention();
+  const health = repeatAligned(clock, HEALTH_INTERVAL_MS, () => publishHealth(site, retention));
   // Clients may publish once the gateway is ready, so wait for the subscription, but not indefinitely for an unreachable broker.
   await Promise.race([site.broker.client.subscribed, delay(clock, SUBSCRIBE_TIMEOUT_MS)]);
   let stopping: Promise<void> | undefined;
@@ -81,11 +82,11 @@ async function run(site: Site, features: readonly Feature[]): Promise<GatewaySer
   };
 }
 
-function publishHealth(site: Site): void {
+function publishHealth(site: Site, retention: HealthRetention): void {
   const { config, broker, clock, log } = site;
   if (!broker.client.isUp) return;
   const health = gatewayHealth(localStatus(site), Math.round(clock.wallMs()));
   broker
-    .publish(meshTopic(config.site, config.id, 'health'), JSON.stringify(health), true, 0)
+    .publish(meshTopic(config.site, config.id, 'health'), JSON.stringify(health), retention.shouldRetain(health), 0)
     .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to publish health'));
 }

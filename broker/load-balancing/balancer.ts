@@ -22,7 +22,7 @@ export interface BalancerOptions {
   random: Random;
   log: Logger;
   healths: () => Iterable<HealthMessage>;
-  publishHealth: () => BrokerHealth;
+  publishHealth: (isPeriodic: boolean) => BrokerHealth;
   /** Publishes a retained message under `$SYS/`. */
   publishSystem: (topic: string, payload: Buffer) => void;
   /** Publishes as the broker itself. */
@@ -88,8 +88,8 @@ export class Balancer {
     return brokers.some(({ id, weight }) => weight > 0 && ids.includes(id));
   }
 
-  publishHealth(): void {
-    this.#health = this.#options.publishHealth();
+  publishHealth({ isPeriodic = false } = {}): void {
+    this.#health = this.#options.publishHealth(isPeriodic);
   }
 
   /** Handles a message on this broker's command topic and publishes the response. Never throws. */

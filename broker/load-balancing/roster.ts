@@ -80,6 +80,8 @@ function entryOf({ node, urls, weight, isDraining, atMs }: BrokerHealth, isSelf:
 }
 
 function brokerHealthOf(topic: string, payload: Buffer): BrokerHealth | undefined {
+  // Skips the gateways' reports, since a failed validation is slow.
+  if (!payload.includes('"broker"')) return undefined;
   const health = tryParseJson(payload, brokerHealthSchema);
   return health?.node === parseMeshTopic(topic)?.device ? health : undefined;
 }

@@ -1,4 +1,4 @@
-import { type BrokerHealth, meshTopic } from '../../core/protocol/index.ts';
+import { type BrokerHealth, HealthRetention, meshTopic } from '../../core/protocol/index.ts';
 import { Balancer, followHealths } from '../load-balancing/index.ts';
 import { healthMeter } from '../monitoring/health.ts';
 import { MetricsServer } from '../monitoring/metrics/server.ts';
@@ -26,13 +26,16 @@ export function createMonitoring(context: BrokerContext, options: MonitoringOpti
   const systemTopics = new SystemTopics(publishSystem);
   const mosquittoTopics = new MosquittoTopics(publishSystem);
   const measureHealth = healthMeter(context, reports);
+  const retention = new HealthRetention();
   const balancer = new Balancer({
     ...context,
     random: context.random.fork('balance'),
     healths: followHealths(store.state.retained, site),
-    publishHealth() {
+    publishHealth(isPeriodic) {
       const health = measureHealth();
-      ingress.publishOwn(meshTopic(site, brokerId, 'health'), Buffer.from(JSON.stringify(health)), { retain: true });
+      // After a failed write, the report also shows whether the journal has recovered.
+      const retain = retention.shouldRetain(health, !isPeriodic || store.fault !== undefined);
+      ingress.publishOwn(meshTopic(site, brokerId, 'health'), Buffer.from(JSON.stringify(health)), { retain });
       systemTopics.update(health);
       const offline = [...store.state.sessions.values()].filter((each) => each.offlineSinceMs !== undefined).length;
       mosquittoTopics.update(health, { ...traffic.totals(), offline });
@@ -61,7 +64,7 @@ export function createMonitoring(context: BrokerContext, options: MonitoringOpti
     start: async () => metrics?.start(),
     ready: () => balancer.start(),
     health: () => ({ isDraining: balancer.isDraining }),
-    tick: () => balancer.publishHealth(),
+    tick: () => balancer.publishHealth({ isPeriodic: true }),
     halt: () => balancer.stop(),
     stop: async () => metrics?.stop(),
   };

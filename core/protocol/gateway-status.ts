@@ -36,10 +36,13 @@ export const accountSchema = z.object({
 });
 export type ReadingAccount = z.infer<typeof accountSchema>;
 
+const ACCOUNT_KEYS = Object.keys(accountSchema.shape) as (keyof ReadingAccount)[];
+const EMPTY_ACCOUNT = Object.fromEntries(ACCOUNT_KEYS.map((key) => [key, 0])) as ReadingAccount;
+
 export function sumAccounts(accounts: readonly ReadingAccount[]): ReadingAccount {
-  const keys = Object.keys(accountSchema.shape) as (keyof ReadingAccount)[];
-  const sums = keys.map((key) => [key, accounts.reduce((sum, account) => sum + account[key], 0)]);
-  return Object.fromEntries(sums) as ReadingAccount;
+  const sum = { ...EMPTY_ACCOUNT };
+  for (const account of accounts) for (const key of ACCOUNT_KEYS) sum[key] += account[key];
+  return sum;
 }
 
 /** The delivery counts of one shard's readings with sequence numbers, as kept by the gateway that owns it. */

@@ -170,6 +170,7 @@ export class Delivery {
   plainAccount(shard: number): ReadingAccount {
     const account = sumAccounts([]);
     for (const partition of this.journals.partitions(shard)) {
+      if (partition.received === 0) continue;
       const { plain, plainQueued } = partition.totals(false);
       account.sent += plain;
       account.unnumbered += plain;

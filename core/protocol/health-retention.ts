@@ -1,0 +1,23 @@
+import { HEALTH_INTERVAL_MS, type Health } from './health.ts';
+
+/** The fields that change from one report to the next on a healthy node. */
+const ROUTINE =
+  /(Ms|Bytes|Ppm)$|^(uptimeS|weight|sent|received|forwarded|bytes(Sent|Received)|backlogMessages|bufferReadings|(published|delivered|received|stored)Total)$/;
+
+/**
+ * Chooses the periodic health reports to retain, since each costs a sync on every broker: every second one, and any with news.
+ * Readers accept a retained report for three intervals.
+ */
+export class HealthRetention {
+  #retained: { slot: number; content: string } | undefined;
+
+  shouldRetain(health: Health, isForced = false): boolean {
+    // Counts on the wall clock, so that all nodes retain their reports together.
+    const slot = Math.round(health.atMs / HEALTH_INTERVAL_MS);
+    const content = JSON.stringify(health, (key, value) => (ROUTINE.test(key) ? undefined : value));
+    const last = this.#retained;
+    if (!isForced && slot % 2 === 1 && last?.slot === slot - 1 && last.content === content) return false;
+    this.#retained = { slot, content };
+    return true;
+  }
+}
