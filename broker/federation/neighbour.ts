@@ -55,6 +55,8 @@ export interface NeighbourOptions {
 
 /** Above this socket buffer size, data is queued here so that control frames can overtake it. */
 const SOCKET_BYTES_MAX = 256 * 1024;
+/** Any frame keeps the link alive, so a link in use pings only once in this many keepalive intervals, to measure the round trip. */
+const BUSY_PING_INTERVALS = 5;
 const CREDIT_SHARE = 4;
 /** Hard limit on the socket buffer, for frames exempt from flow control. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
@@ -84,6 +86,8 @@ export class Neighbour {
   /** Whether the last timer tick was late because this process stalled, and so skipped the check for a silent peer. */
   #wasStalled = false;
   #pingedAtMs: number;
+  /** The last tick before the last frame was sent. */
+  #sentAtMs = Number.NEGATIVE_INFINITY;
   #pingId = 0;
   #roundTripMs: number | undefined;
 
@@ -181,7 +185,10 @@ export class Neighbour {
     this.#tickedAtMs = nowMs;
     if (nowMs - this.#receivedAtMs >= limits.silenceMsMax && !this.#wasStalled) {
       this.#fail(new LatticeError('LINK_DOWN', `No data received for ${Math.round(nowMs - this.#receivedAtMs)} ms.`));
-    } else if (nowMs - this.#pingedAtMs >= limits.keepAliveMs) {
+    } else if (
+      nowMs - this.#sentAtMs >= limits.keepAliveMs ||
+      nowMs - this.#pingedAtMs >= BUSY_PING_INTERVALS * limits.keepAliveMs
+    ) {
       this.#ping();
     }
   }
@@ -325,6 +332,7 @@ export class Neighbour {
       return;
     }
     this.#options.counters.bytesSent += frame.length;
+    this.#sentAtMs = this.#tickedAtMs;
     this.#options.send(frame);
   }
 

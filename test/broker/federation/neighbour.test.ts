@@ -95,6 +95,18 @@ describe('the end of a link on a virtual clock', () => {
     expect([a.end.observedMs, b.end.observedMs]).toEqual([2_000, 1_000]);
   });
 
+  it('pings only every 10 s while it sends other frames', () => {
+    const { a, b, pass } = joined();
+    let pinged = 0;
+    for (let second = 0; second < 30; second++) {
+      for (const { neighbour } of [a, b]) neighbour.data(frame(1));
+      b.end.observedMs = 0;
+      pass(1_000);
+      if (b.end.observedMs > 0) pinged++;
+    }
+    expect([pinged, a.end.failures, b.end.failures]).toEqual([3, [], []]);
+  });
+
   it('times out after silence, within three keep-alive periods of 2 s, once', () => {
     const { a, b, line, pass } = joined();
     pass(10_000);
