@@ -17,7 +17,8 @@ const TURN_BYTES = 256 * 1024;
 const TURN_PAUSE_MS = 25;
 /** The pause between passes grows with the store: a minute up to 0.7 MB, a day from 1 GB. */
 const REST = { msPerByte: 0.0864, msMin: 60_000, msMax: 86_400_000 };
-const HEAL_WAIT_MS = { min: 2_000, max: 30_000 };
+/** `whole` is the rollup checker's interval, so that both share a wakeup of the store's thread. */
+const HEAL_WAIT_MS = { whole: 5_000, min: 2_000, max: 30_000 };
 /** The wait between repair attempts is at least this multiple of an attempt's duration, since one may compare the whole store. */
 const HEAL_REST_FACTOR = 4;
 
@@ -54,7 +55,8 @@ export class Scrubber {
   async #heal(): Promise<void> {
     const { clock, log } = this.#options;
     const { signal } = this.#stopping;
-    for (let waitMs = HEAL_WAIT_MS.min; !signal.aborted; await delay(clock, waitMs, signal, 'coarse')) {
+    let waitMs = HEAL_WAIT_MS.min;
+    while (!signal.aborted) {
       const startMs = clock.monotonicMs();
       const isWhole = await this.#healOnce().catch((error: unknown) => {
         if (!signal.aborted) log.warn({ reason: messageOf(error) }, 'healing the store failed; will retry');
@@ -64,6 +66,7 @@ export class Scrubber {
         HEAL_REST_FACTOR * (clock.monotonicMs() - startMs),
       );
       waitMs = isWhole ? HEAL_WAIT_MS.min : retryMs;
+      await delay(clock, isWhole ? HEAL_WAIT_MS.whole : waitMs, signal, 'coarse');
     }
   }
 

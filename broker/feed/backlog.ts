@@ -83,7 +83,11 @@ export class FeedBacklog {
   /** Records a long poll from these offsets. */
   requested(from: Offsets, waitMs: number): void {
     const activeUntilMs = this.#options.clock.monotonicMs() + waitMs + GATEWAY_SILENCE_MS;
-    for (const [index, fetched] of from) Object.assign(this.#shards[index] as Shard, { fetched, activeUntilMs });
+    for (const [index, fetched] of from) {
+      const shard = this.#shards[index] as Shard;
+      shard.fetched = fetched;
+      shard.activeUntilMs = activeUntilMs;
+    }
     this.#recount();
   }
 
@@ -109,10 +113,10 @@ export class FeedBacklog {
   update(): void {
     const { site, feed, clock } = this.#options;
     if (!feed.consumers.has(site)) return;
-    for (const [index, shard] of this.#shards.entries()) {
+    this.#shards.forEach((shard, index) => {
       // Reset a drained shard's backlog cost, which may still include messages lost to disk errors or journal eviction.
       if (this.#waiting(index) === 0) shard.cost = shard.votes = 0;
-    }
+    });
     this.#recount();
     if (this.#marks.length >= MARKS_MAX) this.#marks = this.#marks.filter((_, at) => at % 2 === 0);
     this.#marks.push({ atMs: clock.monotonicMs(), offsets: [...feed.received] });
@@ -146,10 +150,10 @@ export class FeedBacklog {
   #recount(): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#activeCost = 0;
-    for (const [index, shard] of this.#shards.entries()) {
+    this.#shards.forEach((shard, index) => {
       shard.isActive = nowMs < shard.activeUntilMs;
       // Estimate the cost from the offsets too, since `add` sees neither bridged messages nor those from before a restart.
       if (shard.isActive) this.#activeCost += Math.max(shard.cost, this.#waiting(index) * MESSAGE_COST);
-    }
+    });
   }
 }

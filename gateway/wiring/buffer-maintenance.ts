@@ -9,6 +9,8 @@ import { Scrubber, segmentBytesOf } from '../pipeline/buffer/index.ts';
 import { BufferLimits, type BufferLimitsOptions } from '../pipeline/overflow/buffer-limits.ts';
 
 const POLL_MS = 1_000;
+/** A disk with this much more free space than required is measured less often. */
+const AMPLE = { bytes: 4 * 1024 ** 3, intervalMs: 10_000 };
 
 export const bufferDirectoryOf = ({ dataDir }: Pick<GatewayConfig, 'dataDir'>): string => join(dataDir, 'buffer');
 
@@ -23,6 +25,7 @@ export class BufferMaintenance {
   readonly bounds: BufferLimits;
   readonly #options: BufferMaintenanceOptions;
   readonly #scrubber: Scrubber;
+  #free = { bytes: 0, atMs: 0 };
   #timer: Timer | undefined;
   #looking: Promise<void> = Promise.resolve();
   /** The last error, so that a persistent disk fault is logged once. */
@@ -36,10 +39,7 @@ export class BufferMaintenance {
       ...options,
       gateway: config.id,
       bounds: { ...config.buffer, segmentBytes: segmentBytesOf(config.buffer) },
-      freeBytes: async () => {
-        const { bavail, bsize } = await statfs(bufferDirectoryOf(config));
-        return bavail * bsize;
-      },
+      freeBytes: () => this.#freeBytes(),
       onDropPass: (givenUp) => logger.warn({ code, ...givenUp }, what),
     });
     this.#scrubber = new Scrubber({
@@ -62,6 +62,16 @@ export class BufferMaintenance {
   async stop(): Promise<void> {
     this.#timer?.cancel();
     await Promise.all([this.#scrubber.stop(), this.#looking]);
+  }
+
+  async #freeBytes(): Promise<number> {
+    const { config, clock } = this.#options;
+    const atMs = clock.monotonicMs();
+    if (this.#free.bytes < config.buffer.freeBytesMin + AMPLE.bytes || atMs - this.#free.atMs >= AMPLE.intervalMs) {
+      const { bavail, bsize } = await statfs(bufferDirectoryOf(config));
+      this.#free = { bytes: bavail * bsize, atMs };
+    }
+    return this.#free.bytes;
   }
 
   async #look(): Promise<void> {

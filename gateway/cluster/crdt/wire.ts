@@ -13,10 +13,14 @@ const DEFLATED = 1;
  * Encodes and compresses a message. One larger than `inlineBytesMax` is returned uncompressed, for the caller to deflate
  * asynchronously and pass to packLarge().
  */
-export function packMessage(message: SyncMessage, inlineBytesMax: number): Buffer | { large: Buffer } {
+export function packMessage(
+  message: SyncMessage,
+  inlineBytesMax: number,
+  deflateBytesMin = DEFLATE_BYTES_MIN,
+): Buffer | { large: Buffer } {
   const bytes = encodeMessage(message);
   if (bytes.length > inlineBytesMax) return { large: bytes };
-  if (bytes.length < DEFLATE_BYTES_MIN) return Buffer.concat([Buffer.of(PLAIN), bytes]);
+  if (bytes.length < deflateBytesMin) return Buffer.concat([Buffer.of(PLAIN), bytes]);
   return packLarge(deflateRawSync(bytes, { level: 3 }));
 }
 

@@ -18,7 +18,7 @@ import { ADDRESSES_PREFIX } from '../desired-config/index.ts';
 
 const prefixOf = (site: string): string => `${ADDRESSES_PREFIX}${site}/`;
 const RETRY_MS = 1_000;
-const REFRESH_MS = 5_000;
+const REFRESH_MS = 15_000;
 const URLS_PER_GATEWAY_MAX = 8;
 const ADDRESSES_MAX = 64 * URLS_PER_GATEWAY_MAX;
 

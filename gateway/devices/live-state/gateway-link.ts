@@ -8,6 +8,8 @@ import type { Transport } from '../../cluster/transport/index.ts';
 const CHANNEL = 'state';
 /** Larger messages are streamed, so that they do not block other frames. */
 const FRAME_BYTES_MAX = 256 * 1024;
+/** On a LAN, compressing a few packets costs more than sending them. */
+const DEFLATE_BYTES_MIN = 4 * 1024;
 const deflate = promisify(deflateRaw);
 
 export interface GatewayLinkOptions {
@@ -42,7 +44,7 @@ export class GatewayLink {
 
   send(to: string, message: SyncMessage): void {
     const { transport } = this.#options;
-    const packed = packMessage(message, FRAME_BYTES_MAX);
+    const packed = packMessage(message, FRAME_BYTES_MAX, DEFLATE_BYTES_MIN);
     if (Buffer.isBuffer(packed)) transport.send(to, CHANNEL, packed);
     else void this.#sendLarge(to, packed.large);
   }
