@@ -135,7 +135,8 @@ export class RemoteMember implements Member {
     try {
       return await http.exchange(request, lost.signal);
     } finally {
-      answered.abort();
+      // Without a reason, abort() builds a DOMException, which is slow.
+      answered.abort('answered');
     }
   }
 

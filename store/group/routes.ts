@@ -14,7 +14,12 @@ const WARNING_LENGTH_MAX = 1_500;
 export type Admit = (request: FastifyRequest, reply: FastifyReply) => Promise<boolean>;
 
 /** POST /store/group/…: serves this store's data to the rest of its group. The client is remote-member.ts. */
-export function groupRoutes(app: FastifyInstance, { own, completeness }: SharedStore, admit: Admit): void {
+export function groupRoutes(
+  app: FastifyInstance,
+  { own, completeness }: SharedStore,
+  admit: Admit,
+  flush: () => Promise<void> | undefined,
+): void {
   const serve = (what: string, answer: (request: FastifyRequest, warn: Warn) => Promise<string | Buffer>): void => {
     app.post(`/store/group/${what}`, async (request, reply) => {
       if (!(await admit(request, reply))) return reply;
@@ -26,7 +31,11 @@ export function groupRoutes(app: FastifyInstance, { own, completeness }: SharedS
       return reply.type(typeof body === 'string' ? 'application/json' : 'application/octet-stream').send(body);
     });
   };
-  serve('schema', async () => toJson(await own.schema()));
+  serve('schema', async () => {
+    // Every statement of the group starts here, so it also sees the readings that this node's gateway has deferred.
+    await flush();
+    return toJson(await own.schema());
+  });
   serve('series', async (request) => toJson(await own.series(read(request, placeSchema))));
   serve('columns', async (request, warn) => encodePoints(await own.columns(read(request, columnsSchema), warn)));
   serve('folds', async (request, warn) => encodeFolds(await own.folds(read(request, foldsSchema), warn)));

@@ -80,7 +80,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
       scope.setErrorHandler((error, _request, reply) =>
         sendError(reply, statusOf(error), messageFor(error), codeOf(error)),
       );
-      groupRoutes(scope, shared, admit);
+      groupRoutes(scope, shared, admit, () => deps.deferral?.flush());
     });
   }
   return app;

@@ -58,7 +58,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   }
 
   get deferral(): WriteDeferral | undefined {
-    return 'own' in this.#own ? undefined : localStoreAt(this.#config.url)?.deferral;
+    return localStoreAt(this.#config.url)?.deferral;
   }
 
   write(points: readonly Point[], signal?: AbortSignal): Promise<WriteResult> {

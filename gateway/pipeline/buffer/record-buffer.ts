@@ -8,6 +8,8 @@ export interface RecordBufferOptions {
   clock: Clock;
   /** How long a lazy append (one that is readable before it is on disk) may stay unsynced. Default 0. */
   syncMs?: number;
+  /** A shorter wait, which applies once this many bytes are unsynced. */
+  busy?: { bytes: number; syncMs: number };
   /** Maximum bytes that one sync writes. Once this much is unsynced, every append waits for the disk. Default 4 MiB. */
   groupBytesMax?: number | undefined;
   /** Called with each sync, for other state that is synced at the same pace. Never rejects. */
@@ -48,6 +50,7 @@ export class RecordBuffer {
   #queuedBytes = 0;
   #end: number;
   #timer: Timer | undefined;
+  #busyTimer: Timer | undefined;
   #lastWrite: Promise<void> = Promise.resolve();
   #nextWrite: Promise<void> | undefined;
   #isClosed = false;
@@ -92,13 +95,17 @@ export class RecordBuffer {
 
   syncSoon(): void {
     if (this.#isClosed) return;
-    this.#timer ??= this.#options.clock.setTimer(this.#options.syncMs ?? 0, () => void this.sync());
+    const { clock, syncMs = 0, busy } = this.#options;
+    this.#timer ??= clock.setTimer(syncMs, () => void this.sync());
+    if (busy && this.#queuedBytes >= busy.bytes)
+      this.#busyTimer ??= clock.setTimer(busy.syncMs, () => void this.sync());
   }
 
   /** Writes all that was appended so far. A failure shows in `fault`, and is retried. */
   async sync(): Promise<void> {
     this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#busyTimer?.cancel();
+    this.#timer = this.#busyTimer = undefined;
     this.#nextWrite ??= this.#lastWrite.then(() => this.#write());
     this.#lastWrite = this.#nextWrite.catch(() => {});
     await Promise.all([this.#nextWrite, this.#options.onSync?.()]);

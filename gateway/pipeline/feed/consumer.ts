@@ -16,6 +16,8 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   settledPosition: () => number;
   /** Sends the standby gateway the sequence numbers that a commit covers, since it will never read those messages itself. */
   beforeCommit: () => void;
+  /** Writes the records that are deferred for the store in this process. */
+  flushDeferred?: () => Promise<unknown>;
   /** Brokers that are gone for good. */
   removed?: readonly string[] | undefined;
   /** Those of `removed` whose journals were read to the end. */
@@ -30,6 +32,8 @@ const TIMEOUT_MS = 5_000;
 const REFRESH_WAIT_MS = 500;
 /** The cursor commit interval grows with the number of devices, so that commits take at most `costShare` of the time. */
 const COMMIT = { intervalMsMin: 500, intervalMsMax: 5_000, costShare: 0.02 };
+/** While the settled position stands, a cursor moves only over messages without records, so rounds look less often. */
+const UNCHANGED_COMMIT_MS = 2_000;
 
 /** Consumes the feeds of all brokers, and commits a cursor once the store has everything below it. */
 export class FeedConsumer {
@@ -42,6 +46,7 @@ export class FeedConsumer {
   readonly #stopped = new AbortController();
   #hasSettings: OriginReaderOptions['hasSettings'];
   #gainedMs = 0;
+  #lastCommit = { position: -1, atMs: 0 };
   #wake: () => void = () => {};
 
   constructor(options: FeedConsumerOptions) {
@@ -69,7 +74,7 @@ export class FeedConsumer {
     this.#stopped.abort();
     this.restart();
     await Promise.all(this.#running);
-    await this.#options.buffer.sync();
+    await this.#flush();
     this.#commit();
   }
 
@@ -88,12 +93,9 @@ export class FeedConsumer {
     const refreshed = this.#discover().then(() =>
       Promise.all([...this.#readers.values()].map((each) => each.refresh(signal))),
     );
-    await waitAtMost(
-      this.#options.clock,
-      REFRESH_WAIT_MS,
-      Promise.all([refreshed, syncs && this.#options.buffer.sync()]),
-    );
+    await waitAtMost(this.#options.clock, REFRESH_WAIT_MS, Promise.all([refreshed, syncs && this.#flush()]));
     this.settle();
+    this.#lastCommit.position = -1;
     this.#wake();
   }
 
@@ -123,6 +125,10 @@ export class FeedConsumer {
     for (const journal of this.#options.delivery.journals.all) {
       if (journal.state === 'unreachable' && listed?.includes(journal.broker) === false) journal.state = 'lost';
     }
+  }
+
+  #flush(): Promise<unknown> {
+    return Promise.all([this.#options.buffer.sync(), this.#options.flushDeferred?.()]);
   }
 
   async #discover(): Promise<string[] | undefined> {
@@ -186,7 +192,7 @@ export class FeedConsumer {
     while (!signal.aborted) {
       const startMs = clock.monotonicMs();
       this.#readCopies();
-      this.#commit();
+      this.#commitIfDue(startMs);
       const pauseMs = (clock.monotonicMs() - startMs) / COMMIT.costShare;
       const discoveryMs = startMs - firstMs < DISCOVERY.eagerMs ? DISCOVERY.eagerIntervalMs : DISCOVERY.intervalMs;
       if (startMs - refreshedMs >= REFRESH_INTERVAL_MS) {
@@ -207,6 +213,17 @@ export class FeedConsumer {
     const journal = delivery.journals.current(client.localOrigin ?? '');
     if (!isOnlyGateway || this.#readers.size > 1 || journal?.state !== 'up') return false;
     return delivery.journals.partitions().every(({ offset, settledOffset }) => offset <= settledOffset);
+  }
+
+  #commitIfDue(nowMs: number): void {
+    const { settledPosition, beforeCommit } = this.#options;
+    const position = settledPosition();
+    const isRecent = position === this.#lastCommit.position && nowMs - this.#lastCommit.atMs < UNCHANGED_COMMIT_MS;
+    if (isRecent && !this.#isIdle) beforeCommit();
+    else {
+      this.#lastCommit = { position, atMs: nowMs };
+      this.#commit();
+    }
   }
 
   #commit(): void {

@@ -231,8 +231,9 @@ export class Target {
     const deferral = deferMs > lingerMs && isSmall() ? this.store.deferral : undefined;
     if (deferral === undefined || signal.aborted) return delay(clock, lingerMs, signal);
     const ended = new AbortController();
-    const timer = clock.setTimer(deferMs, () => ended.abort());
-    void deferral.begin().then(() => ended.abort());
+    // Without a reason, abort() builds a DOMException, which is slow.
+    const timer = clock.setTimer(deferMs, () => ended.abort('due'));
+    void deferral.begin().then(() => ended.abort('flushed'));
     while (!ended.signal.aborted && isSmall()) await buffer.waitBeyond(buffer.end, ended.signal);
     timer.cancel();
   }

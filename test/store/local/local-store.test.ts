@@ -258,7 +258,7 @@ describe('a store in the same process', () => {
   });
 });
 
-test('a query waits for a deferred write, and a group member defers none', async () => {
+test('a query waits for a deferred write', async () => {
   const { url } = await started(startLocal(folder()));
   const client = clientOf(url);
   await write(client, [reading('d1', 1)]);
@@ -268,5 +268,21 @@ test('a query waits for a deferred write, and a group member defers none', async
   });
   expect(await countOf(client)).toBe(2);
   await deferred;
-  expect(clientOf(url, {}, 'store-1').deferral).toBeUndefined();
+});
+
+test('a query of another group member waits for a deferred write', async () => {
+  const ports = [await freePort(), await freePort()];
+  const members = ports.map((port, at) => ({ name: `s${at}`, url: `http://127.0.0.1:${port}` }));
+  const configOf = (at: number) => ({ listen: { port: ports[at] }, group: { name: `s${at}`, members, copies: 2 } });
+  const own = clientOf((await started(startLocal(folder(), configOf(0)))).url, {}, 's0');
+  const { url } = await started(startEmbedded(configOf(1)));
+  const readings = Array.from({ length: 20 }, (_, at) => reading(`d${at}`, 1));
+  await write(clientOf(url, {}, 's1'), readings);
+  let isWritten = false;
+  void own.deferral?.begin().then(async () => {
+    await write(own, readings);
+    isWritten = true;
+    own.deferral?.end();
+  });
+  expect([await countOf(clientOf(url)), isWritten]).toEqual([20, true]);
 });

@@ -30,9 +30,9 @@ const gapOf = (seq: number): Readable => {
 };
 const recordsIn = (slice: Slice | undefined) => slice && recordsOf(slice, [...slice.positions.keys()], slice.others);
 
-function setUp(groupBytesMax?: number) {
+function setUp(groupBytesMax?: number, busy?: { bytes: number; syncMs: number }) {
   const [log, clock] = [new MemoryLog(), new VirtualClock()];
-  const buffer = new RecordBuffer({ log, clock, syncMs: SYNC_MS, groupBytesMax });
+  const buffer = new RecordBuffer({ log, clock, syncMs: SYNC_MS, groupBytesMax, ...(busy && { busy }) });
   const positions: number[] = [];
   const append = (seqs: number[], { isLazy = true, others = [] as Readable[] } = {}): Promise<void> => {
     const batch = batchOf(seqs.map(readingOf));
@@ -147,4 +147,16 @@ it.each([
   log.release();
   await Promise.all(appended);
   expect([positions, log.durablePosition]).toEqual([[0, 1], 2]);
+});
+
+it('syncs sooner once enough is unsynced', async () => {
+  const { log, clock, append } = setUp(undefined, { bytes: 500, syncMs: 50 });
+  const durable: number[] = [];
+  for (const count of [1, 50, 1]) {
+    await append([...Array(count).keys()]);
+    clock.advance(50);
+    await turn();
+    durable.push(log.durablePosition);
+  }
+  expect(durable).toEqual([0, 51, 51]);
 });
