@@ -153,3 +153,15 @@ test('ticks are long while a leader is known, and its slower heartbeats do not l
   }
   expect(pace.beginTick(false, 2_000, false).lengthMs).toBe(TICK_MS);
 });
+
+test('at the default length, ticks run in pairs every 500 ms, and an election needs 2 to 4 s of silence', () => {
+  const pace = new Pace(TICK_MS, ELECTION_TICKS, { slackMs: 200 - TICK_MS, heartbeatTicks: 2 });
+  for (let nowMs = 0; nowMs < 5_000; nowMs += 500) {
+    pace.heard({ type: 'MsgHeartbeat', term: 1, from: 1 }, 1, nowMs);
+    const { lengthMs, electionTicks, batch } = pace.beginTick(false, nowMs);
+    expect([lengthMs, batch]).toEqual([500, 2]);
+    // The first batch may follow the last heartbeat at once.
+    expect([10, 19].map((timeout) => Math.ceil(timeout / (2 * electionTicks)))).toEqual([5, 8]);
+  }
+  expect(pace.beginTick(false, 5_000, false)).toEqual({ lengthMs: TICK_MS, electionTicks: 1 });
+});

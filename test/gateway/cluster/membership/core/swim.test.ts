@@ -92,6 +92,22 @@ const dead = (name: string, by: string, incarnation = 0): Update => ({ name, inc
 const alive = (name: string, incarnation: number): Update => ({ name, incarnation, state: 'alive', by: name });
 
 describe('a probe', () => {
+  it('is skipped while other traffic arrives from the member, and resumes when that stops', () => {
+    let silentSinceMs = Number.POSITIVE_INFINITY;
+    const it: Table = new Table(['b'], { heardAtMs: () => Math.min(it.nowMs - 1, silentSinceMs) });
+    it.pass(10_000);
+    expect(it.counters.probes).toBe(0);
+    silentSinceMs = it.nowMs;
+    it.pass(3.1 * probePeriodMs);
+    expect(it.swim.stateOf('b')).toBe('suspect');
+  });
+
+  it('goes to a suspect despite its other traffic, so that it can refute', () => {
+    const it: Table = new Table(['b', 'c'], { heardAtMs: () => it.nowMs });
+    it.tell('c', suspect('b', 'c'));
+    expect(it.nextPing().to).toBe('b');
+  });
+
   it('goes to each member in turn, and ends with an ack', () => {
     const it = new Table();
     const targets = OTHERS.map(() => {
