@@ -18,6 +18,8 @@ export interface Clock {
  */
 export const COARSE_GRID_MS = 500;
 
+const SETTLED = Promise.resolve();
+
 export interface Timer {
   /** Idempotent, and safe after the timer has fired. */
   cancel(): void;
@@ -46,7 +48,10 @@ export function repeat(clock: Clock, intervalMs: number, callback: () => void | 
   const rearm = (): void => {
     if (!cancelled) timer = clock.setTimer(intervalMs, fire, 'coarse');
   };
-  const fire = (): void => void Promise.resolve(callback()).finally(rearm);
+  const fire = (): void => {
+    const work = callback();
+    void (work === undefined ? SETTLED.then(rearm) : Promise.resolve(work).finally(rearm));
+  };
   let timer = clock.setTimer(intervalMs, fire);
   return {
     cancel() {

@@ -42,7 +42,7 @@ export class ShardParts {
   readonly #stopped = new AbortController();
   readonly #load: LoadMeter;
   readonly #losses: ReturnType<typeof handOverLosses>;
-  readonly #covering: Timer | undefined;
+  #covering: Timer | undefined;
   readonly #stopListening: () => void;
 
   /** Call it after consensus is open. Resolves with undefined on a gateway without consensus. */
@@ -107,15 +107,14 @@ export class ShardParts {
       recipients: (shard) => roles.othersOf(shard),
     });
     const { takeoverAfterMs: afterMs } = config.membership;
-    if (afterMs !== undefined) {
-      const unreachable = (): string[] => peers.filter((name) => !transport.isUp(name));
-      this.#covering = watchUnreachable({ clock: deps.clock, afterMs, unreachable }, (names) =>
-        this.service.cover(names),
-      );
-    }
+    const unreachable = (): string[] => peers.filter((name) => !transport.isUp(name));
     let isMember = false;
     this.#stopListening = agreement.onMembers((names) => {
       peers = names.filter((name) => name !== config.id);
+      if (afterMs !== undefined && peers.length > 0)
+        this.#covering ??= watchUnreachable({ clock: deps.clock, afterMs, unreachable }, (gone) =>
+          this.service.cover(gone),
+        );
       const wasMember = isMember;
       isMember = names.includes(config.id);
       if (wasMember && !isMember) this.service.leave();

@@ -116,6 +116,8 @@ export interface CoordinatorStatus {
  * large or malformed; retrying will not help).
  */
 export interface Coordinator {
+  /** The revision of this process's replica, if it has one. A poll that found nothing can be skipped until it changes. */
+  readonly localRevision?: number;
   get(key: string, options?: ReadOptions): Promise<KeyValue | undefined>;
   /** Reads the keys in the range, with their values, in key order. */
   range(range: KeyRange, options?: ReadOptions): Promise<{ keyValues: KeyValue[]; revision: number; hasMore: boolean }>;

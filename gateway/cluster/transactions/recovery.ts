@@ -47,6 +47,8 @@ const AT_ONCE_MAX = 16;
 export class Recovery {
   readonly #options: RecoveryOptions & typeof DEFAULTS;
   readonly #stopping = new AbortController();
+  /** The KV revision at which there was last no record. */
+  #emptyRevision = -1;
   #seen: Seen = new Map();
   #timer: Timer | undefined;
   #sweeping: Promise<void> | undefined;
@@ -57,7 +59,10 @@ export class Recovery {
   }
 
   start(): void {
-    this.#timer ??= repeat(this.#options.clock, this.#options.sweepEveryMs, () => this.sweep());
+    const { clock, sweepEveryMs, sites, site } = this.#options;
+    this.#timer ??= repeat(clock, sweepEveryMs, () =>
+      sites.get(site)?.localRevision === this.#emptyRevision ? undefined : this.sweep(),
+    );
   }
 
   async stop(): Promise<void> {
@@ -97,7 +102,10 @@ export class Recovery {
       { prefix: TRANSACTIONS_PREFIX },
       { ...this.#call(), limit: 1, consistency: 'serializable' },
     );
-    if (local.keyValues.length === 0 && this.#seen.size === 0) return records;
+    if (local.keyValues.length === 0 && this.#seen.size === 0) {
+      this.#emptyRevision = local.revision;
+      return records;
+    }
     for (const prefix of SWEPT_PREFIXES) {
       const { keyValues } = await this.#group().range({ prefix }, { ...this.#call(), limit: KEYS_PER_SWEEP_MAX });
       records.push(...keyValues);

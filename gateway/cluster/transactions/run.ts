@@ -4,7 +4,7 @@ import { backoffMs, type Clock, delay, type Timer } from '../../../core/time/ind
 import type { Coordinator } from '../coordination/types.ts';
 import { type Ask, type Effect, type Event, type Finished, type Step, stepTransaction } from './core/index.ts';
 
-export type SiteGroup = Pick<Coordinator, 'transaction' | 'range'>;
+export type SiteGroup = Pick<Coordinator, 'transaction' | 'range' | 'localRevision'>;
 
 export interface RunOptions {
   sites: ReadonlyMap<string, SiteGroup>;

@@ -38,7 +38,7 @@ export function leaveNote(id: string, note: AuditNote): ChangeOperation {
 }
 
 export interface AuditNotesOptions {
-  group: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
+  group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'localRevision'>;
   author: AuditAuthor;
   clock: Clock;
   log: Logger;
@@ -49,6 +49,8 @@ export class AuditNotes {
   readonly #options: AuditNotesOptions;
   #timer: Timer | undefined;
   #looking: Promise<void> = Promise.resolve();
+  /** The KV revision at which there was last no note. */
+  #emptyRevision = -1;
   #isStopped = false;
 
   constructor(options: AuditNotesOptions) {
@@ -57,6 +59,7 @@ export class AuditNotes {
 
   start(): void {
     this.#timer ??= repeat(this.#options.clock, POLL_MS, () => {
+      if (this.#options.group.localRevision === this.#emptyRevision) return undefined;
       this.#looking = this.#look();
       return this.#looking;
     });
@@ -75,7 +78,8 @@ export class AuditNotes {
     try {
       // A local read costs no round of messages. It may be stale, but each write compares the note.
       const options = { limit: NOTES_PER_LOOK, timeoutMs: APPEND_TIMEOUT_MS, consistency: 'serializable' } as const;
-      const { keyValues } = await group.range({ prefix: NOTES_PREFIX }, options);
+      const { keyValues, revision } = await group.range({ prefix: NOTES_PREFIX }, options);
+      if (keyValues.length === 0) this.#emptyRevision = revision;
       for (const found of keyValues) {
         if (this.#isStopped) return;
         await this.#enter(found);

@@ -19,7 +19,7 @@ import {
 import { type Group, progressUnchanged, type Rollout, readRollouts, saveProgress } from './records.ts';
 
 export interface RolloutRunnerOptions {
-  group: Group;
+  group: Group & { readonly localRevision?: number };
   /** The listener gets a fencing token when this gateway becomes leader, and undefined when it steps down. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   /** Names the leadership that the fencing tokens belong to. Tokens are compared only within one scope. */
@@ -82,19 +82,22 @@ export class RolloutRunner {
     const { group, clock, log, onRead, pollMs = POLL_MS } = this.#options;
     let known: Rollout[] = [];
     let isIdle = false;
-    while (!signal.aborted) {
+    let idleRevision = -1;
+    for (; !signal.aborted; await delay(clock, pollMs, signal, 'coarse')) {
+      const revision = group.localRevision;
+      if (revision === idleRevision) continue;
       try {
         // A local read costs no round of messages, and is enough to notice a new rollout.
         known = await readRollouts(group, { signal, known, ...(isIdle && { consistency: 'serializable' }) });
         await onRead?.(known);
         const underWay = known.filter(({ progress }) => !isOver(progress));
         isIdle = underWay.length === 0;
+        if (known.length === 0) idleRevision = revision ?? -1;
         if (!isIdle) await claimFence(group, fence, { signal });
         for (const rollout of underWay) await this.#advance(rollout, fence, signal);
       } catch (error) {
         if (!signal.aborted) log.warn({ code: codeOf(error), reason: messageOf(error) }, 'rollout blocked');
       }
-      await delay(clock, pollMs, signal, 'coarse');
     }
     await onRead?.([]);
   }

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Fleet } from '../desired-config/index.ts';
@@ -30,7 +30,7 @@ export class ShadowReconciler {
   readonly #stops: (() => void)[] = [];
   /** Devices that may have pending settings, each with a fingerprint of its state at the last failed commit. */
   readonly #waiting = new Map<string, string>();
-  #timer: Timer | undefined;
+  #timer: OnDemandTimer | undefined;
   #leading: AbortController | undefined;
   #following: Promise<void> = Promise.resolve();
 
@@ -45,10 +45,15 @@ export class ShadowReconciler {
       shared.state.onChange(({ collection, key, leaf }) => {
         if (collection !== SHADOWS || !isWaitingPlace(leaf) || !key.startsWith(`${site}/`)) return;
         if (!this.#waiting.has(key)) this.#waiting.set(key, '');
+        this.#timer?.arm();
       }),
       onLeadership((token) => this.#lead(token !== undefined)),
     );
-    this.#timer = repeat(clock, POLL_MS, () => this.#look());
+    this.#timer = new OnDemandTimer(clock, POLL_MS, () => {
+      if (this.#waiting.size > 0) this.#timer?.arm();
+      return this.#look();
+    });
+    this.#timer.arm();
   }
 
   /** Idempotent. */

@@ -11,7 +11,7 @@ import { readShards, type SharedShards } from './shared-state.ts';
 import type { Suspicions } from './suspicions.ts';
 
 export interface MapReconcilerOptions {
-  group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch'>;
+  group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch' | 'localRevision'>;
   /** The listener gets a fencing token when this gateway becomes leader, and undefined when it steps down. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   /** Names the leadership that the fencing tokens belong to; tokens are compared only within one scope. */
@@ -50,6 +50,8 @@ export class MapReconciler {
   #watching: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
   #changed = new AbortController();
+  /** The KV revision at which the map was right and no gateway busy. Load reports are in the KV store, so they change it. */
+  #settledRevision = -1;
   #isStopped = false;
   #isWorking = false;
   #working: Promise<void> = Promise.resolve();
@@ -108,8 +110,10 @@ export class MapReconciler {
   async #balance(): Promise<void> {
     const { group, log } = this.#options;
     const { signal } = this.#leading;
+    if (group.localRevision === this.#settledRevision) return;
     try {
-      const { reports, map } = await readShards(group, { signal });
+      const shared = await readShards(group, { signal });
+      const { reports, map } = shared;
       this.#keepFactors(map);
       const dead = this.#options.suspicions.dead();
       // Ignores the stale reports of dead gateways.
@@ -118,7 +122,11 @@ export class MapReconciler {
         [...reports].flatMap(([gateway, { load }]) => (load && present.has(gateway) ? [[gateway, load] as const] : [])),
       );
       this.#balances = updateBalances(this.#balances, loads);
-      this.#look();
+      const isCalm = [...this.#balances.values()].every(
+        (each) => each.factor === 1 && each.busyChecks === 0 && each.backoff === 1,
+      );
+      if (this.#members.length === 0 || this.#next(shared, 0) !== undefined) this.#look();
+      else if (isCalm) this.#settledRevision = shared.revision;
     } catch (error) {
       if (!signal.aborted) log.debug({ code: codeOf(error) }, 'failed to check gateway load');
     }
@@ -132,6 +140,7 @@ export class MapReconciler {
   }
 
   #look(): void {
+    this.#settledRevision = -1;
     this.#changed.abort();
     if (this.#isWorking) return;
     this.#isWorking = true;

@@ -88,6 +88,10 @@ export abstract class LogCoordinator extends TransactionWrites implements Coordi
     group.on('failed', () => this.#watches.close());
   }
 
+  get localRevision(): number {
+    return this.#seenRevision;
+  }
+
   async get(key: string, options?: ReadOptions): Promise<KeyValue | undefined> {
     const { keyValues } = await this.range({ key }, options);
     return keyValues[0];
