@@ -96,6 +96,11 @@ function influxQlTests(start: () => Promise<servers.TestServer>): void {
     expect((await exported(source, { device: ['wide'] })).rows).toHaveLength(500);
     const burst = await exported(source, { device: ['burst'] });
     expect(burst.rows.map((row) => row[3])).toEqual(Array.from({ length: 6_000 }, (_, n) => n));
+
+    const devices = [...(await source.devices()), 'unknown'];
+    const each = await Promise.all(devices.map(async (device) => [device, await source.fields(device)] as const));
+    expect(new Map(each).get('burst')).toEqual(new Map([['n', true]]));
+    expect(await source.fieldsOfEach?.(devices)).toEqual(new Map(each));
   });
 }
 
