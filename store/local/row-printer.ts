@@ -28,21 +28,21 @@ type PrintedShape = RowShape & { layout: PrintedLayout };
 
 /** Prints one sender's rows as line protocol, for the log and for other stores. */
 export class RowPrinter {
-  readonly #shapes = new Map<number, PrintedShape>();
+  readonly #shapes: PrintedShape[] = [];
   readonly #layouts = new Map<string, PrintedLayout>();
 
   /** Call in the order in which writes were sent, since a write may use series that an earlier one declared. */
   print({ declarations, numbers, strings }: RowWrite): { body: Buffer; rows: BodyRows } {
     for (const { id, key, fields } of declarations) {
       if (this.#layouts.size >= LAYOUTS_MAX) this.#layouts.clear();
-      this.#shapes.set(id, { key, layout: getOrCreate(this.#layouts, fields, () => layoutOf(fields)), keyAt: 0 });
+      this.#shapes[id] = { key, layout: getOrCreate(this.#layouts, fields, () => layoutOf(fields)), keyAt: 0 };
     }
     const texts = strings.map((text) => (PLAIN_TEXT.test(text) ? `"${text}"` : Buffer.from(quoteString(text))));
     const shapes: (PrintedShape | undefined)[] = [];
     const rowAt: number[] = [];
     let bytesMax = 0;
     for (let at = 0; at < numbers.length; ) {
-      const shape = this.#shapes.get(numbers[at] as number) as PrintedShape;
+      const shape = this.#shapes[numbers[at] as number] as PrintedShape;
       shapes.push(shape);
       rowAt.push(at);
       at += ROW_HEAD;

@@ -74,6 +74,8 @@ export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
     oldestS: Math.max(0, Number(oldestNs / NS_PER_S)),
     latestS: Number(STAMP_MAX / NS_PER_S),
     tableOf: context.tableOf,
+    catalogue: context.catalogue,
+    admission: context.admission,
   };
   const quick = context.rows ? new RowLines(bytes, context.rows, quickContext) : new QuickLines(bytes, quickContext);
   const applier = new LineApplier(context, oldestNs, bytes);

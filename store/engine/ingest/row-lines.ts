@@ -1,21 +1,26 @@
+import { canonicalKey } from '../../../core/line-protocol/index.ts';
 import { ROW_HEAD, type RowField } from '../../../core/store-client/index.ts';
-import type { BodyRows, RowLayout } from '../body-rows.ts';
-import type { MeasurementRecord } from '../catalogue/index.ts';
+import type { BodyRows, RowLayout, RowShape } from '../body-rows.ts';
+import type { Catalogue, MeasurementRecord } from '../catalogue/index.ts';
 import { ERA_S } from '../era.ts';
 import type { QuickContext } from './quick-line.ts';
+import type { SeriesAdmission } from './series-admission.ts';
 
+type RowContext = QuickContext & { catalogue: Catalogue; admission: Pick<SeriesAdmission, 'refuse'> };
+
+const PLAIN_KEY = /^[\w.,=-]{1,1024}$/;
 const MS_PER_S = 1_000;
 const NS_PER_MS = 1_000_000;
 const ERA_MS = ERA_S * MS_PER_S;
 
-/** Fast path for pre-parsed rows of known series and fields. Everything else goes to the parser. */
+/** Fast path for pre-parsed rows of known fields. Everything else goes to the parser. */
 export class RowLines {
   readonly #bytes: Buffer;
   readonly #rows: BodyRows;
-  readonly #context: QuickContext;
+  readonly #context: RowContext;
   #line = 0;
 
-  constructor(bytes: Buffer, rows: BodyRows, context: QuickContext) {
+  constructor(bytes: Buffer, rows: BodyRows, context: RowContext) {
     this.#bytes = bytes;
     this.#rows = rows;
     this.#context = context;
@@ -28,9 +33,14 @@ export class RowLines {
     while ((starts[this.#line] as number) < start) this.#line++;
     const shape = shapes[this.#line];
     if (shape === undefined || starts[this.#line] !== start) return -1;
+    const at = rowAt[this.#line] as number;
+    const ms = numbers[at + 1] as number;
+    const seconds = Math.floor(ms / MS_PER_S);
+    if (seconds <= oldestS || seconds >= latestS) return -1;
     let series = policy.keys.owners[shape.keyAt];
     if (series?.key !== shape.key) {
-      const keyAt = policy.keys.find(this.#bytes, start, -1);
+      let keyAt = policy.keys.find(this.#bytes, start, -1);
+      if (keyAt < 0) keyAt = this.#addSeries(shape, start);
       series = policy.keys.owners[keyAt];
       if (series?.key !== shape.key) return -1;
       shape.keyAt = keyAt;
@@ -40,10 +50,6 @@ export class RowLines {
     const { measurement } = series;
     const { layout } = shape;
     if (layout.measurement !== measurement.id && !place(layout, measurement)) return -1;
-    const at = rowAt[this.#line] as number;
-    const ms = numbers[at + 1] as number;
-    const seconds = Math.floor(ms / MS_PER_S);
-    if (seconds <= oldestS || seconds >= latestS) return -1;
     const era = Math.floor(ms / ERA_MS);
     const table = measurement.table?.era === era ? measurement.table : tableOf(measurement, era);
     series.version++;
@@ -57,6 +63,19 @@ export class RowLines {
       column.values[row] = column.texts === undefined ? value + 0 : column.placeOf(strings[value] as string);
     }
     return starts[this.#line + 1] as number;
+  }
+
+  /** Returns the key's index, or -1 if the series needs the parser. */
+  #addSeries({ key: text, layout }: RowShape, start: number): number {
+    const { policy, catalogue, admission } = this.#context;
+    const key = canonicalKey(text);
+    if (typeof key === 'string' || key.text !== text || key.hasTime || !PLAIN_KEY.test(text)) return -1;
+    const measurement = policy.measurements.get(key.measurement);
+    if (measurement === undefined || !place(layout, measurement)) return -1;
+    const known = measurement.seriesByKey.get(text);
+    if (known === undefined && admission.refuse(catalogue.seriesCountFor(key.measurement)) !== undefined) return -1;
+    policy.keys.add(this.#bytes, start, start + text.length, known ?? catalogue.addSeries(measurement, text));
+    return policy.keys.owners.length - 1;
   }
 }
 
