@@ -94,6 +94,18 @@ export interface Decoded extends Appendable, Taken {
   next?: Pick<Slice, 'from' | 'resumed'>;
 }
 
+const SLICE_CAPACITY = 512;
+/** A message with more invalid readings than this is taken in slices. Others stay whole, and so need only one overwrite lookup. */
+const LONG_LIST = { invalidMax: 1_000, perSlice: 100 };
+
+interface Updates {
+  all: DeviceUpdate[];
+  from: number;
+  to: number;
+  /** Each device's newest timestamp so far. */
+  newestMs: Map<string, number> | undefined;
+}
+
 interface Slice {
   from?: number;
   /** The remaining work of the first message, if its decoder paused. */
@@ -224,7 +236,8 @@ export class Decoder {
     const { from = 0, resumed, workMax = Infinity, usesPlans = true } = slice;
     const { origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs } = fetched;
     const workEnd = countWork() + workMax;
-    const decoded = this.#begin(messages.length - from, nowMs);
+    // Later slices tend to be short, and their columns can grow.
+    const decoded = this.#begin(from === 0 ? messages.length : SLICE_CAPACITY, nowMs);
     const { batch } = decoded;
     const observer = this.#options.observer?.isTracing ? this.#options.observer : undefined;
     const scanner = new Scanner(messages.bytes);
@@ -414,8 +427,8 @@ export class Decoder {
     const isCounted = counts !== undefined;
     this.counters.refused++;
     if (isCounted) counts.rejected++;
-    const message = { topic, payload, receivedMs, tieBreak, era, account, afterEdit };
-    this.#decoded.refusals.push({ ...message, source, error, isCounted });
+    const { refusals } = this.#decoded;
+    refusals.push({ topic, payload, receivedMs, tieBreak, era, account, afterEdit, source, error, isCounted });
     const identity = parseMeshTopic(topic)?.kind === 'state' ? identityOf(payload) : undefined;
     if (source === undefined || identity === undefined) return;
     if (this.#decoding.placeOf?.(source, arrival) !== source.device) return;
@@ -477,12 +490,10 @@ export class Decoder {
     if (message.slice?.resumed === undefined) this.counters.received++;
     // After a backward clock step, devices on mesh time are ahead for a while, so `#checkFuture` replaces the usual future check.
     this.#decoding.nowMs = isSetBack(message.era) ? Number.POSITIVE_INFINITY : this.#nowMs;
-    const updates = decodeMessage(message, this.#decoding);
-    countWork(ITEM_WORK * updates.length);
-    this.counters.received += Math.max(0, updates.length - 1);
-    const newestMs = updates.length > 1 ? new Map<string, number>() : undefined;
-    let arrival = message;
-    for (const update of updates) {
+    const { all: updates, from, to, newestMs } = this.#updatesOf(message);
+    for (let at = from; at < to; at++) {
+      const update = updates[at] as DeviceUpdate;
+      const arrival = at === 0 ? message : { ...message, tieBreak: message.tieBreak + at * READING_STRIDE };
       if (update.input !== undefined && update.site === this.#decoding.site)
         update.device = this.#options.names?.distinct(update.device) ?? update.device;
       const tsMs = update.reading?.tsMs ?? message.receivedMs;
@@ -498,9 +509,26 @@ export class Decoder {
       } catch (error) {
         this.#refuse(update, updates.length > 1 || isBackfill ? partOf(arrival, update) : arrival, error);
       }
-      if (updates.length > 1) arrival = { ...arrival, tieBreak: arrival.tieBreak + READING_STRIDE };
     }
     return updates.length === 1 ? updates[0] : undefined;
+  }
+
+  /** Decodes a message, or continues its long list of readings. Decoding such a list is a slice of its own. */
+  #updatesOf(message: Arrival): Updates {
+    // On other topics, the firmware's decoder may use the slice.
+    const slice = message.topic.startsWith('mesh/') ? message.slice : undefined;
+    let updates = slice?.resumed?.next().value as Updates | undefined;
+    if (updates === undefined) {
+      const all = decodeMessage(message, this.#decoding);
+      countWork(ITEM_WORK * all.length);
+      this.counters.received += Math.max(0, all.length - 1);
+      const to = slice && all.filter(({ error }) => error).length > LONG_LIST.invalidMax ? 0 : all.length;
+      updates = { all, from: 0, to, newestMs: all.length > 1 ? new Map() : undefined };
+    }
+    const { all, to } = updates;
+    if (slice !== undefined && to < all.length)
+      slice.rest = [{ ...updates, from: to, to: Math.min(all.length, to + LONG_LIST.perSlice) }].values();
+    return updates;
   }
 
   #isRemote({ site }: Source): boolean {

@@ -197,6 +197,19 @@ describe('a batch', () => {
     expect([[...declared].slice(0, 2), values]).toEqual([[200, 400], [990]]);
   });
 
+  test('takes a half invalid backfill in slices, each reading once and in order', async () => {
+    const pack = times(2_100, (v) => ({ n: 'a', t: NOW_MS / 1_000 + (v % 2 ? 1e6 : v - 5_000), v }));
+    const [batches, values] = [new Set(), [] as unknown[]];
+    const take = ingesting((batch, index) => {
+      batches.add(batch);
+      values.push(batch.value(index, 0));
+    });
+    const result = await take([{ topic: 'mesh/v1/home/d/backfill', payload: JSON.stringify(pack) }, reading(2_100)]);
+    expect(result).toEqual({ buffered: 1_051, refused: times(1_050, () => expect.stringContaining('ahead')) });
+    expect(values).toEqual(times(1_051, (nth) => 2 * nth));
+    expect(batches.size).toBe(21);
+  });
+
   test('that throws on the fast path is retried once, and rejects only the cause', async () => {
     const take = ingesting((batch, index) => {
       if (batch.value(index, 0) === 2) throw new TypeError('a stage failed');
