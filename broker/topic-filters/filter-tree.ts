@@ -1,5 +1,8 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 
+/** A topic is matched against several trees in a row. */
+let last = { topic: '', levels: [''] };
+
 interface Node<V> {
   children: Map<string, Node<V>>;
   value: V | undefined;
@@ -44,7 +47,8 @@ export class FilterTree<V extends NonNullable<unknown>> {
   }
 
   match(topic: string, visit: (value: V) => void): void {
-    const levels = topic.split('/');
+    if (topic !== last.topic) last = { topic, levels: topic.split('/') };
+    const { levels } = last;
     const visitOne = (node: Node<V> | undefined): void => {
       if (node?.value !== undefined) visit(node.value);
     };

@@ -80,7 +80,7 @@ export class HlcClock {
   now(): number {
     const wallMs = this.#clock.wallMs();
     const fromMs = this.#hlc.lastMs;
-    const aboveMs = this.believedMsMax;
+    const aboveMs = wallMs + this.#aheadMsMax + this.#uncertaintyMs();
     if (fromMs > aboveMs + RESET_MARGIN_MS) {
       this.#hlc.putBack(wallMs);
       const putBack = { fromMs, toMs: this.#hlc.lastMs, aboveMs };

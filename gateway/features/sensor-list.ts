@@ -6,12 +6,13 @@ import type { Feature, Running, Site } from '../wiring/index.ts';
 /** The leader, or without consensus the first gateway, stores each sensor's label, unit and quantity, for Grafana. */
 export const sensorList: Feature = { name: 'sensor-list', start };
 
-function start({ config, clock, log, cluster, devices, state, store, copies }: Site): Running | undefined {
+function start({ config, readings, clock, log, cluster, devices, state, store, copies }: Site): Running | undefined {
   if (outputOf(config.store).language === undefined) return undefined;
   const { site } = config;
   const { labels, entryIn } = devices;
   const known = cluster.agreement ? labels : { isLoaded: true, labelOf: () => undefined };
   const names = () => state.devices.names();
+  const deviceCount = () => readings.live.registry.size;
   const outputs = [store, ...copies]
     .map((store, at) => ({ store, descriptor: outputOf(config.copies[at - 1] ?? config.store) }))
     .filter(({ descriptor }) => descriptor.language !== undefined);
@@ -25,7 +26,7 @@ function start({ config, clock, log, cluster, devices, state, store, copies }: S
     tenure = new AbortController();
     const { source, readers } = openSource({ site, store: config.store, clock });
     for (const reader of readers) tenure.signal.addEventListener('abort', () => reader.close());
-    writer = new SensorListWriter({ site, names, entryIn, labels: known, source, outputs, clock, log });
+    writer = new SensorListWriter({ site, names, deviceCount, entryIn, labels: known, source, outputs, clock, log });
     void labels.load();
     void writer.run(tenure.signal);
   };

@@ -16,6 +16,8 @@ import { sensorsOf } from './sensors.ts';
 const INTERVAL_MS = { settle: 2_000, check: 60_000, perDevice: 100, lookup: 3_600_000, rewrite: 6 * 3_600_000 };
 /** Per site, by name. It limits the work at a site that is too large for a chart of all devices anyway. */
 const DEVICES_MAX = 5_000;
+/** A check is postponed if this many devices join in `settle`, since it would compete with them and be outdated at once. */
+const FLOOD_DEVICES = 1_000;
 const LOOKUPS_PER_CHECK = 250;
 const LOOKUPS_PER_QUERY = 25;
 const LOOKUP_BACKOFF = 4;
@@ -27,6 +29,7 @@ export interface SensorListOptions {
   site: string;
   /** Includes the devices of linked sites. */
   names: () => Iterable<{ site: string; device: string }>;
+  deviceCount?: () => number;
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   labels: { isLoaded: boolean; labelOf: (device: string) => DeviceLabel | undefined };
   source: Pick<Source, 'devices' | 'fields' | 'fieldsOfEach' | 'rows'>;
@@ -54,9 +57,11 @@ export class SensorListWriter {
 
   /** Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, labels } = this.#options;
+    const { clock, labels, deviceCount = () => 0 } = this.#options;
     for (let pauseMs = INTERVAL_MS.settle; ; pauseMs = Math.min(2 * pauseMs, INTERVAL_MS.check)) {
+      const before = deviceCount();
       await delay(clock, INTERVAL_MS.settle, signal);
+      if (deviceCount() - before >= FLOOD_DEVICES) await delay(clock, INTERVAL_MS.check, signal);
       if (signal.aborted) return;
       if (this.#woken.signal.aborted) [this.#woken, pauseMs] = [new AbortController(), INTERVAL_MS.settle];
       const count = (labels.isLoaded && (await this.#check(signal).catch(this.#report))) || 0;

@@ -18,6 +18,7 @@ test('writes each change as one series, after an outage too, and an unchanged li
   const points: Point[] = [];
   const stored = ['live'];
   let isDown = true;
+  let [count, joining] = [0, 0];
   let fields = ['co2', 'co2~raw', 'seq'];
   const write = async (batch: readonly Point[]) => {
     if (isDown) throw new Error('down');
@@ -26,9 +27,10 @@ test('writes each change as one series, after an outage too, and an unchanged li
   };
   const stopped = new AbortController();
   onTestFinished(() => stopped.abort());
-  void new SensorListWriter({
+  const writer = new SensorListWriter({
     site: 'home',
     names: () => [{ site: 'home', device: 'live' }],
+    deviceCount: () => (count += joining),
     entryIn: (_, device) => (device === 'live' ? entryOf({ co2: clock.monotonicMs() }) : undefined),
     labels: { isLoaded: true, labelOf: () => undefined },
     source: {
@@ -39,7 +41,8 @@ test('writes each change as one series, after an outage too, and an unchanged li
     outputs: [{ store: { write }, descriptor: outputOf({}) }],
     clock,
     log: pino({ level: 'silent' }),
-  }).run(stopped.signal);
+  });
+  void writer.run(stopped.signal);
   const after = async (minutes: number) => {
     for (let step = 0; step < 20; step++) {
       clock.advance(minutes * 3_000);
@@ -61,6 +64,12 @@ test('writes each change as one series, after an outage too, and an unchanged li
   expect(await after(2)).toEqual(['live', 'end']);
   fields = ['co2'];
   expect(await after(3)).toEqual(['late', 'live', 'end']);
+  // A flood of new devices postpones a check, but not for ever.
+  joining = 1_000;
+  stored.pop();
+  writer.wake();
+  expect(await after(0.5)).toEqual([]);
+  expect(await after(1)).toEqual(['live', 'end']);
 });
 
 test('a gateway without consensus writes the list', async () => {

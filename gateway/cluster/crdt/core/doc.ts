@@ -50,7 +50,7 @@ export class Doc {
       list[at] = first;
     } else {
       // `push` would reserve 16 more elements in each document.
-      this.#list = list.concat([first]);
+      this.#list = list.toSpliced(list.length, 0, first);
       if (list.length >= LIST_MAX) this.#grow(this.#list);
     }
   }

@@ -14,8 +14,8 @@ export class Entry {
   readonly leaf: string;
   history: History;
   counter: number;
-  /** The time of the write, from the hybrid logical clock. */
-  stampMs: number;
+  /** The time of the write, from the hybrid logical clock. It starts as a float, so that V8 updates it in place. */
+  stampMs = Number.NaN;
   /** Takes precedence over stampMs when ordering writes. 0, unless the write replaced a timestamp too far in the future. */
   epoch: number;
   value: StateValue | undefined;

@@ -134,7 +134,8 @@ export async function* frames(
         for (const entry of siblingsOf(first)) {
           if (entry.counter > (header.vector.get(entry.replica) ?? 0)) continue;
           // Omit the ids of concurrent values (`beside`): checkpoint entries are restored as they are, not merged.
-          slice.push({ ...deltaEntry(entry), beside: [] });
+          const copy = deltaEntry(entry);
+          slice.push(copy.beside.length === 0 ? copy : { ...copy, beside: [] });
         }
       }
       if (slice.length < SLICE_ENTRIES) continue;
