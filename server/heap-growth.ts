@@ -11,7 +11,7 @@ const BUSY_CHECKS_MIN = 5;
 /** How far the old generation may grow between two full collections. V8's flag takes it as a percentage of the heap. */
 const GROWTH_BYTES = { quiet: 12 * 1024 * 1024, busy: 48 * 1024 * 1024 };
 /** A full collection's cost grows with the heap, so a large heap gets room in proportion. */
-const PERCENT_MIN = { quiet: 15, busy: 30 };
+const PERCENT_MIN = { quiet: 15, busy: 20 };
 
 export interface HeapGrowthPorts {
   clock: Clock;

@@ -22,7 +22,7 @@ it('allows growth from the fifth busy second in a row to the first quiet one', a
   expect(flags).toEqual([
     '1000 --semi-space-growth-factor=1 --heap-growing-percent=25',
     '7000 --semi-space-growth-factor=2 --heap-growing-percent=100',
-    '8000 --semi-space-growth-factor=2 --heap-growing-percent=30',
+    '8000 --semi-space-growth-factor=2 --heap-growing-percent=20',
     '9000 --semi-space-growth-factor=1 --heap-growing-percent=15',
   ]);
 });
