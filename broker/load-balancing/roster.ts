@@ -21,8 +21,8 @@ export interface RosterOptions {
   healths: () => Iterable<HealthMessage>;
 }
 
-/** A broker expires after this long without new health. */
-const HEALTH_AGE_MS_MAX = 3 * HEALTH_INTERVAL_MS;
+/** A broker expires after this long without new health. Only every second report may be retained. */
+const HEALTH_AGE_MS_MAX = 4 * HEALTH_INTERVAL_MS;
 
 interface Seen {
   payload: Buffer;

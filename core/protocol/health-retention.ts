@@ -6,7 +6,7 @@ const ROUTINE =
 
 /**
  * Chooses the periodic health reports to retain, since each costs a sync on every broker: every second one, and any with news.
- * Readers accept a retained report for three intervals.
+ * Readers accept a retained report for at least three intervals.
  */
 export class HealthRetention {
   #retained: { slot: number; content: string } | undefined;
@@ -14,7 +14,9 @@ export class HealthRetention {
   shouldRetain(health: Health, isForced = false): boolean {
     // Counts on the wall clock, so that all nodes retain their reports together.
     const slot = Math.round(health.atMs / HEALTH_INTERVAL_MS);
-    const content = JSON.stringify(health, (key, value) => (ROUTINE.test(key) ? undefined : value));
+    // A takeover by `serve` relies on the links' backlogs, so only the intake's is routine.
+    const backlogs = health.kind === 'broker' ? health.links.map((link) => link.backlogMessages) : [];
+    const content = JSON.stringify([health, backlogs], (key, value) => (ROUTINE.test(key) ? undefined : value));
     const last = this.#retained;
     if (!isForced && slot % 2 === 1 && last?.slot === slot - 1 && last.content === content) return false;
     this.#retained = { slot, content };

@@ -21,7 +21,7 @@ function setUp() {
 }
 
 describe('the brokers of a site', () => {
-  it('are those whose health is not older than three intervals, and the broker itself', () => {
+  it('are those whose health is not older than four intervals, and the broker itself', () => {
     const { clock, say, ids, roster, own } = setUp();
     say('b1');
     say('b0', { weight: 0.4, isDraining: true, urls: ['mqtt://b0'] });
@@ -29,7 +29,7 @@ describe('the brokers of a site', () => {
     expect(ids()).toEqual(['b0', 'b1', 'b2']);
     expect(roster.list(own)[0]).toMatchObject({ weight: 0.4, isDraining: true, urls: ['mqtt://b0'], isSelf: false });
     expect(roster.list(own)[1]).toMatchObject({ id: 'b1', isSelf: true });
-    for (let interval = 0; interval < 3; interval++) {
+    for (let interval = 0; interval < 4; interval++) {
       clock.advance(HEALTH_INTERVAL_MS);
       say('b2');
       expect(ids()).toEqual(['b0', 'b1', 'b2']);

@@ -19,7 +19,7 @@ it('announces every address of a wildcard listener, and withdraws one that is go
   void keepAddressesAnnounced(group, { site: 'home', name: 'gateway-1', urls, clock, signal: stopped.signal });
   const announces = (...expected: string[]) =>
     eventually(async () => {
-      clock.advance(5_000);
+      clock.advance(15_000);
       expect([...(await gatewayAddresses(group, 'home')).values()]).toEqual(expected);
     });
 
