@@ -97,6 +97,10 @@ export class Master {
   doubt: Adjust['doubt'];
   #outvotedRounds = 0;
   #stableRounds = 0;
+  /** Whether the last round got a probe's reply from every member. If not, the next one is not delayed. */
+  #isSampled = false;
+  /** How many times `roundMs` the last round stood for. */
+  #weight = 1;
   epoch: string | undefined;
   round = 0;
   #setInRound = Number.NEGATIVE_INFINITY;
@@ -124,7 +128,7 @@ export class Master {
 
   /** Whether the clocks have needed so little correction lately that fewer rounds suffice. */
   get isStable(): boolean {
-    return this.#options.stableBackoff > 1 && this.#stableRounds >= STABLE_ROUNDS;
+    return this.#options.stableBackoff > 1 && this.#isSampled && this.#stableRounds >= STABLE_ROUNDS;
   }
 
   get views(): readonly MemberView[] {
@@ -162,7 +166,8 @@ export class Master {
     const measured = this.#measure(nowMs);
     const isFirst = this.#time === undefined;
     if (this.#time === undefined && !this.#begin(measured, nowMs)) return [];
-    const { name, boot } = this.#options;
+    const { name, boot, roundMs, stableBackoff } = this.#options;
+    this.#weight = Math.min(stableBackoff, Math.max(1, Math.floor((nowMs - (this.#time as Line).atMs) / roundMs)));
     this.epoch ??= `${name} ${boot} ${this.term}`;
     this.#time = reanchored(this.#time as Line, nowMs);
     const isJustSet = this.round <= this.#setInRound + SET_ROUNDS;
@@ -174,16 +179,16 @@ export class Master {
     else if (!isFirst) this.#followMembers(measured, nowMs);
     this.#adoptOwn(nowMs);
     this.doubt = systemDoubt(this.#systemClocks(nowMs), this.#electorate(nowMs));
-    this.#stableRounds = this.#isStableRound(measured, nowMs) ? this.#stableRounds + 1 : 0;
+    this.#isSampled = measured.every(({ estimate }) => estimate.sampledAtMs > nowMs - roundMs);
+    this.#stableRounds = this.#isStableRound(measured) ? this.#stableRounds + 1 : 0;
     return measured.map((member) => this.#correction(member, nowMs));
   }
 
   /** A site with an external reference always gets the full precision. */
-  #isStableRound(measured: Measured[], nowMs: number): boolean {
-    const { roundMs, uncertaintyMsMax } = this.#options;
+  #isStableRound(measured: Measured[]): boolean {
+    const { uncertaintyMsMax } = this.#options;
     const isClose = ({ view, estimate, clock }: Measured): boolean =>
       view.verdict === 'accepted' &&
-      estimate.sampledAtMs > nowMs - roundMs &&
       clock?.epoch === this.epoch &&
       estimate.slots > STABLE_ROUNDS &&
       estimate.uncertaintyMs < STABLE_SHARE * uncertaintyMsMax;
@@ -359,7 +364,7 @@ export class Master {
     // A time once synchronised to UTC stays in holdover and is not pulled by the average.
     if (this.#basis?.quality.kind !== 'relative') return;
     const { roundMs } = this.#options;
-    const pullMs = PULL_PPM_MAX * PPM * roundMs;
+    const pullMs = PULL_PPM_MAX * PPM * roundMs * this.#weight;
     const offsetMs = Math.min(pullMs, Math.max(-pullMs, averaged?.offsetMs ?? 0));
     this.#time = { ...time, shownMs: time.shownMs + offsetMs, rate: this.#averageRate(measured, time.rate) };
     const isFollowedByAll = this.views.every((view) => view.followedTerm() === this.term);
@@ -374,11 +379,11 @@ export class Master {
     if ((known.length + 1) * 2 <= this.#views.size + 1) return rate;
     const wanted = medianOf([1, ...known.map(({ estimate }) => estimate.line.rate)]);
     if (!this.#isSettled) {
-      this.#settledRounds += 1;
+      this.#settledRounds += this.#weight;
       this.#isSettled = this.#settledRounds >= SETTLED_ROUNDS;
       return wanted;
     }
-    const change = RATE_WANDER_PPM_PER_S * PPM * (this.#options.roundMs / 1_000);
+    const change = RATE_WANDER_PPM_PER_S * PPM * (this.#options.roundMs / 1_000) * this.#weight;
     return rate + Math.min(change, Math.max(-change, wanted - rate));
   }
 
