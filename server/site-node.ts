@@ -41,7 +41,7 @@ import { sharedSettings } from './shared-settings.ts';
 import { hashOf } from './tokens.ts';
 
 const INTERVAL_MS = 1_000;
-/** A quiet node checks its addresses and its peers' rosters only every this many intervals. */
+/** A quiet node checks its addresses, its peers' rosters and the Raft membership only every this many intervals. */
 const QUIET_TICKS = 5;
 const RETRY_MS = 3_000;
 const MEMBER_CHANGE_TIMEOUT_MS = 5_000;
@@ -67,6 +67,8 @@ export class SiteNode {
   #appliedSettings: NodeSetup['settings'] | undefined;
   #hasUnsavedEndpoints = false;
   readonly #tasks: (() => void)[] = [];
+  /** Whether the gateways of the roster are exactly the Raft voters. */
+  #isRaftSettled = false;
   #ticker: Timer | undefined;
 
   constructor(setup: NodeSetup, log: Logger, onFatal: (error: unknown) => void) {
@@ -113,12 +115,28 @@ export class SiteNode {
       await this.#peers.exchange((node) => this.#isSteady(node));
       if (!this.#stopped.signal.aborted) await this.#peers.updateSearch();
     };
-    this.#loop('exchange the roster', exchange, this.#unlessQuiet());
-    this.#loop('serve the floating address', () => this.floating.refresh());
+    this.#loop(
+      'exchange the roster',
+      exchange,
+      this.#unlessQuiet(() => this.#peers.others.every((node) => this.#isSteady(node))),
+    );
+    this.#loop(
+      'serve the floating address',
+      () => this.floating.refresh(),
+      () => this.setup.state.floating !== undefined,
+    );
     this.#loop('read the site key', () => this.keys.refresh());
     this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
-    this.#loop('change the Raft membership', () => this.#reconcileRaft());
-    this.#loop('copy earlier readings', () => this.#seedStore());
+    this.#loop(
+      'change the Raft membership',
+      () => this.#reconcileRaft(),
+      this.#unlessQuiet(() => this.#isRaftSettled),
+    );
+    this.#loop(
+      'copy earlier readings',
+      () => this.#seedStore(),
+      () => this.setup.state.seededFor !== storeSetOf(this.setup.state.nodes),
+    );
     if (this.#stopped.signal.aborted) return;
     this.#ticker = repeat(clock, INTERVAL_MS, () => {
       for (const task of this.#tasks) task();
@@ -287,8 +305,8 @@ export class SiteNode {
     void run();
   }
 
-  /** Returns an `isDue` that holds on every QUIET_TICKS-th call, and on each while a peer is unsteady or this node changes. */
-  #unlessQuiet(): () => boolean {
+  /** Returns an `isDue` that holds on every QUIET_TICKS-th call, and on each unless this node is unchanged and `isSteady`. */
+  #unlessQuiet(isSteady: () => boolean): () => boolean {
     let last: unknown[] = [];
     let ticks = 0;
     return () => {
@@ -296,7 +314,7 @@ export class SiteNode {
       const now = [state, this.keys.state, settings, this.#applied, this.#appliedKeys];
       const isSame = now.every((each, index) => each === last[index]);
       last = now;
-      return ++ticks % QUIET_TICKS === 0 || !isSame || !this.#peers.others.every((node) => this.#isSteady(node));
+      return ++ticks % QUIET_TICKS === 0 || !isSame || !isSteady();
     };
   }
 
@@ -324,9 +342,13 @@ export class SiteNode {
   async #reconcileRaft(): Promise<void> {
     const { agreement } = this.parts;
     const { nodes } = this.setup.state;
+    this.#isRaftSettled = false;
     if (agreement?.driver !== 'raft' || nodes !== this.#applied) return;
     const status = await agreement.status();
     const changes = status.role === 'leader' ? nextMemberChanges(nodes, status) : [];
+    const wanted = activeNodes(nodes, 'gateway').map((node) => `${partId(node, 'gateway')} voter`);
+    const present = status.members.map(({ name, role }) => `${name} ${role}`);
+    this.#isRaftSettled = changes.length === 0 && isDeepStrictEqual(present.sort(), wanted.sort());
     if (changes.length > 0) await agreement.changeMembers(changes, MEMBER_CHANGE_TIMEOUT_MS);
   }
 

@@ -14,7 +14,7 @@ const SETTLE_MS = { afterCovered: 3_000, max: 30_000 };
 export class Reports {
   readonly #transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
   readonly #clock: Clock;
-  readonly #latest = new Map<string, { report: Report; atMs: number; isOwn: boolean }>();
+  readonly #latest = new Map<string, { report: Report; atMs: number; isOwn: boolean; bytes?: Buffer }>();
   #uncovered: { firstMs: number; lastMs: number } | undefined;
 
   constructor(transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>, clock: Clock) {
@@ -25,8 +25,10 @@ export class Reports {
   /** Returns an unsubscribe function. */
   listen(): () => void {
     return this.#transport.onFrame(CHANNEL, (peer, bytes) => {
-      const report = tryParseJson(bytes, reportSchema);
-      if (report?.gateway === peer) this.#latest.set(peer, { report, atMs: this.#clock.monotonicMs(), isOwn: false });
+      const last = this.#latest.get(peer);
+      const report = last?.bytes?.equals(bytes) ? last.report : tryParseJson(bytes, reportSchema);
+      if (report?.gateway === peer)
+        this.#latest.set(peer, { report, atMs: this.#clock.monotonicMs(), isOwn: false, bytes: Buffer.from(bytes) });
     });
   }
 

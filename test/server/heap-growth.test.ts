@@ -20,7 +20,7 @@ it('allows growth from the fifth busy second in a row to the first quiet one', a
   }
   timer.cancel();
   expect(flags).toEqual([
-    '1000 --semi-space-growth-factor=1 --heap-growing-percent=25',
+    '1000 --semi-space-growth-factor=1 --heap-growing-percent=38',
     '7000 --semi-space-growth-factor=2 --heap-growing-percent=100',
     '8000 --semi-space-growth-factor=2 --heap-growing-percent=20',
     '9000 --semi-space-growth-factor=1 --heap-growing-percent=15',
@@ -43,7 +43,7 @@ it('neither starts nor ends growth because of an export', async () => {
   }
   timer.cancel();
   expect(flags).toEqual([
-    '1000 --semi-space-growth-factor=1 --heap-growing-percent=25',
+    '1000 --semi-space-growth-factor=1 --heap-growing-percent=38',
     '15000 --semi-space-growth-factor=2 --heap-growing-percent=100',
   ]);
 });

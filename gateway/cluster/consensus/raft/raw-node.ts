@@ -55,7 +55,7 @@ export class RawNode {
     this.#lastHardState = raft.hardState();
   }
 
-  /** Advances the logical clock. `electionTicks`, at most 1, is the tick's weight towards the election timeout. */
+  /** Advances the logical clock. `electionTicks` is the tick's weight towards the election timeout. */
   tick(electionTicks = 1): void {
     tick(this.#raft, electionTicks);
   }

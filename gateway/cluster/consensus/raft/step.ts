@@ -93,7 +93,7 @@ function meetLowerTerm(raft: Raft, message: Message): void {
 }
 
 /**
- * Advances the logical clock, which drives elections and heartbeats. `electionTicks`, at most 1, is the tick's weight towards the
+ * Advances the logical clock, which drives elections and heartbeats. `electionTicks` is the tick's weight towards the
  * election timeout. It lets a leader lengthen that timeout without slowing its heartbeats.
  */
 export function tick(raft: Raft, electionTicks = 1): void {

@@ -54,7 +54,7 @@ export interface ProposedRequest {
 }
 
 export type ReplicaEvent =
-  /** A tick of the logical clock. `electionTicks` is its weight towards the election timeout: at most 1, and 1 by default. */
+  /** A tick of the logical clock. `electionTicks` is its weight towards the election timeout, 1 by default. */
   | { type: 'tick'; electionTicks?: number }
   | { type: 'message'; message: Message }
   /** The oldest `persist` effect that was not yet confirmed has been written to disk. */
