@@ -19,6 +19,7 @@ import {
   identityOf,
   LOCAL_SOURCE,
   linkGapSchema,
+  MESH_ROOT,
   type MeshTopic,
   meshTopic,
   type NormalReading,
@@ -302,7 +303,8 @@ export class Decoder {
         counts,
         slice: undefined,
       };
-      if (observer !== undefined) {
+      // A trace that starts between a message's slices must not decode it again.
+      if (observer !== undefined && (at > from || resumed === undefined)) {
         observer.decoded(arrival, this.#decodeTraced(arrival));
         continue;
       }
@@ -516,7 +518,7 @@ export class Decoder {
   /** Decodes a message, or continues its long list of readings. Decoding such a list is a slice of its own. */
   #updatesOf(message: Arrival): Updates {
     // On other topics, the firmware's decoder may use the slice.
-    const slice = message.topic.startsWith('mesh/') ? message.slice : undefined;
+    const slice = message.topic.startsWith(`${MESH_ROOT}/`) ? message.slice : undefined;
     let updates = slice?.resumed?.next().value as Updates | undefined;
     if (updates === undefined) {
       const all = decodeMessage(message, this.#decoding);

@@ -21,6 +21,8 @@ const MB = 1_000_000;
 const HOUR_MS = 3_600_000;
 const HUB = 'zigbee2mqtt/hub/zigbee2mqtt';
 const BAROMETER = { model: 'm', exposes: [{ type: 'numeric', property: 'pressure', unit: 'kPa' }] };
+const aliases = { 'mesh/zigbee': 'zigbee2mqtt' };
+const observer = { isTracing: false, decoded() {}, buffered() {} };
 const clock = new VirtualClock(NOW_MS + 9 * HOUR_MS);
 const reading = (value: number): CostlyMessage => ({ topic: 'mesh/v1/home/d/state', payload: `{"a":${value}}` });
 
@@ -131,6 +133,7 @@ describe('a batch', () => {
     const table = new SeriesTable();
     const unnumbered = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };
     const result = { buffered: 0, refused: [] as string[] };
+    observer.isTracing = false;
     const intake = new Intake(
       {
         guard,
@@ -140,7 +143,8 @@ describe('a batch', () => {
         dedupIndex: new DedupIndex(),
         tally: new Tally({ written: { stored: 0, rejected: 0 }, unnumbered }),
         registry: new DeviceRegistry(table),
-        decoding: { site: 'home', timeZone: 'UTC', inputs: createInputs(inputsSchema.parse({}), store) },
+        decoding: { site: 'home', timeZone: 'UTC', inputs: createInputs(inputsSchema.parse({ aliases }), store) },
+        observer,
         stages: [{ apply }],
         onBuffered: (_, from, to) => {
           result.buffered += to - from;
@@ -192,16 +196,18 @@ describe('a batch', () => {
       turn = setImmediate(note);
     });
     const take = ingesting((batch, index) => void values.push(batch.value(index, 0)), undefined, store);
-    await take([deviceList(500, 'd', BAROMETER), { topic: 'zigbee2mqtt/d499', payload: '{"pressure":99}' }]);
+    const list = { ...deviceList(500, 'd', BAROMETER), topic: 'mesh/zigbee/bridge/devices' };
+    await take([list, { topic: 'mesh/zigbee/d499', payload: '{"pressure":99}' }]);
     clearImmediate(turn);
     expect([[...declared].slice(0, 2), values]).toEqual([[200, 400], [990]]);
   });
 
-  test('takes a half invalid backfill in slices, each reading once and in order', async () => {
+  test('takes a half invalid backfill in slices, each reading once even if a trace starts', async () => {
     const pack = times(2_100, (v) => ({ n: 'a', t: NOW_MS / 1_000 + (v % 2 ? 1e6 : v - 5_000), v }));
     const [batches, values] = [new Set(), [] as unknown[]];
     const take = ingesting((batch, index) => {
       batches.add(batch);
+      observer.isTracing = true;
       values.push(batch.value(index, 0));
     });
     const result = await take([{ topic: 'mesh/v1/home/d/backfill', payload: JSON.stringify(pack) }, reading(2_100)]);
