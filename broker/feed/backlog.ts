@@ -83,9 +83,9 @@ export class FeedBacklog {
   /** Records a long poll from these offsets. */
   requested(from: Offsets, waitMs: number): void {
     const activeUntilMs = this.#options.clock.monotonicMs() + waitMs + GATEWAY_SILENCE_MS;
-    for (const [index, fetched] of from) {
-      const shard = this.#shards[index] as Shard;
-      shard.fetched = fetched;
+    for (const each of from) {
+      const shard = this.#shards[each[0]] as Shard;
+      shard.fetched = each[1];
       shard.activeUntilMs = activeUntilMs;
     }
     this.#recount();
@@ -94,7 +94,7 @@ export class FeedBacklog {
   served(from: Offsets, { advances, messages }: Batch): void {
     const nowMs = this.#options.clock.monotonicMs();
     let total = 0;
-    for (const [index] of from) (this.#shards[index] as Shard).activeUntilMs = nowMs + GATEWAY_SILENCE_MS;
+    for (const each of from) (this.#shards[each[0]] as Shard).activeUntilMs = nowMs + GATEWAY_SILENCE_MS;
     for (const { shard, next } of advances) (this.#shards[shard] as Shard).fetched = next;
     const { topicStart, topicEnd, payloadStart, payloadEnd } = messages;
     for (let at = 0; at < messages.length; at++) {

@@ -134,7 +134,7 @@ export class FeedOrigin {
    */
   #checkEpoch({ epoch, lineage }: Pick<FetchRequest, 'epoch' | 'lineage'>, offsets: Offsets): boolean {
     const { feed } = this.#store.state;
-    const isAhead = offsets.some(([shard, offset]) => offset > feed.received[shard]!);
+    const isAhead = offsets.some((each) => each[1] > feed.received[each[0]]!);
     const own = { runs: this.#options.runs, end: Number.POSITIVE_INFINITY };
     if (epoch === feed.epoch && (isAhead || isForked(lineage, own))) feed.epoch = undefined;
     return epoch === feed.epoch;

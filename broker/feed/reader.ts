@@ -33,7 +33,8 @@ export class FeedReader {
 
   hasMore(from: Offsets): boolean {
     const { received } = this.#store.state.feed;
-    return from.some(([shard, offset]) => offset < received[shard]!);
+    // Destructuring a pair allocates an iterator in unoptimized code, and this runs for every shard and message.
+    return from.some((each) => each[1] < received[each[0]]!);
   }
 
   /** The first offset of each shard that is still in the journal. */
@@ -81,7 +82,7 @@ export class FeedReader {
 
   /** The latest known position from which a scan would miss none of the requested messages. */
   #markBefore(from: Offsets): FeedMark | undefined {
-    const fits = ({ offsets }: FeedMark): boolean => from.every(([shard, offset]) => offsets[shard]! <= offset);
+    const fits = ({ offsets }: FeedMark): boolean => from.every((each) => offsets[each[0]]! <= each[1]);
     let best = this.#store.state.feed.marks.findLast(fits);
     for (const mark of [this.#head(), ...this.#recent.toReversed()]) {
       if (mark.position > (best?.position ?? -1) && fits(mark)) best = mark;

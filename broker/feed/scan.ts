@@ -68,7 +68,7 @@ export class Scan {
   #scannedBytes = 0;
 
   constructor(from: Offsets, [start, end]: [FeedMark, FeedMark], names: AccountNames, options: ReadOptions) {
-    for (const [shard, offset] of from) this.#from[shard] = offset;
+    for (const each of from) this.#from[each[0]] = each[1];
     const waiting = this.#from.reduce((sum, offset, shard) => sum + Math.max(0, end.offsets[shard]! - offset), 0);
     this.#messages = new FeedMessages(Math.min(waiting, BATCH_MESSAGES + BATCH_MESSAGES_MAX));
     this.position = start.position;

@@ -1,11 +1,12 @@
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { decodeJson } from '../../core/bytes/index.ts';
 import {
   BROKERS_LISTED_MAX,
   type BrokerEntry,
   type BrokerHealth,
   type BrokerList,
-  brokerHealthSchema,
+  cachedHealth,
   HEALTH_INTERVAL_MS,
+  healthSchema,
   parseMeshTopic,
 } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -80,8 +81,10 @@ function entryOf({ node, urls, weight, isDraining, atMs }: BrokerHealth, isSelf:
 }
 
 function brokerHealthOf(topic: string, payload: Buffer): BrokerHealth | undefined {
-  // Skips the gateways' reports, since a failed validation is slow.
-  if (!payload.includes('"broker"')) return undefined;
-  const health = tryParseJson(payload, brokerHealthSchema);
-  return health?.node === parseMeshTopic(topic)?.device ? health : undefined;
+  try {
+    const health = cachedHealth(payload, () => healthSchema.parse(decodeJson(payload)));
+    return health.kind === 'broker' && health.node === parseMeshTopic(topic)?.device ? health : undefined;
+  } catch {
+    return undefined;
+  }
 }

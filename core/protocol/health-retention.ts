@@ -2,7 +2,7 @@ import { HEALTH_INTERVAL_MS, type Health } from './health.ts';
 
 /** The fields that change from one report to the next on a healthy node. */
 const ROUTINE =
-  /(Ms|Bytes|Ppm)$|^(uptimeS|weight|sent|received|forwarded|bytes(Sent|Received)|backlogMessages|bufferReadings|(published|delivered|received|stored)Total)$/;
+  /(Ms|Bytes|Ppm)$|^(uptimeS|weight|sent|received|forwarded|bytes(Sent|Received)|backlogMessages|bufferReadings|(published|delivered|received|stored|timeRefused)Total)$/;
 
 /**
  * Chooses the periodic health reports to retain, since each costs a sync on every broker: every second one, and any with news.

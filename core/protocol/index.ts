@@ -134,6 +134,7 @@ export {
   type StreamState,
   streamStateSchema,
 } from './health.ts';
+export { cachedHealth } from './health-cache.ts';
 export { HealthRetention } from './health-retention.ts';
 export {
   DISCOVERY_FORMS,

@@ -5,12 +5,14 @@ export class OnDemandTimer implements Timer {
   readonly #clock: Clock;
   readonly #delayMs: number;
   readonly #callback: () => void | Promise<void>;
+  readonly #precision: 'coarse' | undefined;
   #timer: Timer | undefined;
   #isArmed = false;
   #isRunning = false;
   #isCancelled = false;
 
-  constructor(clock: Clock, delayMs: number, callback: () => void | Promise<void>) {
+  constructor(clock: Clock, delayMs: number, callback: () => void | Promise<void>, precision?: 'coarse') {
+    this.#precision = precision;
     this.#clock = clock;
     this.#delayMs = delayMs;
     this.#callback = callback;
@@ -30,7 +32,7 @@ export class OnDemandTimer implements Timer {
   }
 
   #schedule(): void {
-    if (!this.#isCancelled) this.#timer = this.#clock.setTimer(this.#delayMs, () => void this.#run());
+    if (!this.#isCancelled) this.#timer = this.#clock.setTimer(this.#delayMs, () => void this.#run(), this.#precision);
   }
 
   async #run(): Promise<void> {

@@ -4,6 +4,7 @@ import {
   assertPayloadSize,
   type BrokerHealth,
   type ClockStatus,
+  cachedHealth,
   deadLetterSchema,
   decodedSchema,
   decodeMessage,
@@ -182,7 +183,7 @@ export class MeshModel {
           this.#availability(parsed.device, Buffer.from(payload).toString('utf8'), now);
           return;
         case 'health':
-          this.#health(decodeJson(payload), now);
+          this.#health(payload, now);
           return;
         case 'deadletter':
           this.#deadLetters.add(parsed.device, deadLetterSchema.parse(decodeJson(payload)));
@@ -220,8 +221,8 @@ export class MeshModel {
     else this.#unreadable++;
   }
 
-  #health(json: unknown, now: Instant): void {
-    const health = healthSchema.parse(json);
+  #health(payload: Uint8Array, now: Instant): void {
+    const health = cachedHealth(payload, () => healthSchema.parse(decodeJson(payload)));
     if (health.kind === 'gateway') {
       this.#gatewayHealth(health, now);
       return;

@@ -58,7 +58,7 @@ export class LastValues {
 
   constructor(options: LastValuesOptions) {
     this.#options = options;
-    this.#timer = new OnDemandTimer(options.clock, options.intervalMs, () => this.#flushDue());
+    this.#timer = new OnDemandTimer(options.clock, options.intervalMs, () => this.#flushDue(), 'coarse');
     this.#sliceTimer = new OnDemandTimer(options.clock, options.intervalMs / SLICES.perInterval, () =>
       this.#writeSlice(),
     );

@@ -203,7 +203,10 @@ export class FeedConsumer {
         void this.#discover();
       }
       if (this.#isIdle && !signal.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
-      await delay(clock, Math.min(COMMIT.intervalMsMax, Math.max(COMMIT.intervalMsMin, pauseMs)), signal, 'coarse');
+      // A cursor that stands needs no haste, unless another gateway may take over from it.
+      const intervalMsMin =
+        COMMIT.intervalMsMin * (this.#options.isOnlyGateway && this.#lastCommit.atMs !== startMs ? 2 : 1);
+      await delay(clock, Math.min(COMMIT.intervalMsMax, Math.max(intervalMsMin, pauseMs)), signal, 'coarse');
     }
   }
 

@@ -5,6 +5,7 @@ import {
   assertPayloadSize,
   type BrokerHealth,
   type ClockEra,
+  cachedHealth,
   checkStamp,
   countWork,
   type DecodeOptions,
@@ -713,7 +714,14 @@ function reportOf({ site, device, kind }: MeshTopic, { payload, receivedMs }: Ar
   if (kind === 'gap') return { type: 'gap', site, device, atMs: receivedMs, gap: parseWith(gapSchema, payload) };
   if (kind === 'linkgap') return { type: 'linkgap', site, gap: own(parseWith(linkGapSchema, payload), 'gap') };
   if (kind !== 'health' || payload.byteLength === 0) return undefined;
-  return { type: 'health', site, health: own(parseWith(healthSchema, payload), 'health') };
+  return {
+    type: 'health',
+    site,
+    health: own(
+      cachedHealth(payload, () => parseWith(healthSchema, payload)),
+      'health',
+    ),
+  };
 }
 
 /** Records a renamed device's gap by its size, since a `gap` record would open its sequence numbers under the new name. */
