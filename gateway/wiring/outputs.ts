@@ -34,11 +34,13 @@ export class Outputs {
   readonly latency = new RecentLatency();
   /** Decides which members of a store group keep a reading; undefined without a group. */
   readonly owners: Owners | undefined;
+  readonly #buffer: RecordBuffer;
   readonly #options: ReadingsOptions;
   readonly #rewrites: RewriteProbes;
   readonly #timers: Timer[] = [];
 
   constructor(options: ReadingsOptions, { buffer, unstored, notices, watch }: Parts) {
+    this.#buffer = buffer;
     const { config, deps, meshClock, recovered, stores, asked = 1 } = options;
     const { clock, random, log } = deps;
     this.#options = options;
@@ -75,12 +77,23 @@ export class Outputs {
     });
   }
 
+  /** Writes the records that are deferred for the store in this process. */
+  flushDeferred(): Promise<unknown> {
+    return Promise.all(this.#options.stores.map(({ deferral }) => deferral?.flush()));
+  }
+
   start(): void {
-    const { deps, buffer, group, asked: members = 1 } = this.#options;
+    const { deps, group, asked: members = 1 } = this.#options;
     const { clock } = deps;
     this.replicator.start();
     if (group !== undefined) {
-      const notices = new BehindNotices({ replicator: this.replicator, log: buffer, group, members });
+      const notices = new BehindNotices({
+        replicator: this.replicator,
+        buffer: this.#buffer,
+        flushDeferred: () => this.flushDeferred(),
+        group,
+        members,
+      });
       this.#timers.push(repeat(clock, BEHIND_INTERVAL_MS, () => notices.look()));
     }
     for (const store of this.#options.stores) this.#rewrites.look(store);

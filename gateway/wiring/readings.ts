@@ -30,7 +30,7 @@ import { createRetimer } from './retiming.ts';
 import { Unstored } from './unstored.ts';
 
 const SHARED_SYNC_MS = 50;
-/** On `serve` nodes, a few readings wait for the sync that each save of the statistics makes anyway. */
+/** On `serve` nodes, a few unnumbered readings wait for the sync that each save of the statistics makes anyway. */
 const NODES_SYNC = { syncMs: 5_000, busy: { bytes: 8 * 1024, syncMs: SHARED_SYNC_MS } };
 /** With several nodes, each gateway's batch costs a sync in every node's store, so they fetch less often. */
 const NODES_FETCH_MS = 1_000;
@@ -224,7 +224,7 @@ export class Readings {
       client: options.feedClient,
       owns: options.owns,
       beforeCommit: options.beforeCommit,
-      flushDeferred: () => this.#flushDeferred(),
+      flushDeferred: () => this.outputs.flushDeferred(),
       intake: this.intake,
       intervalMs: Math.max(PACES[config.buffer.wear].fetchMs, config.machines && asked > 1 ? NODES_FETCH_MS : 0),
       urgentShards: () => features?.with('urgentShards').flatMap((each) => each.urgentShards()),
@@ -243,10 +243,6 @@ export class Readings {
         ),
       save: () => this.checkpoints.save(),
     });
-  }
-
-  #flushDeferred(): Promise<unknown> {
-    return Promise.all(this.#options.stores.map(({ deferral }) => deferral?.flush()));
   }
 
   start(): void {
@@ -273,7 +269,7 @@ export class Readings {
   forget(shards: ReadonlySet<number>): void {
     // Syncs now so that the shards' cursors are committed sooner, which leaves less for the next owner to read again.
     void this.buffer.sync();
-    void this.#flushDeferred();
+    void this.outputs.flushDeferred();
     this.intake.forget(shards);
     this.live.registry.forget(shards);
     for (const each of this.#options.features?.with('onShardsLost') ?? []) each.onShardsLost(shards);

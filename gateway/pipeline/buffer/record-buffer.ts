@@ -93,11 +93,12 @@ export class RecordBuffer {
     });
   }
 
-  syncSoon(): void {
+  /** `isUrgent` selects the shorter wait, however few bytes are unsynced. */
+  syncSoon(isUrgent = false): void {
     if (this.#isClosed) return;
     const { clock, syncMs = 0, busy } = this.#options;
     this.#timer ??= clock.setTimer(syncMs, () => void this.sync());
-    if (busy && this.#queuedBytes >= busy.bytes)
+    if (busy && (isUrgent || this.#queuedBytes >= busy.bytes))
       this.#busyTimer ??= clock.setTimer(busy.syncMs, () => void this.sync());
   }
 

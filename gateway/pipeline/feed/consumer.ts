@@ -14,7 +14,7 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   buffer: Pick<RecordBuffer, 'end' | 'log' | 'sync'>;
   /** Every buffer record below this position has been stored or rejected by the store, and is durable in the buffer. */
   settledPosition: () => number;
-  /** Sends the standby gateway the sequence numbers that a commit covers, since it will never read those messages itself. */
+  /** Sends the standby gateway the settled sequence numbers, since it will never read committed messages. Runs in every round. */
   beforeCommit: () => void;
   /** Writes the records that are deferred for the store in this process. */
   flushDeferred?: () => Promise<unknown>;

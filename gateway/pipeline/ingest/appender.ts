@@ -129,9 +129,13 @@ export class Appender {
       const { batch, from, others, run } = block;
       const count = run.offsets.length - 1;
       const to = from + count - others.length;
+      let isNumbered = false;
       for (let index = from; index < to; index++) {
+        isNumbered ||= !batch.has(index, FLAGS.plain);
         if (!takeReading(options, batch, index)) batch.flags[index] = (batch.flags[index] as number) | FLAGS.known;
       }
+      // Peers soon learn these sequence numbers. After a crash, only the buffer's copy would still count in the statistics.
+      if (isLazy && isNumbered) options.buffer.syncSoon(true);
       for (const record of others) noteRecord(options, record);
       this.noteKnown(position + count - 1);
       for (const [index, record] of traced ?? []) {

@@ -1,9 +1,11 @@
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { RecordBuffer } from '../buffer/index.ts';
 import type { Replicator } from './replicator.ts';
 
 export interface BehindNoticesOptions {
   replicator: Pick<Replicator, 'lacking'>;
-  log: Pick<DurableLog, 'durablePosition'>;
+  buffer: Pick<RecordBuffer, 'end'>;
+  /** Writes the records that are deferred for the store in this process. */
+  flushDeferred?: () => Promise<unknown>;
   /** The store group, whose members are the first `members` stores of the replicator. */
   group: { noteBehind(places: readonly number[]): Promise<void> };
   members: number;
@@ -12,7 +14,7 @@ export interface BehindNoticesOptions {
 /** Tells a store group which of its members lag behind, since the members cannot see what this gateway still buffers for them. */
 export class BehindNotices {
   readonly #options: BehindNoticesOptions;
-  /** The log's end at the last check; a store that keeps up has reached it by now. */
+  /** The buffer's end at the last check; a store that keeps up has reached it by now. */
   #position = 0;
 
   constructor(options: BehindNoticesOptions) {
@@ -20,10 +22,11 @@ export class BehindNotices {
   }
 
   /** Call every few seconds. */
-  look(): void {
-    const { replicator, log, group, members } = this.#options;
+  async look(): Promise<void> {
+    const { replicator, buffer, flushDeferred, group, members } = this.#options;
+    if (flushDeferred && replicator.lacking(this.#position).length > 0) await flushDeferred();
     const behind = replicator.lacking(this.#position).filter((place) => place < members);
-    this.#position = log.durablePosition;
+    this.#position = buffer.end;
     // Ignores a failure: if no member is reachable, none serves queries either, and the next check retries.
     if (behind.length > 0) group.noteBehind(behind).catch(() => {});
   }

@@ -96,7 +96,12 @@ const KINDS: Record<TopicKind, Topic> = {
   gap: ['device', 'Declares readings that were dropped at a limit. QoS 1.', 'Gap'],
   cmd: ['operator', 'An RPC request. QoS 1.', 'Device command', 'Broker command'],
   reply: ['device, broker', 'An RPC response. QoS 1 from a device, 0 from a broker.', 'Device reply', 'Broker reply'],
-  health: ['broker, gateway', 'A health report every 5 s. QoS 0, retained at least every 10 s.', 'Broker health', 'Gateway health'],
+  health: [
+    'broker, gateway',
+    'A health report every 5 s. QoS 0, retained at least every 10 s.',
+    'Broker health',
+    'Gateway health',
+  ],
   linkgap: ['broker', 'Messages for another broker were dropped. QoS 1.', 'Link gap'],
   alert: ['gateway', 'An anomaly started or ended. QoS 1.', 'Alert'],
   access: ['operator', 'Locks out earlier passwords of the device. Retained.', 'Access'],

@@ -73,7 +73,7 @@ test('readings that a store could not take are answered from another, until it h
   });
   const notices = new BehindNotices({
     replicator,
-    log: log.log,
+    buffer: log,
     group: asGroup(store) as BehindNoticesOptions['group'],
     members: 2,
   });
@@ -93,8 +93,8 @@ test('readings that a store could not take are answered from another, until it h
     isFull = true;
     await read(2);
     await eventually(() => expect(replicator.lacking(2 * DEVICES)).toEqual([0]));
-    notices.look();
-    notices.look();
+    await notices.look();
+    await notices.look();
     const all = Array.from({ length: DEVICES }, () => 2);
     await eventually(async () => {
       for (const url of group.urls) expect(await countsIn(url)).toEqual(all);

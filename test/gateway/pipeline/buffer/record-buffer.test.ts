@@ -160,3 +160,11 @@ it('syncs sooner once enough is unsynced', async () => {
   }
   expect(durable).toEqual([0, 51, 51]);
 });
+
+it('syncs a few urgent records after the shorter wait', async () => {
+  const { clock, buffer, append, onDisk } = setUp(undefined, { bytes: 1e6, syncMs: 1 });
+  await append([1]);
+  buffer.syncSoon(true);
+  clock.advance(1);
+  await expect.poll(onDisk).toHaveLength(1);
+});
