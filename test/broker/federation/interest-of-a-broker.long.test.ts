@@ -126,8 +126,9 @@ class Driven {
     this.steps.push('crash');
     const { dataDir } = this.#broker as TestBroker;
     const left = await newFolder();
-    const isNoLock = (path: string): boolean => !basename(path).startsWith('lock-');
-    await cp(dataDir, left, { recursive: true, filter: isNoLock });
+    // The live broker may rename a temporary file during the copy.
+    const isKept = (path: string): boolean => !basename(path).startsWith('lock-') && !path.endsWith('.tmp');
+    await cp(dataDir, left, { recursive: true, filter: isKept });
     await this.#stop();
     await this.start(left);
   }
