@@ -2,8 +2,8 @@ import type { ErrorCode } from '../../../../core/errors/index.ts';
 
 interface Pending {
   deadlineMs: number;
-  /** Submits the proposal to Raft; false if Raft rejects it for now. */
-  propose: () => boolean;
+  /** Submits the proposal to Raft: false if Raft rejects it for now, 'later' if it should be tried at the next tick. */
+  propose: () => boolean | 'later';
   /** Whether Raft has accepted it at least once, so that it may take effect. */
   isProposed: boolean;
   proposedAtTick: number;
@@ -54,7 +54,9 @@ export class Proposals {
     for (const pending of this.#pending.values()) {
       const { isProposed, proposedAtTick, retries } = pending;
       if (!isAll && isProposed && tick - proposedAtTick < waitTicks * 2 ** retries) continue;
-      if (!pending.propose()) return;
+      const outcome = pending.propose();
+      if (outcome === 'later') continue;
+      if (!outcome) return;
       const isFirst = isAll || !isProposed;
       pending.retries = isFirst ? 0 : retries + 1;
       if (isFirst) pending.sinceTick = tick;

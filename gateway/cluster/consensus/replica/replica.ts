@@ -35,7 +35,8 @@ const SIZE_PER_MESSAGE_MAX = MIB;
 const INFLIGHT_MESSAGES_MAX = 256;
 const INFLIGHT_BYTES_MAX = 16 * MIB;
 const UNCOMMITTED_BYTES_MAX = 64 * MIB;
-const RETRY_ELECTIONS = 2;
+/** At the default tick, a lost request is retried after 4 s, within the usual timeout of 5 s. */
+const RETRY_ELECTIONS = 1.6;
 /** How many election timeouts a leader waits for its followers' first responses, or for a transfer target, as disks may be slow. */
 const LEADER_TIMEOUT_FACTOR = 8;
 /** Fraction of the lease reserved for clock drift between members. More drift can make a lease read stale. */

@@ -53,13 +53,12 @@ export class Requests {
   proposeMembers(id: string, change: ConfChangeV2, deadlineMs: number, tick: number, isSettled: () => boolean): void {
     if (this.#hasNoRoom(id)) return;
     let isProposed = false;
-    const propose = (): boolean => {
-      // Not ready to propose yet. Return true, so that the change is retried later without blocking other proposals.
-      if (!isSettled()) return true;
+    const propose = (): boolean | 'later' => {
+      if (!isSettled()) return 'later';
       isProposed ||= this.raftTakes((raft) => raft.proposeConfChange(change));
       return isProposed;
     };
-    this.#proposals.add(id, { deadlineMs, propose, isProposed: propose(), proposedAtTick: tick });
+    this.#proposals.add(id, { deadlineMs, propose, isProposed: propose() === true, proposedAtTick: tick });
   }
 
   read(id: string, query: unknown, deadlineMs: number, tick: number, nowMs: number): void {

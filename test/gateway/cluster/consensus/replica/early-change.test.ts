@@ -20,3 +20,16 @@ test.each([2, 3])(
     expect(bench.member(asked).answersTo('m')).toEqual([expect.objectContaining({ type: 'answer' })]);
   },
 );
+
+test("a membership change that waits for the new leader's first entry is proposed at the next tick", () => {
+  const bench = new Bench([1, 2, 3]);
+  bench.isLost = ({ type }) => type === 'MsgAppResp';
+  bench.elect(1);
+  bench.changeMembers(2, 'm', [{ change: 'remove', name: 'g3' }]);
+  bench.settle();
+  expect(bench.member(2).answersTo('m')).toEqual([]);
+  bench.isLost = () => false;
+  // Two ticks until a heartbeat resends the entry.
+  bench.tick(3);
+  expect(bench.member(2).answersTo('m')).toEqual([expect.objectContaining({ type: 'answer' })]);
+});
