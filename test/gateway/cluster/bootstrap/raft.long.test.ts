@@ -63,6 +63,8 @@ it('one with a wiped disk reports it, and rejoins once removed and re-added', as
     await eventually(async () => expect(await gateways.g3.status()).toMatchObject({ role: 'failed' }));
   };
   const replace = async (): Promise<void> => {
+    // A change is proposed only once, so it must not go to a leader that is gone.
+    await eventually(async () => expect(['g1', 'g2']).toContain((await gateways.g1.status()).leader));
     await gateways.g1.changeMembers([{ change: 'remove', name: 'g3' }], 5_000);
     await add('g3');
     await eventually(async () => expect(['follower', 'leader']).toContain((await gateways.g3.status()).role));

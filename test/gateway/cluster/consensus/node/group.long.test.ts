@@ -170,6 +170,7 @@ describe('the members', () => {
       await asked.group.changeMembers([{ change: 'remove', name: removed.name }], 5_000);
       expect(await members).not.toContainEqual(expect.objectContaining({ name: removed.name }));
       await eventually(() => expect(removed.group.status).toBeUndefined());
+      await eventually(() => expect(others(removed).map(({ name }) => name)).toContain(asked.group.status?.leader));
       await add(asked, removed.name);
       expect(await eventually(() => valueAt(removed, 'a'))).toBe('1');
       expect(removed.group.status?.id).toBe(4);
