@@ -35,6 +35,8 @@ const TICK_MS = 500;
 const LONE_TICK_MS = 1_000;
 /** How long a peer's writes to `lazyCollections` may stay unsaved. The peer has them on disk, and resends them after a crash. */
 const LAZY_MS = 5_000;
+/** After this many flush intervals without one, the next flush starts at once, which saves a wakeup. */
+const IDLE_INTERVALS = 10;
 const DURABLE_POLL_MS = 20;
 /** Time allowed for the final flush on stop. */
 const STOP_TIMEOUT_MS = 1_000;
@@ -65,6 +67,7 @@ export class SharedState {
   #lazyUntilMs: number | undefined;
   #isStopped = false;
   #flushTimer: Timer | undefined;
+  #flushedMs = Number.POSITIVE_INFINITY;
 
   private constructor(options: SharedStateOptions, store: StateStore) {
     this.#options = options;
@@ -327,8 +330,11 @@ export class SharedState {
    * ticks.
    */
   #flushSoon(): void {
-    if (this.#ticks === undefined) return;
-    this.#flushTimer ??= this.#options.clock.setTimer(this.#options.flushIntervalMs, () => {
+    if (this.#ticks === undefined || this.#flushTimer !== undefined) return;
+    const { clock, flushIntervalMs } = this.#options;
+    const wasIdle = clock.monotonicMs() - this.#flushedMs >= IDLE_INTERVALS * flushIntervalMs;
+    this.#flushTimer = clock.setTimer(wasIdle ? 0 : flushIntervalMs, () => {
+      this.#flushedMs = clock.monotonicMs();
       this.#flushTimer = undefined;
       this.#step({ type: 'flush' });
     });

@@ -186,7 +186,9 @@ export class OriginReader {
       const requestedMs = Math.round(clock.wallMs());
       const isAtEnd: boolean = isLocal && !hasMore;
       if (isAtEnd) journal.polledMs = requestedMs + waitMs;
+      const startMs = clock.monotonicMs();
       const batch = await this.fetch(request, waitMs + this.#timeoutMs, signal);
+      const waitedMs = clock.monotonicMs() - startMs;
       if (isAtEnd) journal.polledMs = clock.wallMs();
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
       if (batch.type !== 'batch' || signal.aborted || !this.#hasSettings()) return;
@@ -203,7 +205,8 @@ export class OriginReader {
       if (hasMore) continue;
       journal.caughtUpMs = requestedMs;
       this.#timeoutMs = TIMEOUT_MS.min;
-      const pauseMs = pacer.pauseMs();
+      const pauseMs = pacer.pauseMs(waitedMs);
+      if (pauseMs === 0) continue;
       const leftMs = urgent.length > 0 ? Math.max(0, Math.floor(pauseMs) - URGENT_PAUSE_MS) : 0;
       await delay(clock, pauseMs - leftMs, signal);
       if (leftMs === 0 || signal.aborted) continue;

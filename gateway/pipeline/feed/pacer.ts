@@ -7,6 +7,8 @@ import type { Clock } from '../../../core/time/index.ts';
  */
 const ROUND = { messages: 1_500, bytes: 256 * 1_024 };
 const HALVINGS_MAX = 4;
+/** After waiting this share of the interval for one message, a pause would collect nothing and cost a wakeup. */
+const SPARSE_SHARE = 0.9;
 
 /**
  * Chooses the pause between fetches once a feed reader has caught up: `intervalMs`, halved until the data that arrives during one
@@ -18,6 +20,7 @@ export class FetchPacer {
   #sinceMs: number;
   /** The load fetched since `#sinceMs`, as a multiple of ROUND. */
   #load = 0;
+  #messages = 0;
 
   constructor(clock: Clock, intervalMs: number) {
     this.#clock = clock;
@@ -26,11 +29,12 @@ export class FetchPacer {
   }
 
   note({ length, bytes }: Pick<FeedMessages, 'length' | 'bytes'>): void {
+    this.#messages += length;
     this.#load += Math.max(length / ROUND.messages, bytes.length / ROUND.bytes);
   }
 
-  /** Ends a fetch round, and returns how long to pause before the next. */
-  pauseMs(): number {
+  /** Ends a fetch round, and returns how long to pause before the next. `waitedMs` is how long its last long poll took. */
+  pauseMs(waitedMs = 0): number {
     const nowMs = this.#clock.monotonicMs();
     // Averages the load over at most one interval, so that a long silence before a burst does not hide the burst.
     const roundsPerInterval = this.#load * Math.max(1, this.#intervalMs / Math.max(1, nowMs - this.#sinceMs));
@@ -38,6 +42,9 @@ export class FetchPacer {
     const periodMs = this.#intervalMs / 2 ** halvings;
     this.#sinceMs = nowMs;
     this.#load = 0;
+    const isSparse = this.#messages <= 1 && waitedMs >= SPARSE_SHARE * this.#intervalMs;
+    this.#messages = 0;
+    if (isSparse) return 0;
     // Aligns the pause to the wall clock, so that all gateways' feed readers wake together and their batches share fsyncs.
     return periodMs - (this.#clock.wallMs() % periodMs);
   }

@@ -71,6 +71,8 @@ const NOTHING_REJECTED: ReadonlyMap<number, string> = new Map();
 
 /** A sync writes at least a page, so smaller writes share one per interval if the store's queries see them anyway. */
 const DEFERRAL = { intervalMs: 5_000, bytesMax: 8 * 1024 };
+/** Single readings this many times `lingerMs` apart are written at once, since no other is likely to join them. */
+const SPARSE_LINGERS = 10;
 /** Concurrent backfill writes: one is decoded while the other is sent. */
 const BACKFILL_WRITES_MAX = 2;
 /** When live writes are this many batches behind, they skip ahead and leave the backlog to the backfill loop. */
@@ -200,19 +202,21 @@ export class Target {
     const { buffer, clock, batchBytesMax } = this.#options;
     const { signal } = this.#stopping;
     let isMoreThere = false;
+    let wasSingle = false;
     while (!signal.aborted) {
       this.store.deferral?.end();
-      const dueMs = this.#activeMs + DEFERRAL.intervalMs;
+      const lastMs = this.#activeMs;
       await buffer.waitBeyond(this.#livePosition, signal);
       this.#activeMs = clock.monotonicMs();
       const isFilled = isMoreThere || buffer.recent.bytesFrom(this.#livePosition) >= batchBytesMax / 2;
-      if (!isFilled) await this.#linger(dueMs - this.#activeMs);
+      if (!isFilled) await this.#linger(this.#activeMs - lastMs, wasSingle);
       while (this.#isWindowFull) await delay(clock, FLUSH_CHECK_MS, signal);
       if (signal.aborted) return;
       const { end } = buffer;
       const slice = await this.#read({ from: this.#livePosition, to: end });
       if (slice === undefined) return;
       isMoreThere = slice.span.to < end;
+      wasSingle = slice.batch.count <= 1;
       if (this.#skipsAhead(slice.span, end)) continue;
       this.#livePosition = slice.span.to;
       this.#claimed.add(slice.span);
@@ -223,13 +227,15 @@ export class Target {
     }
   }
 
-  /** Waits for more records to join a write: `lingerMs`, or up to `deferMs` while the write can be deferred. */
-  async #linger(deferMs: number): Promise<void> {
+  /** Waits for more records to join a write: `lingerMs`, or longer while the write can be deferred. */
+  async #linger(idleMs: number, wasSingle: boolean): Promise<void> {
+    const deferMs = DEFERRAL.intervalMs - idleMs;
     const { buffer, clock, lingerMs } = this.#options;
     const { signal } = this.#stopping;
     const isSmall = (): boolean => buffer.recent.bytesFrom(this.#livePosition) < DEFERRAL.bytesMax;
     const deferral = deferMs > lingerMs && isSmall() ? this.store.deferral : undefined;
-    if (deferral === undefined || signal.aborted) return delay(clock, lingerMs, signal);
+    const isSparse = wasSingle && idleMs >= SPARSE_LINGERS * lingerMs;
+    if (deferral === undefined || signal.aborted) return isSparse ? undefined : delay(clock, lingerMs, signal);
     const ended = new AbortController();
     // Without a reason, abort() builds a DOMException, which is slow.
     const timer = clock.setTimer(deferMs, () => ended.abort('due'));

@@ -42,3 +42,22 @@ it.each([
     expect(saves()).toBe(1);
   });
 });
+
+it('saves the first write after a quiet period at once, and batches the next ones', async () => {
+  const clock = new VirtualClock(Date.now());
+  const shared = await gateway('a', await folder(), { clock, flushIntervalMs: 50 });
+  const append = vi.spyOn(StateStore.prototype, 'append');
+  onTestFinished(() => append.mockRestore());
+  const savesIn = async (durationMs: number, value: number) => {
+    append.mockClear();
+    shared.write({ collection: 'settings', key: 'north/d1', leaf: '=v' }, value);
+    clock.advance(durationMs);
+    await new Promise(setImmediate);
+    await Promise.all(append.mock.results.map((result) => result.value));
+    await new Promise(setImmediate);
+    return append.mock.calls.length;
+  };
+  await savesIn(50, 1);
+  clock.advance(1_000);
+  expect([await savesIn(1, 2), await savesIn(49, 3), await savesIn(1, 4)]).toEqual([1, 0, 1]);
+});

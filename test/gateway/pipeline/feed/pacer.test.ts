@@ -20,3 +20,14 @@ it.each([
   }
   expect(1_000 / pauseMs).toBe(roundsPerS);
 });
+
+it.each([
+  { length: 0, waitedMs: 5_000, pauses: false },
+  { length: 1, waitedMs: 1_000, pauses: false },
+  { length: 1, waitedMs: 100, pauses: true },
+  { length: 50, waitedMs: 1_000, pauses: true },
+])('pauses after waiting $waitedMs ms for $length messages: $pauses', ({ length, waitedMs, pauses }) => {
+  const pacer = new FetchPacer(new VirtualClock(), 500);
+  pacer.note({ length, bytes: Buffer.alloc(length) });
+  expect(pacer.pauseMs(waitedMs) > 0).toBe(pauses);
+});

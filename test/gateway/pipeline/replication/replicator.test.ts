@@ -165,6 +165,31 @@ describe('a replicator with one store', () => {
     expect(store.begun).toBe(5);
   });
 
+  it('writes a lone reading without lingering, and lingers for the next', async () => {
+    const clock = new VirtualClock();
+    const { log, store, replicator } = setUp({ parts: { clock, lingerMs: 50, batchBytesMax: 1_000_000 } });
+    const add = async (seq: number): Promise<void> => {
+      const batch = batchOf([
+        { site: 'home', device: 'd', boot: 'b', tsMs: 1e12, timeQuality: 'sync', metrics: { t: 1 }, seq },
+      ]);
+      await log.appendBlock({ run: encodeRecords(batch, []), batch, from: 0, others: [] }, true, () => {});
+      await new Promise(setImmediate);
+    };
+    replicator.start();
+    await add(1);
+    clock.advance(50);
+    await eventually(() => expect(replicator.position).toBe(1));
+    clock.advance(1_000);
+    await add(2);
+    await eventually(() => expect(replicator.position).toBe(2));
+    await add(3);
+    await add(4);
+    clock.advance(50);
+    await eventually(() => expect(store.written).toEqual(seqs(1, 4)));
+    expect(store.begun).toBe(3);
+    await replicator.stop();
+  });
+
   it('backfills at full rate while no live records arrive', async () => {
     const clock = new VirtualClock(1_800_000_000_000);
     const rates = { backfillRateMin: 1_000, backfillRateMax: 200_000, liveLateMsMax: 2_000 };
