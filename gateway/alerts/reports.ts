@@ -5,6 +5,7 @@ import type { Transport } from '../cluster/transport/index.ts';
 import { type Report, reportSchema } from './core/index.ts';
 
 const CHANNEL = 'alert-reports';
+const UPTIME = /,"upMs":(\d+(?:\.\d+)?)/;
 /** A gateway without a report this recent counts as down. */
 const FRESH_MS = 5_000;
 /** After a failover, pending alerts wait for the new shard owner: for `afterCovered` ms after it has caught up, and `max` at most. */
@@ -14,7 +15,7 @@ const SETTLE_MS = { afterCovered: 3_000, max: 30_000 };
 export class Reports {
   readonly #transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
   readonly #clock: Clock;
-  readonly #latest = new Map<string, { report: Report; atMs: number; isOwn: boolean; bytes?: Buffer }>();
+  readonly #latest = new Map<string, { report: Report; atMs: number; isOwn: boolean; text?: string }>();
   #uncovered: { firstMs: number; lastMs: number } | undefined;
 
   constructor(transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>, clock: Clock) {
@@ -26,9 +27,13 @@ export class Reports {
   listen(): () => void {
     return this.#transport.onFrame(CHANNEL, (peer, bytes) => {
       const last = this.#latest.get(peer);
-      const report = last?.bytes?.equals(bytes) ? last.report : tryParseJson(bytes, reportSchema);
+      // Usually only the uptime has changed, so the rest need not be validated again.
+      const [before, upMs, ...after] = bytes.toString().split(UPTIME);
+      const text = `${before}${after}`;
+      const isSame = upMs !== undefined && last?.text === text;
+      const report = isSame ? { ...last.report, upMs: Number(upMs) } : tryParseJson(bytes, reportSchema);
       if (report?.gateway === peer)
-        this.#latest.set(peer, { report, atMs: this.#clock.monotonicMs(), isOwn: false, bytes: Buffer.from(bytes) });
+        this.#latest.set(peer, { report, atMs: this.#clock.monotonicMs(), isOwn: false, text });
     });
   }
 

@@ -83,6 +83,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
   const { delivery } = readings.recovered;
   const downtime = new DowntimeWatch(site);
   let percent: number | undefined;
+  let diskDueMs = Number.NEGATIVE_INFINITY;
   const isDiskFull = (): boolean => (percent ?? 0) >= FULL_PERCENT || codeOf(readings.fault) === 'DISK_FULL';
   const storageFault = (): string | undefined => {
     if (isDiskFull()) return 'the disk is full';
@@ -127,7 +128,10 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
       const read = journals.filter(({ state }) => state === 'up');
       const isCurrent = read.length > 0 && read.every((journal) => isCaughtUp(journal, clock.wallMs()));
       const gaps = delivery.gaps.sort((a, b) => b.toMs - a.toMs).slice(0, LOSSES_MAX);
-      percent = await diskPercent(config.dataDir);
+      if (isDiskFull() || clock.monotonicMs() >= diskDueMs) {
+        percent = await diskPercent(config.dataDir);
+        diskDueMs = clock.monotonicMs() + HEALTH_INTERVAL_MS;
+      }
       return {
         currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
         brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
