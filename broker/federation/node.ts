@@ -67,6 +67,8 @@ export class FederationNode {
   readonly events: NeighbourEvents;
   #reachable: readonly string[] = [];
   #timers: Timer[] = [];
+  #ticks: Timer | undefined;
+  #hasLinked = false;
   #isStopped = false;
 
   constructor(options: NodeOptions) {
@@ -172,8 +174,8 @@ export class FederationNode {
     await this.#streams.start(awaited);
     this.#announcer.start();
     this.#retained.start();
+    this.#restartTicks();
     this.#timers = [
-      repeat(clock, limits.keepAliveMs / TICKS, () => this.#onTick()),
       repeat(clock, limits.refreshMs, () => this.#gossip.flood({ type: 'advertisement', ...this.#database.refresh() })),
     ];
   }
@@ -191,6 +193,7 @@ export class FederationNode {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const timer of this.#timers) timer.cancel();
+    this.#ticks?.cancel();
     this.#ownIncarnation.stop();
     this.#announcer.stop();
     this.#catchUp.stop();
@@ -311,6 +314,9 @@ export class FederationNode {
 
   attach(neighbour: Neighbour): void {
     this.#neighbours.set(neighbour.peer, neighbour);
+    const isFirst = !this.#hasLinked;
+    this.#hasLinked = true;
+    if (isFirst && this.#ticks !== undefined && !this.#isStopped) this.#restartTicks();
     neighbour.start();
     neighbour.control({ type: 'filters', ...neighbour.filters.own });
     this.#neighboursChanged();
@@ -336,6 +342,13 @@ export class FederationNode {
     this.#catchUp.onTick();
     // Keep a broker's filters for as long as it may have a backlog.
     for (const node of this.#database.forget(clock.monotonicMs(), limits.backlogAgeMsMax)) this.#interest.forget(node);
+  }
+
+  /** Until the first link opens, ticks only expire backlogs, so they can be rare. */
+  #restartTicks(): void {
+    const { clock, limits } = this.#options;
+    this.#ticks?.cancel();
+    this.#ticks = repeat(clock, limits.keepAliveMs / (this.#hasLinked ? TICKS : 1), () => this.#onTick());
   }
 
   #neighboursChanged(): void {

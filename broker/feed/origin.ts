@@ -53,6 +53,8 @@ export const REQUESTS_MAX = 4_096;
 const EPOCH_DIGITS = 16;
 /** A deferred cursor commit waits to share another journal write for at most this many times `commitDelayMs`. */
 const DEFERRAL_FACTOR = 10;
+/** A long poll of at least this length need not end on time. */
+const IDLE_POLL_MS = 5_000;
 
 /** Serves feed requests from this broker's journal. */
 export class FeedOrigin {
@@ -204,7 +206,7 @@ export class FeedOrigin {
         this.#polls.delete(wake);
         resolve();
       };
-      const timer = this.#options.clock.setTimer(waitMs, wake);
+      const timer = this.#options.clock.setTimer(waitMs, wake, waitMs >= IDLE_POLL_MS ? 'coarse' : undefined);
       this.#polls.set(wake, from);
     });
   }

@@ -22,7 +22,7 @@ export interface LostSessionsOptions {
 
 const listSchema = z.object({ count: z.number(), keys: z.array(z.string()) });
 const KEYS_LISTED_MAX = 20;
-const CHECK_DELAY_MS = 250;
+const CHECK_DELAY_MS = 500;
 
 /**
  * Reports the persistent sessions that were lost with a broker's folder. Each broker lists its sessions for the others, under its
@@ -42,7 +42,7 @@ export class LostSessions {
     const { config, store, clock } = options;
     this.#options = options;
     this.#keysAtStart = new Set(userSessionKeys(store.state));
-    this.#timer = new OnDemandTimer(clock, CHECK_DELAY_MS, () => this.#check().catch(() => {}));
+    this.#timer = new OnDemandTimer(clock, CHECK_DELAY_MS, () => this.#check().catch(() => {}), 'coarse');
     this.lists = new Notes(store, config.site, 'session-lists', listSchema);
     this.lists.onSet(() => this.#timer.arm());
     store.state.onSessionsChanged = () => this.check();

@@ -2,7 +2,12 @@ import { dirname, resolve } from 'node:path';
 import querystring from 'node:querystring';
 import type { MqttClient } from 'mqtt';
 import { accountTopic, ownLogin } from '../auth/index.ts';
-import { BrokerConnector, type BrokerConnectorOptions, type FailoverConnection } from '../net/mqtt/index.ts';
+import {
+  BrokerConnector,
+  type BrokerConnectorOptions,
+  coarseKeepalive,
+  type FailoverConnection,
+} from '../net/mqtt/index.ts';
 import { meshTopic, parseMeshTopic } from '../protocol/index.ts';
 import type { Clock } from '../time/index.ts';
 import { AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
@@ -49,7 +54,12 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     if (directory.isComplete) writer?.save();
   };
 
-  const login = () => ({ ...ownLogin(options, 'console', 'console'), clientId: '', keepalive: KEEPALIVE_S });
+  const login = () => ({
+    ...ownLogin(options, 'console', 'console'),
+    clientId: '',
+    keepalive: KEEPALIVE_S,
+    timerVariant: coarseKeepalive,
+  });
   const onClient = (client: MqttClient): void => {
     // Lock-outs that the broker does not send again were lifted while this process was disconnected, and are cleared below.
     const lifted = new Set([...directory.lockOuts.keys()].map((device) => meshTopic(site, device, 'access')));

@@ -13,8 +13,8 @@ export interface Clock {
 
 /**
  * A coarse timer whose delay is a multiple of this may fire up to half of it early or late, so that periodic work shares its
- * wakeups, as with Linux's round_jiffies(). A loop of such timers is shifted once, and then keeps its period. Never use one for
- * a timeout or a lease.
+ * wakeups, as with Linux's round_jiffies(). A delay of whole seconds moves towards a whole second. A loop of such timers reaches
+ * the grid within a few rounds, and then keeps its period. Never use one for a timeout or a lease.
  */
 export const COARSE_GRID_MS = 500;
 

@@ -27,10 +27,13 @@ function machineOffsetMs(): number {
 
 const OFFSET_MS = machineOffsetMs();
 
-/** Adjusts a delay to end on the nearest multiple of COARSE_GRID_MS. */
+/** Adjusts a delay towards the grid; see COARSE_GRID_MS. */
 export function onGridMs(delayMs: number, nowMs: number): number {
   if (delayMs <= 0 || delayMs % COARSE_GRID_MS !== 0) return delayMs;
-  return Math.round((nowMs + delayMs) / COARSE_GRID_MS) * COARSE_GRID_MS - Math.floor(nowMs);
+  const gridMs = delayMs % MS_PER_S === 0 ? MS_PER_S : COARSE_GRID_MS;
+  const shiftMsMax = COARSE_GRID_MS / 2;
+  const alignedMs = Math.floor((nowMs + delayMs + shiftMsMax) / gridMs) * gridMs - Math.floor(nowMs);
+  return Math.max(alignedMs, delayMs - shiftMsMax);
 }
 
 /** Coarse timers by due time. Node.js would spread them over several wakeups, since it has a list for each duration. */

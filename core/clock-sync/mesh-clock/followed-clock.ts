@@ -122,7 +122,9 @@ export class FollowedClock implements Clock {
       else onNote?.({ ...effect.note, steppedByMs: effect.note.steppedByMs - movedMs });
     }
     this.#timer?.cancel();
-    const delayMs = Math.max(0, this.#follower.nextDueMs - this.monotonicMs());
+    const leftMs = this.#follower.nextDueMs - this.monotonicMs();
+    // A Node.js timer can fire up to 1 ms early, which would cost a second wakeup.
+    const delayMs = leftMs > 0 ? Math.ceil(leftMs) + 1 : 0;
     this.#timer = this.#options.clock.setTimer(delayMs, () => this.#step({ type: 'tick' }));
   }
 }

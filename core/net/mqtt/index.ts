@@ -12,4 +12,5 @@ export {
   routeInProcess,
   routeOverChannel,
 } from './in-process.ts';
+export { coarseKeepalive } from './keepalive-timer.ts';
 export { type PublishReaderOptions, readPublishes } from './publish-reader.ts';

@@ -1,6 +1,6 @@
 import type { MqttClient } from 'mqtt';
 import { messageOf } from '../../../core/errors/index.ts';
-import { BrokerConnector, readPublishes } from '../../../core/net/mqtt/index.ts';
+import { BrokerConnector, coarseKeepalive, readPublishes } from '../../../core/net/mqtt/index.ts';
 import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { TlsConfig } from '../../../core/tls/index.ts';
@@ -61,6 +61,7 @@ export class BrokerFeed {
           resubscribe: false,
           reconnectPeriod: RECONNECT_MS,
           keepalive: KEEPALIVE_S,
+          timerVariant: coarseKeepalive,
           manualConnect: true,
         },
       );

@@ -57,7 +57,7 @@ export class Discovery {
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
-    this.#timer = new OnDemandTimer(options.clock, GATHER_MS, () => this.#round());
+    this.#timer = new OnDemandTimer(options.clock, GATHER_MS, () => this.#round(), 'coarse');
     this.#states = new EntityStates(options, () => this.#timer.arm());
   }
 

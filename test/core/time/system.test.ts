@@ -80,8 +80,13 @@ describe('a timer of the system', () => {
 
 describe('coarse timers', () => {
   it('end on one grid, and a loop of them keeps its period', () => {
-    expect([10_020, 10_240, 10_260, 10_499].map((nowMs) => nowMs + onGridMs(1_000, nowMs))).toEqual([
-      11_000, 11_000, 11_500, 11_500,
+    const ends = (delayMs: number) =>
+      [9_999, 10_240, 10_260, 10_749, 10_750].map((nowMs) => nowMs + onGridMs(delayMs, nowMs));
+    expect(ends(500)).toEqual([10_500, 10_500, 11_000, 11_000, 11_500]);
+    expect(ends(1_000)).toEqual([11_000, 11_000, 11_010, 11_499, 12_000]);
+    let nowMs = 10_700;
+    expect(Array.from({ length: 4 }, () => (nowMs += onGridMs(1_000, nowMs)))).toEqual([
+      11_450, 12_200, 13_000, 14_000,
     ]);
   });
 

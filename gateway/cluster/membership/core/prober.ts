@@ -100,7 +100,7 @@ export class Prober {
       probe.isAnswered = true;
       if (from !== probe.target || path === 'tcp') this.#counters.probesIndirect += 1;
       this.#health.note(-1);
-      this.#dueMs = probe.endMs;
+      this.#dueMs = this.#options.heardAtMs === undefined ? probe.endMs : this.#aligned(probe.endMs);
       return;
     }
     const relay = this.#relays.answered(sequence, from);
@@ -133,8 +133,7 @@ export class Prober {
     this.#probe = undefined;
     this.#dueMs = endMs;
     const target = this.#order.next((name) => this.#needsProbe(name, nowMs));
-    // With nothing to probe, wake at a multiple of the period, as the process's other periodic work does.
-    if (target === undefined) this.#dueMs = Math.round(endMs / probePeriodMs) * probePeriodMs;
+    if (target === undefined) this.#dueMs = this.#aligned(endMs);
     const view = target === undefined ? undefined : this.#table.get(target);
     if (target === undefined || view === undefined) return;
     const sequence = this.nextSequence();
@@ -150,6 +149,12 @@ export class Prober {
     this.#dueMs = nowMs + pingTimeoutMs * multiplier;
     this.#counters.probes += 1;
     this.#outbox.send(target, 'udp', { type: 'ping', sequence }, this.#outbox.doubts());
+  }
+
+  /** The nearest multiple of the period, at which the process's other periodic work wakes it too. */
+  #aligned(atMs: number): number {
+    const { probePeriodMs } = this.#options;
+    return Math.round(atMs / probePeriodMs) * probePeriodMs;
   }
 
   /** Other traffic neither ends a suspicion nor restores local health; only an ack does. */
