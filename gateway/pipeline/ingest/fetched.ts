@@ -13,7 +13,7 @@ export interface Fetched {
   backlogEndMs: number;
 }
 
-/** This gateway's progress in reading one shard of a broker's feed; see `Arrival` in decoder.ts. */
+/** This gateway's progress in reading one shard of a broker's feed; see `Arrival` in decoder-types.ts. */
 export interface ShardProgress {
   counts: Outcomes;
   /** Messages below this offset may have been read before, by this gateway or another. */

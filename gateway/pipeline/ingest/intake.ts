@@ -7,7 +7,8 @@ import type { Readable } from '../buffer/index.ts';
 import { NO_EDITS } from '../edit-filter.ts';
 import type { Taken } from '../retime/index.ts';
 import { Appender, type AppenderOptions } from './appender.ts';
-import { type Arrival, type Decoded, Decoder, type DecoderOptions, type Refusal } from './decoder.ts';
+import { Decoder } from './decoder.ts';
+import type { Arrival, Decoded, DecoderOptions, Refusal } from './decoder-types.ts';
 import type { Fetched } from './fetched.ts';
 import { DELETED, OverwriteLookup, STORED, VACATED } from './overwrites.ts';
 

@@ -1,0 +1,171 @@
+import { type ClockEra, type StampedReading, shardOf } from '../../../core/protocol/index.ts';
+import { FLAGS, NONE, ReadingBatch, type Shape, type Stage } from '../../series/index.ts';
+import type { Outcomes } from '../accounting/index.ts';
+import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
+import { Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
+import type { Arrival, Decoded, DecodedMessage, DecoderOptions, Source } from './decoder-types.ts';
+
+type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
+
+const NO_STAGES: readonly Stage[] = [];
+
+/** The steps that follow both a plan and the general decoder: stages, edit receipts, live state, deduplication and counting. */
+export class BatchBuilder {
+  decoded: Decoded = emptyDecoded(0);
+  nowMs = 0;
+  /** The revision of the device names at the last feed batch. */
+  namesRevision: number | undefined;
+  readonly #options: DecoderOptions;
+  readonly #classifier: Classifier;
+  readonly #edits: EditFilter;
+  /** The batch's readings below this index have been passed to the device registry. */
+  #noted = 0;
+  /** The current message's duplicates, collected only during a trace. */
+  #duplicates: StampedReading[] | undefined;
+
+  constructor(options: DecoderOptions) {
+    this.#options = options;
+    this.#classifier = new Classifier(options.dedupIndex, options.table);
+    this.#edits = options.filter ?? NO_EDITS;
+  }
+
+  forget(shards: ReadonlySet<number>): void {
+    this.#classifier.forget(shards);
+  }
+
+  begin(capacity: number, nowMs: number): Decoded {
+    this.decoded = emptyDecoded(capacity);
+    this.nowMs = nowMs;
+    this.#noted = 0;
+    return this.decoded;
+  }
+
+  applyStages(index: number, era: ClockEra | undefined, formerKey?: string): void {
+    const { batch } = this.decoded;
+    const atMs = (batch.receivedMs[index] as number) + (era?.offsetsMs.at(-1) ?? 0);
+    for (const stage of this.#options.stages ?? NO_STAGES) stage.apply(batch, index, atMs, formerKey);
+  }
+
+  /** Gives a reading a receipt if it arrived before an edit, or after one that would otherwise be applied to it. */
+  noteReceipt(index: number, after?: string, own = ''): void {
+    const { batch } = this.decoded;
+    const edits = this.#edits;
+    const row = (batch.shapes[index] as Shape).device;
+    const isUnordered = after === undefined && batch.has(index, FLAGS.history) && edits.isCutOff();
+    if (
+      !(after === undefined && !isUnordered ? edits.concerns(row, batch.tsMs[index] as number) : edits.appliesTo(row))
+    )
+      return;
+    const device = after === undefined ? row.device : (edits.namesAfter(after).get(own) ?? own);
+    const receivedMs = isUnordered ? Math.floor(batch.receivedMs[index] as number) : undefined;
+    batch.setReceipt(index, { after: after ?? edits.latestId, device, receivedMs });
+    if (after !== undefined && edits.losesValues(batch.reading(index)))
+      batch.flags[index] = (batch.flags[index] as number) | FLAGS.removed;
+  }
+
+  noteLive(): void {
+    const { batch } = this.decoded;
+    if (this.#noted < batch.count) this.#options.registry.noteBatch(batch, this.#noted, batch.count);
+    this.#noted = batch.count;
+  }
+
+  /** Classifies and counts the batch's last reading, and removes it if it is a duplicate. */
+  takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, { counts, resumedMs }: Counting): void {
+    const { batch, eras } = this.decoded;
+    const { device: row } = batch.shapes[index] as Shape;
+    // The dedup index is partitioned by the device's own shard, so a reading that came through another shard is not tracked in
+    // it.
+    // Of a renamed device, it only notes which sequence numbers have arrived, under the name in its topics.
+    const isRenamed = Boolean(this.namesRevision) && this.#options.names?.isRenamed(row.device) === true;
+    if (isRenamed && isTracked(batch, index)) {
+      const [site, device] = [row.site, this.#options.names!.ownName(row.device)];
+      const key = { site, device, boot: batch.strings[batch.boot[index]!]!, seq: batch.seq[index]! };
+      if (batch.shard[index] === shardOf(site, device)) this.#options.dedupIndex.noteRenamed(key);
+    }
+    if (batch.shard[index] !== row.shard || isRenamed) markPlain(batch, index);
+    const isRetry = isRenamed && this.#classifier.isRecentRetry(batch, index);
+    const verdict = isRetry ? 'duplicate' : this.#classifier.classify(batch, index, mayBeReplay);
+    if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
+    if (verdict === 'overwrite' && counts !== undefined && batch.receipts?.has(index))
+      this.decoded.repeated.push({ index, counts });
+    if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
+    if (counts !== undefined && verdict === 'new' && !mayBeReplay && !row.isProbe && isOld(batch, index, resumedMs))
+      this.decoded.old.push({ index, counts });
+    eras[index] = era;
+    if (verdict !== 'duplicate') return;
+    this.#options.dedupIndex.countDuplicate();
+    this.#duplicates?.push(batch.reading(index));
+    this.noteLive();
+    batch.pop();
+    this.#noted = index;
+  }
+
+  noteRepeat(source: Source, { counts }: Counting): void {
+    if (counts !== undefined) counts.duplicates++;
+    this.#options.dedupIndex.countDuplicate();
+    this.#options.onRepeated?.(source, 'duplicate');
+  }
+
+  /** Returns the records, rejections and duplicates that `decode` adds. */
+  trace(decode: () => void): DecodedMessage {
+    const { batch, records, refusals } = this.decoded;
+    const before = { readings: batch.count, records: records.length, refusals: refusals.length };
+    const duplicates: StampedReading[] = [];
+    this.#duplicates = duplicates;
+    decode();
+    this.#duplicates = undefined;
+    const added = records.slice(before.records);
+    this.decoded.traced ??= new Map();
+    for (let index = before.readings; index < batch.count; index++) {
+      const record = { type: 'reading', reading: batch.reading(index) } as const;
+      this.decoded.traced.set(index, record);
+      added.push(record);
+    }
+    return { records: added, refusals: refusals.slice(before.refusals), duplicates };
+  }
+}
+
+function emptyDecoded(capacity: number): Decoded {
+  return {
+    batch: new ReadingBatch(capacity),
+    eras: new Array(capacity),
+    records: [],
+    refusals: [],
+    old: [],
+    repeated: [],
+  };
+}
+
+/** Whether only the store knows if a point with the reading's timestamp exists. */
+function isOld(batch: ReadingBatch, index: number, resumedMs = 0): boolean {
+  if (batch.tieBreak[index] !== NONE || isTracked(batch, index)) return false;
+  // A message that was read before a crash or failover would find its own point.
+  if ((batch.receivedMs[index] as number) < resumedMs) return false;
+  return (
+    (batch.tsMs[index] as number) < resumedMs || isBeyondMemory(batch, index) || batch.receipts?.has(index) === true
+  );
+}
+
+function markPlain(batch: ReadingBatch, index: number): void {
+  batch.flags[index] = (batch.flags[index] as number) | FLAGS.plain;
+}
+
+/** Counts a reading's outcome, and sets FLAGS.plain if the dedup index does not track it by sequence number. */
+function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Verdict, resumedMs = 0): void {
+  if (verdict === 'duplicate') {
+    counts.duplicates++;
+    return;
+  }
+  counts.stored++;
+  if (verdict === 'overwrite') counts.overwritten++;
+  if (verdict === 'renumbered' || !isTracked(batch, index)) {
+    markPlain(batch, index);
+    counts.plain++;
+    return;
+  }
+  // A reading that may be a retry of a committed one is counted as `uncertain` below. A reading that was given sub-millisecond
+  // digits (`tieBreak`) is always a new point.
+  if (batch.tieBreak[index] !== NONE) return;
+  const isEarlier = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
+  if (verdict === 'replay' || (verdict === 'new' && isEarlier)) counts.uncertain++;
+}

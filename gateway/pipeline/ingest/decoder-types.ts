@@ -1,0 +1,127 @@
+import type { LatticeError } from '../../../core/errors/index.ts';
+import type { RuledMessage } from '../../../core/inputs/index.ts';
+import type {
+  BrokerHealth,
+  ClockEra,
+  DecodeOptions,
+  DeviceUpdate,
+  InputMessage,
+  StampedReading,
+} from '../../../core/protocol/index.ts';
+import type { DeviceRegistry } from '../../devices/registry/index.ts';
+import type { ReadingBatch, SeriesTable, Stage } from '../../series/index.ts';
+import type { DedupIndex, Outcomes } from '../accounting/index.ts';
+import type { Readable } from '../buffer/index.ts';
+import type { EditFilter } from '../edit-filter.ts';
+import type { Taken } from '../retime/index.ts';
+import type { Appendable } from './appender.ts';
+import type { CrashGuard } from './crash-guard.ts';
+import type { NameClaims } from './name-claims.ts';
+
+export type Source = Pick<DeviceUpdate, 'site' | 'device'>;
+
+/** A received message with its receive time and identity, which alone determine the points that it produces. */
+export interface Arrival extends RuledMessage {
+  /** The shard of the broker's feed on which the message arrived. */
+  shard?: number;
+  /** The broker whose feed brought it. */
+  origin?: string;
+  /** The clock era (the period between two clock steps) of `receivedMs`; undefined if the broker's clock is trusted. */
+  era?: ClockEra | undefined;
+  /** The id of the last edit (deletion, rename or merge) before the message arrived. Default: the latest one. */
+  afterEdit?: string | undefined;
+  /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
+  tieBreak: number;
+  /**
+   * Whether the message is recent rather than from a backlog, and so shows the device's present state even if the clock was set
+   * back.
+   */
+  isLive: boolean;
+  /** Whether another gateway owned the message's shard when the broker received the message. */
+  isInherited: boolean;
+  mayBeReplay: boolean;
+  /** When the shard was resumed from a committed cursor, as after a failover. The dedup index may lack readings from before then. */
+  resumedMs?: number | undefined;
+  /** The counters for the message's outcomes; undefined for a message from outside the feed. */
+  counts: Outcomes | undefined;
+}
+
+export interface Refusal extends InputMessage {
+  tieBreak: number;
+  era?: ClockEra | undefined;
+  afterEdit?: string;
+  /** Undefined if the message names no valid device. */
+  source?: Source | undefined;
+  error: LatticeError;
+  /** Whether it counts as a rejected reading. */
+  isCounted: boolean;
+}
+
+export interface Decoded extends Appendable, Taken {
+  refusals: Refusal[];
+  /** Readings that count as new, but may overwrite a stored point. */
+  old: { index: number; counts: Outcomes }[];
+  /** Readings that count as overwrites, although the earlier point may have been deleted. */
+  repeated: Decoded['old'];
+  /** Where the next slice of the fetched batch begins; undefined after the last. */
+  next?: Pick<Slice, 'from' | 'resumed'>;
+}
+
+export interface Slice {
+  from?: number;
+  /** The remaining work of the first message, if its decoder paused. */
+  resumed?: Iterator<unknown>;
+  workMax?: number;
+  usesPlans?: boolean;
+}
+
+export interface DecodedMessage {
+  records: Readable[];
+  refusals: Refusal[];
+  duplicates: StampedReading[];
+}
+
+/** Hooks through which `lattice trace` follows messages. */
+export interface IntakeObserver {
+  readonly isTracing: boolean;
+  /** Called only while `isTracing`. */
+  decoded(arrival: Arrival, message: DecodedMessage): void;
+  buffered(record: Readable, position: number): void;
+}
+
+export interface DecoderOptions {
+  observer?: IntakeObserver;
+  guard?: CrashGuard | undefined;
+  onBrokerHealth?: (site: string, health: BrokerHealth) => void;
+  /** Messages under such a site's name are rejected. */
+  isRemoteSite?: ((site: string) => boolean) | undefined;
+  table: SeriesTable;
+  dedupIndex: DedupIndex;
+  /** The present names of renamed devices; `nameOf` is undefined for any other. `revision` changes with them. */
+  names?:
+    | {
+        revision: number;
+        nameOf(own: string): string | undefined;
+        isRenamed(name: string): boolean;
+        ownName(name: string): string;
+        distinct(name: string): string;
+      }
+    | undefined;
+  claims?: NameClaims | undefined;
+  filter?: EditFilter | undefined;
+  /** Default: only Lattice's own topics, in UTC. */
+  decoding?: DecodeOptions;
+  /** Applied to each reading, in this order. */
+  stages?: readonly Stage[];
+  /** Receives the devices' live state, in message order. */
+  registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
+    /** Called before `noteBatch`. Removes the reading's fields that exceed a limit on field names, and records an issue for each. */
+    noteUpdate?: (update: DeviceUpdate, arrival: Arrival) => void;
+    /**
+     * Must not keep the batch, since a duplicate is removed from it afterwards. A reading that may have new field names is passed
+     * alone, and is rejected if this throws READING_SCHEMA.
+     */
+    noteBatch: (batch: ReadingBatch, from: number, to: number) => void;
+  };
+  onRepeated?: (source: Source, verdict: 'duplicate' | 'overwrite') => void;
+}

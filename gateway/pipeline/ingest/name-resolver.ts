@@ -1,0 +1,62 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  type DeviceUpdate,
+  deviceKey,
+  LOCAL_SOURCE,
+  offDelayTopic,
+  sourceOfAccount,
+} from '../../../core/protocol/index.ts';
+import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
+import type { Arrival, DecoderOptions, Source } from './decoder-types.ts';
+
+/** Maps the device name in a message to the name that it is stored under, following name claims, renames and merges. */
+export class NameResolver {
+  readonly #options: DecoderOptions;
+  readonly #site: string;
+  readonly #edits: EditFilter;
+
+  constructor(options: DecoderOptions, site: string) {
+    this.#options = options;
+    this.#site = site;
+    this.#edits = options.filter ?? NO_EDITS;
+  }
+
+  /** Gives the update a separate name if its own belongs to another source. */
+  place(update: DeviceUpdate, arrival: Arrival): void {
+    const { topic, payload, account } = arrival;
+    const timersOf = payload.length === 0 && topic.split('/')[3];
+    const isOffDelay = timersOf && topic === offDelayTopic(update.site, timersOf);
+    const message = isOffDelay ? { ...arrival, account: timersOf, isOffDelay } : arrival;
+    const device = this.#options.claims?.place(update, message) ?? update.device;
+    if (device === update.device) return;
+    if (update.input === undefined) this.#options.claims?.onSeparated({ site: update.site, device: update.device });
+    // A command to a bridged device's address would switch the device that has the name, unless the two were merged.
+    const isMerged = this.nameOf({ site: update.site, device }) === update.device;
+    if (sourceOfAccount(account) !== LOCAL_SOURCE && !isMerged) update.address = undefined;
+    Object.assign(update, { device, input: update.input ?? 'lattice' });
+  }
+
+  /** A message from before a rename or merge goes where its device's history of that time went. */
+  nameOf({ site, device: own }: Source, after?: string): string | undefined {
+    if (site !== this.#site) return undefined;
+    const present = this.#options.names?.nameOf(own);
+    if (after === undefined) return present;
+    const name = this.#edits.namesOf({ after, device: this.#edits.namesAfter(after).get(own) ?? own }).at(-1);
+    return name === own && present === undefined ? undefined : name;
+  }
+
+  /** For a message from before an edit: the key that had its device's settings then. */
+  formerKey(site: string, own: string, after: string | undefined): string | undefined {
+    if (after === undefined || site !== this.#site) return undefined;
+    return deviceKey(site, this.#edits.namesAfter(after).get(own) ?? own);
+  }
+
+  isRemote({ site }: Source): boolean {
+    return site !== this.#site && this.#options.isRemoteSite?.(site) === true;
+  }
+
+  assertLocal(source: Source): void {
+    if (this.isRemote(source))
+      throw new LatticeError('TOPIC_INVALID', `${source.site} is a site of this hub, and only it can use that name.`);
+  }
+}
