@@ -123,7 +123,7 @@ export class MapReconciler {
       );
       this.#balances = updateBalances(this.#balances, loads);
       const isCalm = [...this.#balances.values()].every(
-        (each) => each.factor === 1 && each.busyChecks === 0 && each.backoff === 1,
+        (each) => each.factor === 1 && each.busyChecks === 0 && each.backoff === 1 && !each.isTrying,
       );
       if (this.#members.length === 0 || this.#next(shared, 0) !== undefined) this.#look();
       else if (isCalm) this.#settledRevision = shared.revision;
