@@ -140,7 +140,11 @@ class Edits implements Running {
         for (const each of this.#site.features.with('onMoved')) each.onMoved(edit);
       }
       this.#seen.set(edit.id, seen);
-      if (nowMs - seen.atMs >= FETCHED_MS[config.buffer.wear]) seen.position ??= readings.buffer.end;
+      if (seen.position === undefined && nowMs - seen.atMs >= FETCHED_MS[config.buffer.wear]) {
+        seen.position = readings.buffer.end;
+        // The leader would take a store with a deferred write for one that is catching up.
+        await readings.outputs.flushDeferred();
+      }
       if (seen.position !== undefined) report[edit.id] = readings.replicator.lacking(seen.position);
     }
     // Without a checkpoint, a restart would write the readings again after the edit has finished.
