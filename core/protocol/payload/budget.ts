@@ -1,4 +1,5 @@
 import { LatticeError } from '../../errors/index.ts';
+import type { Steps } from './steps.ts';
 
 /*
  * Code that multiplies one part of a message by another, or by earlier declarations, first calls `spend`. A unit is about the work
@@ -23,6 +24,13 @@ export function spend(units: number, what: string): void {
 export function countWork(units = 0): number {
   total += units;
   return total;
+}
+
+/** Ends a step. The next one continues with the remaining budget, so that slicing does not change which messages are rejected. */
+export function* pause(): Steps<void> {
+  const remaining = left;
+  yield;
+  left = remaining;
 }
 
 export function withBudget<T>(bytes: number, decode: () => T): T {

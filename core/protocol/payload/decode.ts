@@ -7,6 +7,7 @@ import { deviceId } from './names.ts';
 import { normaliseSample, statePayload } from './normalise.ts';
 import { decodeBackfill, decodeMetric, decodeState } from './own-topics.ts';
 import { payloadText } from './parse.ts';
+import { runSteps } from './steps.ts';
 import type { DeviceName, DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
 
 export interface DecodeOptions {
@@ -42,13 +43,13 @@ export function decodeMessage(message: InputMessage, options: DecodeOptions): De
 }
 
 function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
-  const { topic, payload, receivedMs } = message;
+  const { topic, payload, receivedMs, slice } = message;
   const timeZone = options.timeZoneAt?.(receivedMs) ?? options.timeZone;
   const context = { timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0) };
   try {
     const own = parseMeshTopic(topic);
     if (own?.kind === 'state') return decodeState(own, payload, context);
-    if (own !== undefined) return own.kind === 'backfill' ? decodeBackfill(own, payload, context) : [];
+    if (own !== undefined) return own.kind === 'backfill' ? runSteps(decodeBackfill(own, payload, context), slice) : [];
     if (topic.startsWith(`${MESH_ROOT}/`) && !message.isOffDelay) {
       const account = payload.length === 0 && options.inputs && topic.split('/')[3];
       if (!account || topic !== offDelayTopic(options.site, account)) return decodeFreeTopic(message, context);
@@ -67,7 +68,7 @@ function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpd
 }
 
 /** Decodes a `mesh/v1/` topic that ends in a metric name, or whose device name is not a valid id. */
-function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext): DeviceUpdate[] {
+function decodeFreeTopic({ topic, payload, slice }: InputMessage, context: TimeContext): DeviceUpdate[] {
   const [, , site = '', name = '', ...rest] = topic.split('/');
   const source = { site, device: deviceId(name) };
   const plain = [MESH_ROOT, site, name && source.device, ...rest].join('/');
@@ -76,7 +77,7 @@ function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext)
   const availability = kind === 'availability' && payloadText(payload);
   let updates: DeviceUpdate[];
   if (kind === 'state') updates = decodeState(source, payload, context);
-  else if (kind === 'backfill') updates = decodeBackfill(source, payload, context);
+  else if (kind === 'backfill') updates = runSteps(decodeBackfill(source, payload, context), slice);
   else if (availability === 'online' || availability === 'offline') updates = [{ ...source, availability }];
   else if (metric !== undefined) updates = decodeMetric(source, metric, payload, context);
   else throw new LatticeError('TOPIC_INVALID', `${topic} is not a Lattice topic.`);

@@ -1,14 +1,15 @@
 import { assertNesting, LatticeError } from '../../errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
-import { spend } from './budget.ts';
+import { pause, spend } from './budget.ts';
 import { readDeclared } from './declared.ts';
 import { foldNamedValues, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePairs } from './pairs.ts';
 import { parsePayload } from './parse.ts';
 import { parseSenmlJson } from './senml.ts';
-import { isSenml, senmlSamples } from './senml-records.ts';
+import { isSenml, RECORDS_PER_STEP, senmlSteps } from './senml-records.ts';
 import { readStatedUnits } from './stated-units.ts';
+import { runSteps, type Steps } from './steps.ts';
 import { timeKeyRank, timeOf } from './timestamps.ts';
 import { type DeviceUpdate, type FieldIssue, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
 import { isObject, parseQuantity, parseValue } from './values.ts';
@@ -38,7 +39,7 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
   isRepaired ||= json !== parsed;
   const reading = isObject(json) && !isRepaired ? canonicalReading(json, context.nowMs) : undefined;
   if (reading !== undefined) return [{ site: source.site, device: source.device, reading }];
-  if (isSenml(json)) return decodeSenml(source, json, context);
+  if (isSenml(json)) return runSteps(decodeSenml(source, json, context));
   if (json === '' || (typeof parseValue(json) === 'string' && !parseQuantity(String(json), false))) {
     throw new LatticeError(
       'READING_NOT_JSON',
@@ -52,11 +53,11 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
 }
 
 /** Decodes a SenML pack on `mesh/v1/{site}/{device}/backfill`. */
-export function decodeBackfill(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
+export function* decodeBackfill(source: Source, payload: Uint8Array, context: TimeContext): Steps<DeviceUpdate[]> {
   const isLarge = payload.length > READING_LIMITS.payloadBytesMax;
   const json = isLarge ? parseSenmlJson(payload) : parsePayload(payload);
   if (typeof json === 'string') throw new LatticeError('READING_NOT_JSON', 'The payload is not a SenML pack.');
-  return decodeSenml(source, json, context);
+  return yield* decodeSenml(source, json, context);
 }
 
 /** `mesh/v1/{site}/{device}/{metric}`. An empty payload only clears a retained message. */
@@ -69,7 +70,7 @@ export function decodeMetric(
   if (payload.length === 0) return [];
   const issues: FieldIssue[] = [];
   const json = parsePayload(payload, issues);
-  if (isSenml(json)) return decodeSenml(source, json, context);
+  if (isSenml(json)) return runSteps(decodeSenml(source, json, context));
   const name = HEADER.test(metric) || metric === 'ts' || metric === 'time' ? `${metric}.value` : metric;
   return decodeParts(
     source,
@@ -124,17 +125,24 @@ function listOf(json: unknown): unknown[] {
   return hasValues ? [...items, rest] : items;
 }
 
-function decodeSenml(source: Source, pack: unknown, context: TimeContext): DeviceUpdate[] {
-  const parts = senmlSamples(pack, context.receivedMs, source.device).map(
-    ({ time, header, values, units, issues, isRelative }) => ({
-      json: { ts: time, ...header, ...values },
-      units,
-      issues,
-      sharesTime: isRelative,
-      isTimeRelative: isRelative,
-    }),
-  );
-  return decodeParts(source, parts, context, []);
+function* decodeSenml(source: Source, pack: unknown, context: TimeContext): Steps<DeviceUpdate[]> {
+  const samples = yield* senmlSteps(pack, context.receivedMs, source.device);
+  const updates: DeviceUpdate[] = [];
+  const times = new Set<number | undefined>();
+  for (let at = 0; at < samples.length; at += RECORDS_PER_STEP) {
+    if (samples.length > RECORDS_PER_STEP) yield* pause();
+    const parts = samples
+      .slice(at, at + RECORDS_PER_STEP)
+      .map(({ time, header, values, units, issues, isRelative }) => ({
+        json: { ts: time, ...header, ...values },
+        units,
+        issues,
+        sharesTime: isRelative,
+        isTimeRelative: isRelative,
+      }));
+    updates.push(...decodeParts(source, parts, context, [], times));
+  }
+  return updates;
 }
 
 /** Decodes each part separately, so that one rejected reading does not affect the others. `issues` apply to the whole message. */
@@ -143,11 +151,11 @@ function decodeParts(
   parts: Part[],
   context: TimeContext,
   issues: FieldIssue[],
+  times: Set<number | undefined> = new Set(),
 ): DeviceUpdate[] {
   if (parts.length > PAYLOAD_LIMITS.readingsMax) {
     throw new LatticeError('READING_TOO_LARGE', `The message has more than ${PAYLOAD_LIMITS.readingsMax} readings.`);
   }
-  const times = new Set<number | undefined>();
   return parts.map((part) => {
     const toPayload = (): string => statePayload(part.json, part.units);
     try {

@@ -1,8 +1,9 @@
 import { z } from 'zod';
 import { LatticeError } from '../../errors/index.ts';
 import { isMetricName, METRICS, type Metric } from '../metrics.ts';
-import { spend } from './budget.ts';
+import { pause, spend } from './budget.ts';
 import { fieldName } from './names.ts';
+import { runSteps, type Steps } from './steps.ts';
 import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
 import { DECIMAL, isObject } from './values.ts';
 
@@ -40,6 +41,7 @@ export interface SenmlSample {
   issues: FieldIssue[];
 }
 
+export const RECORDS_PER_STEP = 1_000;
 /** Times below this are relative to now (section 4.5.3). */
 const RELATIVE_S_MAX = 2 ** 28;
 const VERSION = 10;
@@ -72,11 +74,16 @@ export function isSenml(json: unknown): boolean {
 
 /** Groups a pack's records by time. A base name that ends in the given device name is not used as a prefix. Throws READING_SCHEMA. */
 export function senmlSamples(json: unknown, receivedMs: number, device?: string): SenmlSample[] {
-  const records = resolve(json, device);
+  return runSteps(senmlSteps(json, receivedMs, device));
+}
+
+export function* senmlSteps(json: unknown, receivedMs: number, device?: string): Steps<SenmlSample[]> {
+  const records = yield* resolve(json, device);
   const nameOf = namer(records);
   const samples: SenmlSample[] = [];
   const byTime = new Map<number, SenmlSample>();
-  for (const record of records) {
+  for (const [at, record] of records.entries()) {
+    if (at > 0 && at % RECORDS_PER_STEP === 0) yield* pause();
     const { bt = 0, t = 0, seq, boot, tq } = record;
     const names = nameOf(record);
     const fields = names.flatMap((name) => fieldsOf(record, name));
@@ -117,11 +124,13 @@ function add(base: number, value: number | string | null): number | null {
   return base === 0 ? Number(value) : Number((base + Number(value)).toPrecision(15));
 }
 
-function resolve(json: unknown, device: string | undefined): Resolved[] {
+function* resolve(json: unknown, device: string | undefined): Steps<Resolved[]> {
   if (!Array.isArray(json) || !json.every(isObject)) throw invalid('expected an array of records');
   if (json.length > PAYLOAD_LIMITS.readingsMax) throw invalid(`more than ${PAYLOAD_LIMITS.readingsMax} records`);
   let base: z.output<typeof recordSchema> = {};
-  return json.map((raw) => {
+  const records: Resolved[] = [];
+  for (const [at, raw] of json.entries()) {
+    if (at > 0 && at % RECORDS_PER_STEP === 0) yield* pause();
     const required = Object.keys(raw).find((label) => label.endsWith('_'));
     if (required !== undefined) throw invalid(`the required extension "${fieldName(required)}" is not supported`);
     const { data, error } = recordSchema.safeParse(raw);
@@ -136,8 +145,10 @@ function resolve(json: unknown, device: string | undefined): Resolved[] {
     base = { bn, bt, bu, bv, bs, boot, tq };
     const isOwn = device !== undefined && /[/:]$/.test(bn) && bn.split(/[/:]/).at(-2) === device;
     const identity = isOwn ? bn : (IDENTITY.exec(bn)?.[0] ?? IDENTITY.exec(bn + n)?.[0] ?? '');
-    return Object.assign(record, { u, identity, name: (bn + n).slice(identity.length).replace(/^[/:]/, ''), issue });
-  });
+    const name = (bn + n).slice(identity.length).replace(/^[/:]/, '');
+    records.push(Object.assign(record, { u, identity, name, issue }));
+  }
+  return records;
 }
 
 /** Returns a function that gives a record's field names. The hardware identity is omitted if all records share it. */

@@ -90,7 +90,7 @@ export interface InputMessage {
   /** Set by `decodeMessage` for a message on the account's `offDelayTopic`. */
   isOffDelay?: true;
   /** Lets a decoder pause long work. If it sets `rest`, the caller passes the message again later, with that as `resumed`. */
-  slice?: { resumed: Iterator<unknown> | undefined; rest?: Iterator<unknown> } | undefined;
+  slice?: { resumed: object | undefined; rest?: object } | undefined;
 }
 
 /** Returns [] to ignore a message and undefined for an unknown topic. Throws a LatticeError to reject it. */

@@ -70,7 +70,7 @@ export interface Decoded extends Appendable, Taken {
 export interface Slice {
   from?: number;
   /** The remaining work of the first message, if its decoder paused. */
-  resumed?: Iterator<unknown>;
+  resumed?: object;
   workMax?: number;
   usesPlans?: boolean;
 }

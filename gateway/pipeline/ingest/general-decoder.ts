@@ -183,11 +183,11 @@ export class GeneralDecoder {
     return updates.length === 1 ? updates[0] : undefined;
   }
 
-  /** Decodes a message, or continues its long list of readings. Decoding such a list is a slice of its own. */
+  /** Decodes a message, or continues its long list of readings. A backfill has no updates until its last step is decoded. */
   #updatesOf(message: Arrival): Updates {
-    // On other topics, the firmware's decoder may use the slice.
+    // On other topics, the firmware's decoder may return updates and pause in the same slice.
     const slice = message.topic.startsWith(`${MESH_ROOT}/`) ? message.slice : undefined;
-    let updates = slice?.resumed?.next().value as Updates | undefined;
+    let updates = slice?.resumed && 'all' in slice.resumed ? (slice.resumed as Updates) : undefined;
     if (updates === undefined) {
       const all = decodeMessage(message, this.#decoding);
       countWork(ITEM_WORK * all.length);
@@ -197,7 +197,7 @@ export class GeneralDecoder {
     }
     const { all, to } = updates;
     if (slice !== undefined && to < all.length)
-      slice.rest = [{ ...updates, from: to, to: Math.min(all.length, to + LONG_LIST.perSlice) }].values();
+      slice.rest = { ...updates, from: to, to: Math.min(all.length, to + LONG_LIST.perSlice) };
     return updates;
   }
 

@@ -216,6 +216,19 @@ describe('a batch', () => {
     expect(batches.size).toBe(21);
   });
 
+  test('yields to the event loop while it decodes a long backfill, and rejects all of it for a late fault', async () => {
+    let turns = 0;
+    let turn = setImmediate(function note() {
+      turns++;
+      turn = setImmediate(note);
+    });
+    const pack = [...times(3_000, (v) => ({ n: 'a', t: -v, v })), { bver: 99 }];
+    const result = await ingesting()([{ topic: 'mesh/v1/home/d/backfill', payload: JSON.stringify(pack) }, reading(0)]);
+    clearImmediate(turn);
+    expect(result).toEqual({ buffered: 1, refused: [expect.stringContaining('version 99')] });
+    expect(turns).toBeGreaterThanOrEqual(3);
+  });
+
   test('that throws on the fast path is retried once, and rejects only the cause', async () => {
     const take = ingesting((batch, index) => {
       if (batch.value(index, 0) === 2) throw new TypeError('a stage failed');
