@@ -69,7 +69,7 @@ export interface ReadingsOptions {
   claims?: NameClaims;
   feedClient: FeedClient;
   owns: (shard: number) => boolean;
-  beforeCommit: () => void;
+  beforeCommit: () => unknown;
 }
 
 /** Wires the path of a reading: from the brokers' feed through decoding and the buffer to the stores. */

@@ -91,7 +91,7 @@ export class ShardParts {
       subscribe: (shards, gained) => {
         client.setShards(shards, gained);
         this.watermarks.reset();
-        this.watermarks.publish();
+        void this.watermarks.publish();
         this.#losses.send(peers);
         readings.feed.restart(gained);
       },
@@ -105,6 +105,7 @@ export class ShardParts {
       dedupIndex: recovered.dedupIndex,
       journals: recovered.delivery.journals,
       recipients: (shard) => roles.othersOf(shard),
+      syncNumbered: () => readings.intake.syncNumbered(),
     });
     const { takeoverAfterMs: afterMs } = config.membership;
     const unreachable = (): string[] => peers.filter((name) => !transport.isUp(name));

@@ -14,8 +14,11 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   buffer: Pick<RecordBuffer, 'end' | 'log' | 'sync'>;
   /** Every buffer record below this position has been stored or rejected by the store, and is durable in the buffer. */
   settledPosition: () => number;
-  /** Sends the standby gateway the settled sequence numbers, since it will never read committed messages. Runs in every round. */
-  beforeCommit: () => void;
+  /**
+   * Sends the standby gateway the settled sequence numbers, since it will never read committed messages. Runs in every round,
+   * and a commit awaits its result. Never rejects.
+   */
+  beforeCommit: () => unknown;
   /** Writes the records that are deferred for the store in this process. */
   flushDeferred?: () => Promise<unknown>;
   /** Brokers that are gone for good. */
@@ -75,7 +78,7 @@ export class FeedConsumer {
     this.restart();
     await Promise.all(this.#running);
     await this.#flush();
-    this.#commit();
+    await this.#commit();
   }
 
   /** Call after a reconnect or a change of the owned shards. */
@@ -225,18 +228,20 @@ export class FeedConsumer {
     if (isRecent && !this.#isIdle) beforeCommit();
     else {
       this.#lastCommit = { position, atMs: nowMs };
-      this.#commit();
+      void this.#commit();
     }
   }
 
-  #commit(): void {
+  async #commit(): Promise<void> {
     const { client, delivery, beforeCommit } = this.#options;
     this.settle();
-    beforeCommit();
+    // Takes the cursors first, since they may advance beyond the sent sequence numbers during the wait.
+    const commits = [];
     for (const { broker, epoch, lineage, state, partitions } of delivery.journals.all) {
       const cursors = state === 'up' ? partitions.map((each) => each.takeCommit()).filter((each) => !!each) : [];
-      if (cursors.length > 0)
-        client.send({ type: 'commit', origin: broker, epoch, lineage: tipOf(lineage), cursors, mayDefer: true });
+      if (cursors.length > 0) commits.push({ origin: broker, epoch, lineage: tipOf(lineage), cursors });
     }
+    await beforeCommit();
+    for (const commit of commits) client.send({ type: 'commit', ...commit, mayDefer: true });
   }
 }

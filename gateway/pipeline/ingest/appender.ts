@@ -53,6 +53,8 @@ export class Appender {
   readonly #options: AppenderOptions;
   readonly #stalled = new Map<object, unknown>();
   #takenPosition: number;
+  /** Every unsynced numbered reading is below this buffer position. */
+  #numberedEnd = 0;
   #health: (Appendable & { timer: Timer }) | undefined;
 
   /** `takenPosition`: how much of the buffer the dedup index covers. */
@@ -110,6 +112,12 @@ export class Appender {
     if (this.#health.records.push(report) >= HEALTH.reportsMax) await this.flushHealth();
   }
 
+  /** Syncs the buffer if it has an unsynced numbered reading. */
+  async syncNumbered(): Promise<void> {
+    const { buffer } = this.#options;
+    if (buffer.log.durablePosition < this.#numberedEnd) await buffer.sync();
+  }
+
   /** Appends the waiting health reports, or drops them if the buffer is full. */
   async flushHealth(): Promise<void> {
     const health = this.#health;
@@ -134,8 +142,11 @@ export class Appender {
         isNumbered ||= !batch.has(index, FLAGS.plain);
         if (!takeReading(options, batch, index)) batch.flags[index] = (batch.flags[index] as number) | FLAGS.known;
       }
-      // Peers soon learn these sequence numbers. After a crash, only the buffer's copy would still count in the statistics.
-      if (isLazy && isNumbered) options.buffer.syncSoon(true);
+      if (isLazy && isNumbered) {
+        this.#numberedEnd = position + count;
+        // Watermarks and cursors wait for this sync.
+        options.buffer.syncSoon(true);
+      }
       for (const record of others) noteRecord(options, record);
       this.noteKnown(position + count - 1);
       for (const [index, record] of traced ?? []) {

@@ -23,6 +23,8 @@ export interface WatermarksOptions {
   journals: Pick<Journals, 'replayEnds' | 'mergeReplayEnds'>;
   /** The other gateways that have a role in a shard. */
   recipients: (shard: number) => readonly string[];
+  /** Makes the numbered readings in the buffer durable. Never rejects. */
+  syncNumbered: () => Promise<void>;
 }
 
 /** Shares stored and rejected sequence numbers, so that a shard's next owner detects retries and gaps. Sends only changed devices. */
@@ -60,29 +62,37 @@ export class Watermarks {
   }
 
   /** Sends each peer the changes that it lacks. Whatever a connection does not accept is sent by a later call. */
-  publish(): void {
-    const { transport, recipients, dedupIndex } = this.#options;
+  async publish(): Promise<void> {
+    const { transport, recipients, dedupIndex, syncNumbered } = this.#options;
+    const updates = [];
     for (let shard = 0; shard < SHARD_COUNT; shard++) {
       if (dedupIndex.devicesIn(shard) === 0) continue;
       const version = dedupIndex.version(shard);
       for (const peer of recipients(shard)) {
         const sent = this.#sent.get(peer) ?? [];
         this.#sent.set(peer, sent);
-        if (sent[shard] !== version && transport.isUp(peer) && this.#send(peer, shard, sent[shard]))
-          sent[shard] = version;
+        if (sent[shard] !== version && transport.isUp(peer))
+          updates.push({ peer, sent, shard, version, frames: this.#encode(shard, sent[shard]) });
       }
     }
+    if (updates.length === 0) return;
+    // After a crash, peers send these numbers back, and the statistics skip their readings unless the buffer has them.
+    // The frames are encoded first, since the sync does not cover readings that arrive meanwhile.
+    await syncNumbered();
+    for (const { peer, sent, shard, version, frames } of updates)
+      if (frames.every((frame) => transport.send(peer, CHANNEL, frame))) sent[shard] = version;
   }
 
-  #send(peer: string, shard: number, sinceVersion: number | undefined): boolean {
-    const { transport, dedupIndex, journals } = this.#options;
+  #encode(shard: number, sinceVersion: number | undefined): Buffer[] {
+    const { dedupIndex, journals } = this.#options;
     const changed = dedupIndex.fates(shard, sinceVersion);
     const replayEnds = journals.replayEnds(shard);
+    const frames: Buffer[] = [];
     while (changed.length > 0) {
       const json = JSON.stringify({ v: 1, devices: changed.splice(0, DEVICES_PER_FRAME_MAX), replayEnds });
-      if (!transport.send(peer, CHANNEL, Buffer.concat([Buffer.of(shard), Buffer.from(json)]))) return false;
+      frames.push(Buffer.concat([Buffer.of(shard), Buffer.from(json)]));
     }
-    return true;
+    return frames;
   }
 
   #receive(bytes: Buffer): void {

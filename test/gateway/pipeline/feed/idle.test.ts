@@ -11,7 +11,13 @@ import { SHARD, TestOrigin } from './support.ts';
 /** A fully started consumer with an in-process broker. */
 async function startConsumer(isOnlyGateway: boolean, urgent: number[] = []) {
   const [clock, origin] = [new VirtualClock(), new TestOrigin()];
-  const seen = { requests: [] as string[], rounds: 0, settledPosition: 0, ingested: Promise.resolve() };
+  const seen = {
+    requests: [] as string[],
+    rounds: 0,
+    settledPosition: 0,
+    ingested: Promise.resolve(),
+    sent: Promise.resolve(),
+  };
   let published = Promise.withResolvers<void>();
   const local: LocalFeed = {
     brokerId: 'b1',
@@ -53,7 +59,10 @@ async function startConsumer(isOnlyGateway: boolean, urgent: number[] = []) {
     owns: () => true,
     save: async () => {},
     settledPosition: () => seen.settledPosition,
-    beforeCommit: () => seen.rounds++,
+    beforeCommit: () => {
+      seen.rounds++;
+      return seen.sent;
+    },
   });
   consumer.start();
   consumer.restart();
@@ -98,6 +107,19 @@ it('an idle gateway reloads the origins and their state when the broker reports 
 it('a gateway with peers keeps its rounds, which send them sequence numbers', async () => {
   const { run } = await startConsumer(false);
   expect(await run(10)).toEqual({ requests: ['origins', 'state'], rounds: 20 });
+});
+
+it('commits a cursor only once its sequence numbers are sent', async () => {
+  const { origin, seen, run, publish } = await startConsumer(false);
+  const sent = Promise.withResolvers<void>();
+  onTestFinished(() => sent.resolve());
+  Object.assign(seen, { sent: sent.promise, settledPosition: 1 });
+  publish();
+  await run(5);
+  expect(origin.cursor.offset).toBe(0);
+  sent.resolve();
+  await run(1);
+  expect(origin.cursor.offset).toBe(1);
 });
 
 it('an idle gateway counts as caught up, and one that cannot ingest does not', async () => {

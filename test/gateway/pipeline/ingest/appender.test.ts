@@ -24,4 +24,10 @@ it.each([
   expect(sync).not.toHaveBeenCalled();
   clock.advance(50);
   expect(sync).toHaveBeenCalledTimes(syncs);
+  await appender.append({ batch, records: [] }, new AbortController().signal);
+  await appender.syncNumbered();
+  expect(buffer.log.durablePosition).toBe(syncs * buffer.end);
+  sync.mockClear();
+  await appender.syncNumbered();
+  expect(sync).not.toHaveBeenCalled();
 });

@@ -8,7 +8,7 @@ import { MemoryNetwork } from '../../../support/memory-transport.ts';
 const NAMES = ['g1', 'g2', 'g3'];
 const SHARD = shardOf('home', 'd1');
 
-async function setUp() {
+async function setUp(syncNumbered = async () => {}) {
   const clock = new VirtualClock(0);
   const network = new MemoryNetwork(clock);
   const side = async (name: string, recipients: string[]) => {
@@ -16,7 +16,7 @@ async function setUp() {
     for (const other of NAMES) if (other !== name) transport.setPeer({ name: other, host: 'memory', port: 1 });
     const [dedupIndex, { journals }] = [new DedupIndex(), new Delivery()];
     const partition = journals.open('b1', 'e1').partitions[SHARD]!;
-    const watermarks = new Watermarks({ transport, dedupIndex, journals, recipients: () => recipients });
+    const watermarks = new Watermarks({ transport, dedupIndex, journals, recipients: () => recipients, syncNumbered });
     await transport.start();
     watermarks.start();
     return { transport, dedupIndex, partition, recipients, watermarks };
@@ -28,11 +28,11 @@ async function setUp() {
   };
   const publish = async (): Promise<void> => {
     await clock.advance(2_000);
-    one.watermarks.publish();
+    await one.watermarks.publish();
     await clock.advance(10);
   };
   await publish();
-  return { network, one, two, three, store, publish };
+  return { clock, network, one, two, three, store, publish };
 }
 
 it('sends settled numbers and read offsets to the gateways of the shard', async () => {
@@ -43,6 +43,25 @@ it('sends settled numbers and read offsets to the gateways of the shard', async 
   expect(two.dedupIndex.totals()).toMatchObject({ sent: 2, stored: 1, missing: 1 });
   expect(two.partition.replayEnd).toBe(7);
   expect(three.dedupIndex.totals().sent).toBe(0);
+});
+
+it('sends only numbers that a finished sync covers', async () => {
+  const [started, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const { clock, two, store, publish } = await setUp(() => {
+    started.resolve();
+    return finished.promise;
+  });
+  store('d1', 1);
+  const published = publish();
+  await Promise.race([started.promise, published]);
+  await clock.advance(10);
+  expect(two.dedupIndex.totals().stored).toBe(0);
+  store('d1', 2);
+  finished.resolve();
+  await published;
+  expect(two.dedupIndex.totals().stored).toBe(1);
+  await publish();
+  expect(two.dedupIndex.totals().stored).toBe(2);
 });
 
 it('sends only the devices that changed', async () => {
