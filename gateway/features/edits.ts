@@ -21,8 +21,8 @@ import type { Feature, Running, Site } from '../wiring/index.ts';
 const TICK_MS = 250;
 /** The pause between the leader's rounds while an edit waits for something that is offline. */
 const WAITING_MS = 2_000;
-/** How long the feed may take to fetch the messages that a broker received before an edit, for each `buffer.wear`. */
-const FETCHED_MS = { normal: 750, low: 2_500 };
+/** How long the feed may take to fetch the messages that a broker received before an edit, in fetch intervals. */
+const FETCHED_INTERVALS = 1.25;
 
 /** Deletions, renames and merges. Each gateway corrects its live state and reports on its buffer; the leader edits the stores. */
 export const edits: Feature = { name: 'edits', start: (site) => new Edits(site) };
@@ -140,7 +140,7 @@ class Edits implements Running {
         for (const each of this.#site.features.with('onMoved')) each.onMoved(edit);
       }
       this.#seen.set(edit.id, seen);
-      if (seen.position === undefined && nowMs - seen.atMs >= FETCHED_MS[config.buffer.wear]) {
+      if (seen.position === undefined && nowMs - seen.atMs >= FETCHED_INTERVALS * readings.fetchMs) {
         seen.position = readings.buffer.end;
         // The leader would take a store with a deferred write for one that is catching up.
         await readings.outputs.flushDeferred();

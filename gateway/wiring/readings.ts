@@ -226,7 +226,7 @@ export class Readings {
       beforeCommit: options.beforeCommit,
       flushDeferred: () => this.outputs.flushDeferred(),
       intake: this.intake,
-      intervalMs: Math.max(PACES[config.buffer.wear].fetchMs, config.machines && asked > 1 ? NODES_FETCH_MS : 0),
+      intervalMs: this.fetchMs,
       urgentShards: () => features?.with('urgentShards').flatMap((each) => each.urgentShards()),
       removed: config.broker.removed,
       drained: config.broker.drained,
@@ -274,6 +274,12 @@ export class Readings {
     this.live.registry.forget(shards);
     for (const each of this.#options.features?.with('onShardsLost') ?? []) each.onShardsLost(shards);
     this.#options.devices.gatherer?.forget(shards);
+  }
+
+  /** The longest pause between two fetches from a broker. */
+  get fetchMs(): number {
+    const { config, asked = 1 } = this.#options;
+    return Math.max(PACES[config.buffer.wear].fetchMs, config.machines && asked > 1 ? NODES_FETCH_MS : 0);
   }
 
   /** Readings dropped at a buffer limit since startup. */
