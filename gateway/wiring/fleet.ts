@@ -30,7 +30,9 @@ export interface FleetPartsOptions {
   broker: Pick<BrokerSession, 'send' | 'publish'>;
   /** For recovering the statistics after a crash. */
   buffer: Pick<DurableLog, 'read' | 'durablePosition'>;
+  checkpointPosition: number;
   takenPosition: () => number;
+  syncBuffer: () => Promise<void>;
   owns: (shard: number) => boolean;
 }
 
@@ -88,7 +90,8 @@ export class FleetParts implements DeviceNotes {
 
   /** Call it after consensus and the clock are open. */
   async open(): Promise<void> {
-    const { config, deps, cluster, buffer, takenPosition, owns } = this.#options;
+    const { config, deps, cluster, buffer, checkpointPosition, takenPosition, syncBuffer, owns } = this.#options;
+    let synced: Promise<void> | undefined;
     this.#state = await FleetState.open({
       ...deps,
       config: config.state,
@@ -99,6 +102,7 @@ export class FleetParts implements DeviceNotes {
       stamps: cluster.stamps,
       siteLink: this.#siteLink,
       isAlone: config.members.length === 1,
+      beforeSave: () => synced,
       lazyCollections: [SERIES, TOTALS],
       isLowWear: config.buffer.wear === 'low',
       otherSites: otherSitesOf(config).map((other) => other.site),
@@ -112,11 +116,15 @@ export class FleetParts implements DeviceNotes {
       shared,
       owns,
       ownName: (row) => (row.site === config.site ? this.names.ownName(row.device) : row.device),
-      position: takenPosition,
+      position: () => {
+        // A counted reading that a crash removed from the buffer would be counted again on redelivery.
+        synced = syncBuffer();
+        return takenPosition();
+      },
       isAlone: config.members.length === 1,
       isUnobserved: config.members.length === 1 && otherSitesOf(config).length === 0,
     });
-    await countLeftOver(buffer, this.#gatherer);
+    await countLeftOver(buffer, this.#gatherer, checkpointPosition);
     this.#gatherer.start();
     this.#startShadows(this.#state);
   }

@@ -100,12 +100,9 @@ export class Site {
         publish: (topic, payload) => this.broker.publish(topic, payload),
       },
       buffer: files.buffer,
-      takenPosition: () => {
-        // Syncs the buffer whenever statistics are saved; otherwise readings lost in a crash would be counted again on
-        // redelivery.
-        void this.readings.buffer.sync();
-        return this.readings.intake.takenPosition;
-      },
+      checkpointPosition: files.recovered.checkpointPosition,
+      takenPosition: () => this.readings.intake.takenPosition,
+      syncBuffer: () => this.readings.buffer.sync(),
       owns: (shard) => this.shards === undefined || this.owns(shard),
     });
     this.broker = new BrokerSession(this);

@@ -1,6 +1,6 @@
 import type { SharedState, WindowCells } from '../../cluster/crdt/index.ts';
 import { addToCell, type SummaryKind, summaryOfCell, windowOfCell } from './cells.ts';
-import { ALL_READINGS, changeCells, countedCells, SERIES, seriesOf, windowCells } from './places.ts';
+import { ALL_READINGS, changeCells, countedCells, SERIES, seriesOf, startCells, windowCells } from './places.ts';
 import { Devices, Numbers, type Summary } from './summaries.ts';
 import { COARSE_KEPT_MS, COARSE_MS, coarserOf, isExpired } from './windows.ts';
 
@@ -16,6 +16,9 @@ export function compactCells(shared: Pick<SharedState, 'doc' | 'state'>, nowMs: 
     dropSilent(changeCells(shared, key), nowMs);
   }
   dropSilent(countedCells(shared), nowMs);
+  const counting = new Set([...countedCells(shared).cells()].map((cell) => cell.replica));
+  const starts = startCells(shared);
+  for (const cell of [...starts.cells()]) if (!counting.has(cell.replica)) starts.dropCell(cell);
 }
 
 function compactWindows<T extends Summary<T>>(

@@ -3,7 +3,7 @@ import type { Shape } from '../../series/index.ts';
 /** Limit on readings held back because another gateway may have counted them. Beyond it, the oldest is decided without waiting. */
 const DOUBTFUL_MAX = 20_000;
 /** Allows for clock skew and different delivery delays between gateways. */
-const SLACK_MS = 100;
+export const SLACK_MS = 100;
 
 /** Why a reading may be counted twice: it arrived at `receivedMs` around a shard move, or was `recovered` after a restart. */
 export type Doubt = { receivedMs: number } | 'recovered';
@@ -28,8 +28,8 @@ export interface DoubtfulOptions {
   waitMs: number;
   /** The receive time of the shard's newest reading that another gateway has counted. */
   othersMs: (shard: number) => number;
-  /** The receive time of the shard's newest reading that this gateway had counted before its restart. */
-  ownMs: (shard: number) => number;
+  /** The timestamp from which other gateways counted the shard while this one was down, or Infinity. */
+  takenOverMs: (shard: number) => number;
   /** Adds a reading to the statistics. `receivedMs` is 0 for a reading that was recovered from the buffer after a restart. */
   count: (reading: HeldReading, receivedMs: number) => void;
 }
@@ -67,10 +67,9 @@ export class DoubtfulReadings {
     }
   }
 
-  #isCounted({ shard }: HeldReading, doubt: Doubt): boolean {
-    const { othersMs, ownMs } = this.#options;
-    // If another gateway has counted further than this one had before its restart, that gateway counted the recovered readings.
-    if (doubt === 'recovered') return othersMs(shard) > ownMs(shard) + SLACK_MS;
+  #isCounted({ shard, tsMs }: HeldReading, doubt: Doubt): boolean {
+    const { othersMs, takenOverMs } = this.#options;
+    if (doubt === 'recovered') return tsMs >= takenOverMs(shard);
     return othersMs(shard) + SLACK_MS >= doubt.receivedMs;
   }
 }

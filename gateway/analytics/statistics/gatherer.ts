@@ -8,7 +8,7 @@ import { encodeChanges } from './changes.ts';
 import { compactCells } from './compact-cells.ts';
 import { type Counted, decodeCounted, encodeCounted, nothingCounted } from './counted.ts';
 import { DeviceChanges } from './device-changes.ts';
-import { type Doubt, DoubtfulReadings } from './doubtful.ts';
+import { type Doubt, DoubtfulReadings, SLACK_MS } from './doubtful.ts';
 import {
   ALL_READINGS,
   changeCells,
@@ -17,16 +17,19 @@ import {
   NEWEST,
   SERIES,
   seriesKey,
+  startCells,
   type TotalName,
   totalOf,
   windowCells,
 } from './places.ts';
+import { Rereads } from './rereads.ts';
 import { type Pending, PendingSeries } from './series.ts';
+import { ShardStarts } from './shard-starts.ts';
 import { StallDetector } from './stall-detector.ts';
 import { Devices, Numbers } from './summaries.ts';
 import { type Window, windowOf } from './windows.ts';
 
-/** How often statistics are written to the CRDT state. After a crash, up to this interval is left for other gateways to count. */
+/** How often statistics are written to the CRDT state. After a crash, up to this interval is recovered from the buffer. */
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
 /** If a shard's newest counted receive time is this far ahead of a new one, mesh time was set back, and the new time replaces it. */
@@ -35,6 +38,8 @@ const SET_BACK_MS = 3_600_000;
 const IDLE_FLUSH_MS = 3_600_000;
 /** With readings, such a gateway skips every other flush, since each syncs several logs. */
 const LONE_FLUSH_MS = 1.5 * FLUSH_INTERVAL_MS;
+/** How long after a restart the brokers may still send readings again. */
+const REREADS_MS = 3_600_000;
 const LATE_MS = 60_000;
 /** Limit on metrics across all sites. It exceeds the default `state.metricNamesMax`, so no device can crowd out another's. */
 const SERIES_MAX = 5_000;
@@ -75,16 +80,21 @@ export class Gatherer {
   readonly #hasSaved: boolean;
   readonly #stallDetector: StallDetector;
   readonly #timers: Timer[] = [];
+  readonly #starts: ShardStarts;
+  /** `throughMs` as it was saved before this start. */
+  readonly #beforeMs: readonly number[];
   #othersMs: readonly number[] = [];
+  #takenOverMs: number[] = [];
+  #rereads: Rereads | undefined;
   #isRefusing = false;
   #flushedMs = Number.NEGATIVE_INFINITY;
   /**
    * Whether an already counted reading was skipped since the last flush. If so, a flush must advance the saved buffer position,
    * or a restart would count that reading again.
    */
+  #hasSkipped = false;
   /** Counted once in a flush or compaction, at its first new series. */
   #seriesCount: number | undefined;
-  #hasSkipped = false;
   #window: Window | undefined;
 
   constructor(options: GathererOptions) {
@@ -94,10 +104,11 @@ export class Gatherer {
     const told = decodeCounted(countedCells(shared).get(NEWEST));
     this.#hasSaved = told !== undefined;
     this.#counted = told ?? nothingCounted();
-    const before = [...this.#counted.throughMs];
+    this.#beforeMs = [...this.#counted.throughMs];
+    this.#starts = new ShardStarts(startCells(shared), this.#beforeMs);
     this.#doubtful = new DoubtfulReadings({
       waitMs: 2 * FLUSH_INTERVAL_MS,
-      ownMs: (shard) => before[shard] ?? 0,
+      takenOverMs: (shard) => this.#takenOverMs[shard] ?? Number.POSITIVE_INFINITY,
       othersMs: (shard) => this.#othersMs[shard] ?? 0,
       count: ({ shape, shard, tsMs, values }, receivedMs) => {
         if (options.owns(shard)) this.#noteThrough(shard, receivedMs);
@@ -124,6 +135,7 @@ export class Gatherer {
       repeat(clock, FLUSH_INTERVAL_MS, () => (this.#maySkipFlush() ? undefined : this.flush())),
       repeat(clock, COMPACT_INTERVAL_MS, () => this.compact()),
     );
+    if (this.#rereads) this.#timers.push(clock.setTimer(REREADS_MS, () => (this.#rereads = undefined)));
   }
 
   /** Idempotent. */
@@ -146,11 +158,12 @@ export class Gatherer {
     let readings = 0;
     for (let index = from; index < to; index++) {
       const shape = shapes[index] as Shape;
-      if ((flags[index] as number) & FLAGS.known) {
+      if ((flags[index] as number) & FLAGS.known || this.#rereads?.take(batch, index)) {
         this.#hasSkipped ||= !shape.device.isProbe;
         continue;
       }
       const shard = batch.shard[index] as number;
+      this.#starts.note(shard, tsMs[index] as number);
       const waitedMs = (flags[index] as number) & FLAGS.inherited ? batch.receivedMs[index] : stalledMs;
       if (waitedMs !== undefined || !owns(shard)) {
         this.#doubt(batch, index, { receivedMs: waitedMs ?? nowMs });
@@ -175,9 +188,15 @@ export class Gatherer {
     if (receivedMs > knownMs || knownMs - receivedMs > SET_BACK_MS) throughMs[shard] = receivedMs;
   }
 
-  /** Call with readings that were buffered but uncounted before a restart. */
-  noteRecovered(batch: ReadingBatch): void {
-    for (let index = 0; index < batch.count; index++) this.#doubt(batch, index, 'recovered');
+  /** Call with each reading that was buffered but uncounted before a restart. */
+  noteRecovered(batch: ReadingBatch, index: number): void {
+    this.#doubt(batch, index, 'recovered');
+  }
+
+  /** Call before `start` with each buffered reading that may be fetched again. */
+  expectAgain(batch: ReadingBatch, index: number): void {
+    this.#rereads ??= new Rereads();
+    this.#rereads.add(batch, index);
   }
 
   add(site: string, name: TotalName, amount = 1): void {
@@ -197,7 +216,7 @@ export class Gatherer {
     this.#flushedMs = clock.monotonicMs();
     this.#hasSkipped = false;
     this.#seriesCount = undefined;
-    this.#othersMs = this.#throughOfOthers();
+    this.#readOthers();
     this.#doubtful.settle(clock.monotonicMs());
     this.#numbers.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));
     this.#devices.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));
@@ -209,6 +228,7 @@ export class Gatherer {
     }
     this.#counted.position = position();
     this.#write(() => countedCells(shared).set(NEWEST, encodeCounted(this.#counted)));
+    if (!this.#options.isAlone) this.#write(() => this.#starts.save());
   }
 
   /** Flushes if the last flush is old. Call it before a query, which would otherwise report an idle gateway as offline. */
@@ -269,18 +289,26 @@ export class Gatherer {
     this.#doubtful.add(reading, doubt, this.#options.clock.monotonicMs());
   }
 
-  /** By shard: the receive time of the newest reading that another gateway of the site has counted. */
-  #throughOfOthers(): number[] {
-    const { shared } = this.#options;
+  /** Reads from when and how far the site's other gateways have counted each shard. */
+  #readOthers(): void {
+    const { shared, owns } = this.#options;
     const own = gatewayOf(shared.state.replica);
     const newest = nothingCounted().throughMs;
+    const takenOverMs: number[] = [];
     for (const { replica, value } of countedCells(shared).cells()) {
       const { site, name } = gatewayOf(replica);
       if (site !== own.site || name === own.name) continue;
       const through = decodeCounted(value)?.throughMs ?? [];
-      for (const [shard, ms] of through.entries()) newest[shard] = Math.max(ms, newest[shard] ?? 0);
+      const startMs = this.#doubtful.size > 0 ? this.#starts.of(replica) : [];
+      through.forEach((ms, shard) => {
+        newest[shard] = Math.max(ms, newest[shard] ?? 0);
+        if (ms > (this.#counted.throughMs[shard] as number) && !owns(shard)) this.#starts.end(shard);
+        if (ms > (this.#beforeMs[shard] as number) + SLACK_MS)
+          takenOverMs[shard] = Math.min(startMs[shard] ?? 0, takenOverMs[shard] ?? Number.POSITIVE_INFINITY);
+      });
     }
-    return newest;
+    this.#othersMs = newest;
+    this.#takenOverMs = takenOverMs;
   }
 
   #writeSeries(key: string, write: () => void): void {

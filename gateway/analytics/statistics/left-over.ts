@@ -5,14 +5,23 @@ import { ReadingBatch, SeriesTable } from '../../series/index.ts';
 import type { Gatherer } from './gatherer.ts';
 
 const READ_BYTES = 1024 * 1024;
+/** Cursors lag by a few seconds, so only the newest records can be fetched again. */
+const REREADS_MAX = 100_000;
 
-/** After a crash, counts the last seconds of readings that were buffered but not yet in the statistics. */
+/**
+ * After a crash, counts the last seconds of readings that were buffered but not yet in the statistics. Those from
+ * `checkpointPosition` on may be fetched again, and must not count twice.
+ */
 export async function countLeftOver(
   buffer: Pick<DurableLog, 'read' | 'durablePosition'>,
-  gatherer: Pick<Gatherer, 'countedPosition' | 'noteRecovered'>,
+  gatherer: Pick<Gatherer, 'countedPosition' | 'noteRecovered' | 'expectAgain'>,
+  checkpointPosition: number,
 ): Promise<void> {
   const end = buffer.durablePosition;
-  let position = gatherer.countedPosition ?? end;
+  const { countedPosition } = gatherer;
+  if (countedPosition === undefined) return;
+  const rereadPosition = Math.max(checkpointPosition, end - REREADS_MAX);
+  let position = Math.min(countedPosition, rereadPosition);
   const table = new SeriesTable();
   while (position < end) {
     const batch = new ReadingBatch();
@@ -22,9 +31,10 @@ export async function countLeftOver(
       if (at < position || !isCounted(record)) continue;
       const { reading } = record;
       const metrics = Object.fromEntries(Object.entries(reading.metrics).filter(([name]) => !isRawField(name)));
-      batch.append(table.rowOf(reading.site, reading.device).shapeOf(metrics), reading);
+      const index = batch.append(table.rowOf(reading.site, reading.device).shapeOf(metrics), reading);
+      if (at >= countedPosition) gatherer.noteRecovered(batch, index);
+      if (at >= rereadPosition) gatherer.expectAgain(batch, index);
     }
-    gatherer.noteRecovered(batch);
     position = (records.at(-1)?.position ?? end - 1) + 1;
   }
 }

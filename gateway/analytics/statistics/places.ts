@@ -33,6 +33,8 @@ export const changeCells = (shared: Shared, key: string): WindowCells => new Win
 
 export const countedCells = (shared: Shared): WindowCells => new WindowCells(shared.doc(SERIES, 'gateways'), 'n');
 
+export const startCells = (shared: Shared): WindowCells => new WindowCells(shared.doc(SERIES, 'gateways'), 's');
+
 export const totalOf = (shared: Shared, site: string, name: TotalName): PnCounter =>
   new PnCounter(shared.doc(TOTALS, site), name);
 

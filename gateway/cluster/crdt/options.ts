@@ -23,6 +23,8 @@ export interface SharedStateOptions {
   onDamage?: () => Promise<void>;
   /** Lets writers flush deferred writes before a backup. */
   beforeExport?: () => void;
+  /** A write to disk waits for this, so that the state is never ahead of the data that it describes. Never rejects. */
+  beforeSave?: (() => Promise<void> | undefined) | undefined;
   /** Interval between disk writes, and therefore between pushes of new writes to peers. */
   flushIntervalMs: number;
   /** Collections that change with every reading. A peer's writes to them wait to share a later disk write. */

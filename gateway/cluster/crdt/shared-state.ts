@@ -373,6 +373,8 @@ export class SharedState {
   }
 
   async #persist(delta: Delta): Promise<void> {
+    const pending = this.#options.beforeSave?.();
+    if (pending !== undefined) await pending;
     const isKept = await this.#checkpointer.keep(delta);
     this.#step({ type: isKept ? 'persisted' : 'persistFailed' });
     if (isKept) this.#checkpointer.checkpointWhenDue();

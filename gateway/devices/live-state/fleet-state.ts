@@ -38,6 +38,8 @@ export interface FleetStateOptions {
   config: StateConfig;
   /** Writes devices' latest values less often to spare flash storage, since each write costs a disk sync on every gateway. */
   isLowWear?: boolean;
+  /** See SharedStateOptions. */
+  beforeSave?: () => Promise<void> | undefined;
   site: string;
   /** This gateway's name. */
   name: string;
@@ -151,6 +153,7 @@ export class FleetState {
       ...(options.isAlone && {
         onDamage: () => recordDamage(dataDir, { code: 'STATE_DAMAGED', file: directory, lost: STATE_LOSS }),
       }),
+      beforeSave: options.beforeSave,
       beforeExport: () => {
         if (opened !== undefined) opened.#lastValues.flush();
       },

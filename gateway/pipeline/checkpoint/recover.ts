@@ -23,6 +23,8 @@ interface Folded {
 
 export interface Recovered extends Folded {
   delivery: Delivery;
+  /** The `takenPosition` of the checkpoint on disk. */
+  checkpointPosition: number;
   /** Whether the checkpoint on disk covers positions that the buffer has lost, and will assign again. */
   isCheckpointAhead: boolean;
 }
@@ -47,7 +49,8 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
   for (const { partitions } of delivery.journals.all.filter(isReadable)) {
     if (hasUncheckedTail) for (const partition of partitions) partition.noteUncheckedTail();
   }
-  return { ...folded, delivery, isCheckpointAhead: (progress?.takenPosition ?? 0) > buffer.durablePosition };
+  const checkpointPosition = progress?.takenPosition ?? 0;
+  return { ...folded, delivery, checkpointPosition, isCheckpointAhead: checkpointPosition > buffer.durablePosition };
 }
 
 function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> {

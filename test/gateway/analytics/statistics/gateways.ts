@@ -56,7 +56,7 @@ export class CountingGateway {
   async restart(options: { isUnobserved?: boolean } = {}): Promise<void> {
     this.table = new SeriesTable();
     this.gatherer = this.#newGatherer(options);
-    await countLeftOver(this.buffer, this.gatherer);
+    await countLeftOver(this.buffer, this.gatherer, 0);
   }
 
   /** Replicates this gateway's state to `other`. */

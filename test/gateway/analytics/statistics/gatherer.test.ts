@@ -61,6 +61,39 @@ describe('a gateway gathering statistics', () => {
     expect(countAt(a)).toBe(18);
   });
 
+  it.each(['restart', 'failover', 'failover to a former owner'])('counts each reading once in a %s', async (kind) => {
+    for (let seed = 0; seed < 36; seed++) {
+      const [saved, committed] = [seed % 6, Math.floor(seed / 6)];
+      [a, b] = [new CountingGateway(clock, 'a'), new CountingGateway(clock, 'b')];
+      const first = kind === 'failover to a former owner' ? b : a;
+      first.owns(nextReading());
+      await first.take(nextReading());
+      b.shards.clear();
+      a.owns(nextReading());
+      await a.take(nextReading());
+      settle(a);
+      a.tell(b);
+      settle(b);
+      const readings = [];
+      while (readings.length < 5) {
+        const reading = nextReading();
+        await a.take(reading);
+        if (readings.push(reading) === saved) a.gatherer.flush();
+      }
+      a.tell(b);
+      a.shards.clear();
+      await a.restart();
+      const next = kind === 'restart' ? a : b;
+      next.owns(nextReading());
+      for (const reading of readings.slice(committed)) await next.take(reading, next === b ? reading.tsMs : undefined);
+      await next.take(nextReading());
+      settle(b);
+      b.tell(a);
+      settle(a);
+      expect({ saved, committed, count: countAt(a) }).toEqual({ saved, committed, count: 8 });
+    }
+  });
+
   it('leaves its standby only what was unpublished when it died', async () => {
     a.owns(nextReading());
     const kept = [];

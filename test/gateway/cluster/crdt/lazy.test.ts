@@ -61,3 +61,16 @@ it('saves the first write after a quiet period at once, and batches the next one
   clock.advance(1_000);
   expect([await savesIn(1, 2), await savesIn(49, 3), await savesIn(1, 4)]).toEqual([1, 0, 1]);
 });
+
+it('writes nothing to disk until `beforeSave` resolves', async () => {
+  const synced = Promise.withResolvers<void>();
+  const beforeSave = vi.fn(() => synced.promise);
+  const append = vi.spyOn(StateStore.prototype, 'append');
+  onTestFinished(() => append.mockRestore());
+  const shared = await gateway('a', await folder(), { beforeSave });
+  await eventually(() => expect(beforeSave).toHaveBeenCalled());
+  expect(append).not.toHaveBeenCalled();
+  synced.resolve();
+  await shared.flushed(60_000);
+  expect(append).toHaveBeenCalled();
+});

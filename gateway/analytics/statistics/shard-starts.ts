@@ -1,0 +1,52 @@
+import { ByteWriter } from '../../../core/bytes/index.ts';
+import { SHARD_COUNT } from '../../../core/protocol/index.ts';
+import type { WindowCells } from '../../cluster/crdt/index.ts';
+import { NEWEST } from './places.ts';
+import { readBytes } from './read-bytes.ts';
+
+/**
+ * By shard: the earliest timestamp that this gateway has taken since it became the owner. A crashed owner that returns counts
+ * its unsaved readings before that time, since their cursors were committed and its successor never read them.
+ */
+export class ShardStarts {
+  readonly #cells: WindowCells;
+  readonly #startMs: number[];
+  readonly #isEnded: boolean[];
+  #hasChanged = false;
+
+  /** `throughMs` is 0 for a shard that this gateway has never counted. */
+  constructor(cells: WindowCells, throughMs: readonly number[]) {
+    this.#cells = cells;
+    this.#startMs = decode(cells.get(NEWEST));
+    this.#isEnded = throughMs.map((ms) => ms === 0);
+  }
+
+  note(shard: number, tsMs: number): void {
+    if (!this.#isEnded[shard] && tsMs >= (this.#startMs[shard] as number)) return;
+    this.#startMs[shard] = Math.max(0, Math.floor(tsMs));
+    this.#isEnded[shard] = false;
+    this.#hasChanged = true;
+  }
+
+  /** Call once another gateway has taken the shard over. */
+  end(shard: number): void {
+    this.#isEnded[shard] = true;
+  }
+
+  save(): void {
+    if (!this.#hasChanged) return;
+    const writer = new ByteWriter();
+    writer.list(this.#startMs, (to, ms) => to.varint(ms));
+    this.#cells.set(NEWEST, Uint8Array.from(writer.written()));
+    this.#hasChanged = false;
+  }
+
+  /** Another replica's times. They are 0 if unknown, as for 0.3.0. */
+  of(replica: string): number[] {
+    return decode([...this.#cells.cells()].find((cell) => cell.replica === replica)?.value);
+  }
+}
+
+function decode(bytes: unknown): number[] {
+  return readBytes(bytes, (reader) => reader.list((from) => from.varint())) ?? new Array(SHARD_COUNT).fill(0);
+}
