@@ -20,6 +20,8 @@ const RESPONSE_MS_MAX = 300;
 const RESPONSE_MS_MIN = 5;
 /** A busy publisher's credit. It earns `idleShare` of its idle time, so trial delays cost a waiting client at most that share. */
 const CREDIT = { initialMs: -20, maxMs: 500, idleShare: 0.01 };
+/** Idle credit is paid to all publishers at the same times, since a trial delay ends as soon as one without credit sends. */
+const PAYOUT_INTERVAL_MS = 1_000;
 
 /**
  * Chooses the group-commit delay. A sync writes several KB regardless of content, so readings at sensor pace share one per
@@ -32,6 +34,8 @@ export class SyncPacer {
   #timer: Timer | undefined;
   #qos0Timer: Timer | undefined;
   #isUrgent = false;
+  /** The open batch's wait, which its delayed publishers refer to. */
+  #wait = { endMs: Number.POSITIVE_INFINITY };
   #sealedMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, delaysMs: SyncDelays, onDue: () => void) {
@@ -47,10 +51,15 @@ export class SyncPacer {
 
   /** Call for each message, once it counts as pending. Returns whether it waits for a shared sync. */
   add(publisher: Publisher, mayWait: boolean, isAcked = true): boolean {
-    if (this.#isUrgent) return false;
+    // A publisher earns credit even if another one has ended the wait.
+    if (this.#isUrgent && publisher.pendingPublishes !== 1) return false;
     const waitMs = mayWait && publisher.pendingPublishes < BACKLOG_MESSAGES ? this.#waitMs(publisher, isAcked) : 0;
+    if (this.#isUrgent) return false;
     if (waitMs > 0) this.#timer ??= this.#clock.setTimer(waitMs, this.#onDue);
-    else this.#isUrgent = true;
+    else {
+      this.#isUrgent = true;
+      this.#wait.endMs = this.#clock.monotonicMs();
+    }
     return waitMs > 0;
   }
 
@@ -66,32 +75,42 @@ export class SyncPacer {
     this.#timer = undefined;
     this.#isUrgent = false;
     this.#sealedMs = this.#clock.monotonicMs();
+    this.#wait.endMs = Math.min(this.#wait.endMs, this.#sealedMs);
+    this.#wait = { endMs: Number.POSITIVE_INFINITY };
   }
 
   #waitMs(publisher: Publisher, isAcked: boolean): number {
     const { reading, readingInterval } = this.#delaysMs;
     const nowMs = this.#clock.monotonicMs();
-    if (isAcked && awaitsPuback(publisher, nowMs)) return 0;
+    if (isAcked && awaitsPuback(publisher, nowMs, this.#wait)) return 0;
     return reading > 0 ? reading : this.#sealedMs + readingInterval - nowMs;
   }
 }
 
 /**
  * Guesses whether delaying a PUBACK would slow the publisher. A hub and a client that awaits each PUBACK look the same until one is
- * delayed: only the hub keeps sending. So the time between delayed messages earns credit, and the silence after the last costs it.
+ * delayed: only the hub keeps sending. So the time between delayed messages earns credit, and the rest of the wait costs it.
  */
-function awaitsPuback(publisher: Publisher, nowMs: number): boolean {
+function awaitsPuback(publisher: Publisher, nowMs: number, wait: { endMs: number }): boolean {
   const { ackedMs } = publisher;
   // A battery device stays awake until its first PUBACK.
   if (ackedMs === undefined) return true;
   const idleMs = nowMs - ackedMs;
   const delayedMs = publisher.pace?.delayedMs;
   if (idleMs >= RESPONSE_MS_MAX && delayedMs === undefined) return false;
-  publisher.pace ??= { creditMs: CREDIT.initialMs, delayedMs };
+  const payout = Math.floor(nowMs / PAYOUT_INTERVAL_MS);
+  publisher.pace ??= { creditMs: CREDIT.initialMs, earnedMs: 0, payout, delayedMs, wait };
   const { pace } = publisher;
-  if (delayedMs !== undefined) pace.creditMs += delayedMs > ackedMs ? nowMs - delayedMs : delayedMs - ackedMs;
-  else if (idleMs >= RESPONSE_MS_MIN && publisher.pendingPublishes === 1) pace.creditMs += idleMs * CREDIT.idleShare;
+  if (delayedMs !== undefined)
+    pace.creditMs += delayedMs > ackedMs ? nowMs - delayedMs : delayedMs - Math.min(ackedMs, pace.wait.endMs);
+  else if (idleMs >= RESPONSE_MS_MIN && publisher.pendingPublishes === 1) pace.earnedMs += idleMs * CREDIT.idleShare;
+  if (pace.payout !== payout) {
+    pace.creditMs += pace.earnedMs;
+    pace.earnedMs = 0;
+    pace.payout = payout;
+  }
   pace.creditMs = Math.max(-CREDIT.maxMs, Math.min(CREDIT.maxMs, pace.creditMs));
-  pace.delayedMs = pace.creditMs > 0 ? nowMs : undefined;
+  pace.delayedMs = pace.creditMs > 0 && nowMs < wait.endMs ? nowMs : undefined;
+  pace.wait = wait;
   return pace.creditMs <= 0;
 }

@@ -8,6 +8,17 @@ import type { AedesClient } from './aedes-types.ts';
 import type { SessionSender } from './session-sender.ts';
 import type { InboundAliases } from './topic-aliases.ts';
 
+/** A busy publisher's credit for delayed PUBACKs. See SyncPacer. */
+interface Pace {
+  creditMs: number;
+  /** Idle credit earned since the payout with the number `payout`. */
+  earnedMs: number;
+  payout: number;
+  /** The time of its last message, if that was delayed by `wait`. */
+  delayedMs: number | undefined;
+  wait: { endMs: number };
+}
+
 /** Per-client state kept outside Aedes. */
 export interface Connection {
   readonly client: AedesClient;
@@ -27,8 +38,7 @@ export interface Connection {
   pendingPublishes: number;
   /** Monotonic time of its last PUBACK; undefined before the first. */
   ackedMs: number | undefined;
-  /** For a busy publisher: its credit for delayed PUBACKs, and the time of its last message if that was delayed. See SyncPacer. */
-  pace: { creditMs: number; delayedMs: number | undefined } | undefined;
+  pace: Pace | undefined;
   /** The properties of CONNECT; undefined for MQTT 3. */
   mqtt5: IConnectPacket['properties'];
   aliases: InboundAliases | undefined;

@@ -266,3 +266,30 @@ describe.each(['normal', 'low'] as const)('a minute of one busy connection (wear
     expect(acked(true)).toBeGreaterThanOrEqual(share * acked(false));
   });
 });
+
+it('shares syncs between 100 hubs that each send 100 readings a second', () => {
+  const clock = new VirtualClock();
+  const hubs = Array.from(
+    { length: 100 },
+    (): Publisher => ({ pendingPublishes: 0, ackedMs: undefined, pace: undefined }),
+  );
+  let syncs = 0;
+  const sync = (): void => {
+    pacer.sealed();
+    if (clock.monotonicMs() >= 5_000) syncs += 1;
+    clock.setTimer(1, () => {
+      for (const hub of hubs)
+        if (hub.pendingPublishes > 0) Object.assign(hub, { pendingPublishes: 0, ackedMs: clock.monotonicMs() });
+    });
+  };
+  const pacer = new SyncPacer(clock, WRITE_DELAYS_MS.normal, sync);
+  for (let first = 0; clock.monotonicMs() < 10_000; first = (first + 20) % hubs.length) {
+    for (const hub of hubs.slice(first, first + 20)) {
+      hub.pendingPublishes += 1;
+      pacer.add(hub, true);
+    }
+    if (pacer.isUrgent) sync();
+    clock.advance(2);
+  }
+  expect(syncs).toBeLessThan(100);
+});
