@@ -216,7 +216,10 @@ export class Catalogue {
   /** Adds a series. The key must be canonical: tags sorted, and escaped as in line protocol. */
   addSeries(measurement: MeasurementRecord, key: string): SeriesRecord {
     const series = this.#putSeries(measurement, measurement.nextSeries, key);
-    this.note(['addSeries', measurement.id, series.id, series.key]);
+    // Consecutive new series share a change, since changes stay in memory until a flush copies them to its thread.
+    const last = this.#changes.at(-1);
+    if (last?.[0] === 'addSeries' && last[1] === measurement.id) last[3].push(key);
+    else this.note(['addSeries', measurement.id, series.id, [key]]);
     return series;
   }
 

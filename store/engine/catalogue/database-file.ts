@@ -97,7 +97,9 @@ const CHANGES = {
   putState: 'INSERT OR REPLACE INTO state VALUES (?, ?)',
 } as const;
 
-export type CatalogueChange = readonly [keyof typeof CHANGES, ...SQLInputValue[]];
+export type CatalogueChange =
+  | readonly [Exclude<keyof typeof CHANGES, 'addSeries'>, ...SQLInputValue[]]
+  | readonly [name: 'addSeries', measurementId: number, firstId: number, keys: string[]];
 
 export interface StoredCatalogue {
   databases: { id: number; name: string }[];
@@ -311,9 +313,11 @@ export function changeCatalogue(path: string, changes: readonly CatalogueChange[
     db.exec('BEGIN IMMEDIATE');
     if (formOf(db) < FORM) db.exec(`${ROLLUP_TABLE} PRAGMA user_version = ${FORM}`);
     version = ((db.prepare('SELECT value FROM state WHERE name = ?').get(VERSION)?.['value'] as number) ?? 0) + 1;
-    for (const [name, ...values] of [...changes, ['putState', VERSION, version] as const]) {
+    for (const change of [...changes, ['putState', VERSION, version] as const]) {
+      const [name, ...values] = change;
       const statement = getOrCreate(statements, name, () => db.prepare(CHANGES[name]));
-      statement.run(...values);
+      if (change[0] !== 'addSeries') statement.run(...(values as SQLInputValue[]));
+      else for (const [at, seriesKey] of change[3].entries()) statement.run(change[1], change[2] + at, seriesKey);
     }
     db.exec('COMMIT');
     if (key !== undefined) writeImage(path, key, db.serialize());
