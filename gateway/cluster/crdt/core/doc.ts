@@ -10,8 +10,7 @@ export class Doc {
   readonly key: string;
   /** Hash of collection and key, cached because every change needs it. */
   readonly hash: number;
-  #list: Entry[] | undefined = [];
-  #map: Map<string, Entry> | undefined;
+  #leaves: Entry[] | Map<string, Entry> = [];
 
   constructor(collection: string, key: string) {
     this.collection = collection;
@@ -20,27 +19,27 @@ export class Doc {
   }
 
   get size(): number {
-    return this.#list?.length ?? this.#map?.size ?? 0;
+    return Array.isArray(this.#leaves) ? this.#leaves.length : this.#leaves.size;
   }
 
   /** The first value of the named field; concurrent values follow through `sibling`. */
   leaf(name: string): Entry | undefined {
-    const list = this.#list;
-    if (list === undefined) return this.#map?.get(name);
+    const list = this.#leaves;
+    if (!Array.isArray(list)) return list.get(name);
     for (let i = 0; i < list.length; i++) if ((list[i] as Entry).leaf === name) return list[i];
     return undefined;
   }
 
   /** The first value of each of the document's fields. */
   leaves(): Iterable<Entry> {
-    return this.#list ?? (this.#map as Map<string, Entry>).values();
+    return Array.isArray(this.#leaves) ? this.#leaves : this.#leaves.values();
   }
 
   setLeaf(name: string, first: Entry | undefined): void {
-    const list = this.#list;
-    if (list === undefined) {
-      if (first === undefined) this.#map?.delete(name);
-      else this.#map?.set(name, first);
+    const list = this.#leaves;
+    if (!Array.isArray(list)) {
+      if (first === undefined) list.delete(name);
+      else list.set(name, first);
       return;
     }
     const at = list.findIndex(({ leaf }) => leaf === name);
@@ -50,14 +49,9 @@ export class Doc {
       list[at] = first;
     } else {
       // `push` would reserve 16 more elements in each document.
-      this.#list = list.toSpliced(list.length, 0, first);
-      if (list.length >= LIST_MAX) this.#grow(this.#list);
+      const longer = list.toSpliced(list.length, 0, first);
+      this.#leaves = list.length < LIST_MAX ? longer : new Map(longer.map((entry) => [entry.leaf, entry]));
     }
-  }
-
-  #grow(list: Entry[]): void {
-    this.#map = new Map(list.map((entry) => [entry.leaf, entry]));
-    this.#list = undefined;
   }
 }
 

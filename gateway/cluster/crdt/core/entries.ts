@@ -127,12 +127,5 @@ export class Entries {
 
 /** Copies a register's new entry into the one that it replaces, which only a full garbage collection would free. */
 function reuse(replaced: Entry | undefined, entry: Entry): Entry {
-  if (replaced === undefined || keepsSiblings(entry.leaf)) return entry;
-  replaced.history = entry.history;
-  replaced.counter = entry.counter;
-  replaced.stampMs = entry.stampMs;
-  replaced.epoch = entry.epoch;
-  replaced.value = entry.value;
-  replaced.sibling = undefined;
-  return replaced;
+  return replaced === undefined || keepsSiblings(entry.leaf) ? entry : replaced.assign(entry);
 }

@@ -1,7 +1,18 @@
 import { fnv1a } from '../../../../core/protocol/index.ts';
+import { HLC_COUNTS } from '../../../../core/time/index.ts';
 import type { Doc } from './doc.ts';
 import type { StateValue } from './path.ts';
 import type { ReplicaId } from './version-vector.ts';
+
+/** The fields that a replica's writes share for about half an hour. An entry adds a small integer, which V8 does not box. */
+interface Base {
+  readonly history: History;
+  readonly epoch: number;
+  readonly stampMs: number;
+}
+
+const ticksSince = (base: Base, stampMs: number): number => ((stampMs - base.stampMs) * HLC_COUNTS) | 0;
+const stampAt = (base: Base, ticks: number): number => base.stampMs + ticks / HLC_COUNTS;
 
 /**
  * A value with the id of its write (replica and counter). An undefined value is a tombstone, kept until every replica has seen
@@ -12,12 +23,9 @@ export class Entry {
   readonly doc: Doc;
   /** The field's name within the document. Its first character gives the CRDT type (see path.ts). */
   readonly leaf: string;
-  history: History;
   counter: number;
-  /** The time of the write, from the hybrid logical clock. It starts as a float, so that V8 updates it in place. */
-  stampMs = Number.NaN;
-  /** Takes precedence over stampMs when ordering writes. 0, unless the write replaced a timestamp too far in the future. */
-  epoch: number;
+  #base: Base;
+  #ticks: number;
   value: StateValue | undefined;
   /** The next concurrent value of the same field. */
   sibling: Entry | undefined;
@@ -34,10 +42,9 @@ export class Entry {
   ) {
     this.doc = doc;
     this.leaf = leaf;
-    this.history = dot.history;
     this.counter = dot.counter;
-    this.stampMs = stampMs;
-    this.epoch = epoch;
+    this.#base = dot.history.baseFor(epoch, stampMs);
+    this.#ticks = ticksSince(this.#base, stampMs);
     this.value = value;
     this.sibling = undefined;
     this.older = undefined;
@@ -46,6 +53,30 @@ export class Entry {
 
   get replica(): ReplicaId {
     return this.history.replica;
+  }
+
+  get history(): History {
+    return this.#base.history;
+  }
+
+  /** The time of the write, from the hybrid logical clock. */
+  get stampMs(): number {
+    return stampAt(this.#base, this.#ticks);
+  }
+
+  /** Takes precedence over stampMs when ordering writes. 0, unless the write replaced a timestamp too far in the future. */
+  get epoch(): number {
+    return this.#base.epoch;
+  }
+
+  /** Becomes a copy of a later write to the same field. */
+  assign(later: Entry): this {
+    this.counter = later.counter;
+    this.#base = later.#base;
+    this.#ticks = later.#ticks;
+    this.value = later.value;
+    this.sibling = undefined;
+    return this;
   }
 }
 
@@ -59,10 +90,21 @@ export class History {
   /** Counter of the replica's newest known write, even if that was overwritten. */
   counter = 0;
   newest: Entry | undefined;
+  /** The latest base of epoch 0, and of any other, since their writes may alternate. */
+  readonly #bases: Base[] = [];
 
   constructor(replica: ReplicaId) {
     this.replica = replica;
     this.hash = fnv1a(replica);
+  }
+
+  /** Returns a base from which the timestamp can be restored exactly. */
+  baseFor(epoch: number, stampMs: number): Base {
+    const slot = Math.sign(epoch);
+    const base = this.#bases[slot];
+    if (base?.epoch === epoch && stampAt(base, ticksSince(base, stampMs)) === stampMs) return base;
+    this.#bases[slot] = { history: this, epoch, stampMs };
+    return this.#bases[slot];
   }
 
   /** Inserts the entry in order of write counter, usually at the end. */
