@@ -50,7 +50,8 @@ export class RouteTable {
     const route: Route = {
       topic,
       bytes: keyOf(topic),
-      shard: this.#shardOf(topic),
+      // V8 would otherwise box the remainder of a 32-bit hash in every route.
+      shard: this.#shardOf(topic) | 0,
       version: -1,
       clean: NOBODY,
       hasPersistent: false,

@@ -12,11 +12,11 @@ export interface DetectorOptions {
   onAlert: (site: string, device: string, alert: Alert) => void;
 }
 
-interface Watched {
-  shard: number;
-  lastMs: number;
-  series: DeviceSeries;
-  isForgotten: boolean;
+class Watched extends DeviceSeries {
+  /** The key of the row that may cache this state. It is cleared when the device is renamed or forgotten. */
+  key: string | undefined;
+  shard = 0;
+  lastMs = Number.NEGATIVE_INFINITY;
 }
 
 const WATCHED = new Column<DeviceRow, Watched>(DeviceRow);
@@ -59,7 +59,7 @@ export class Detector {
 
   /** The open anomaly of a device, in one metric or any. Undefined while the detector has not learned what is normal. */
   anomalyOf(site: string, device: string, metric?: string): { metric: string; value: number } | 'normal' | undefined {
-    return this.#devices.get(deviceKey(site, device))?.series.anomalyOf(metric);
+    return this.#devices.get(deviceKey(site, device))?.anomalyOf(metric);
   }
 
   monitors(metric: string): boolean {
@@ -68,25 +68,28 @@ export class Detector {
 
   /** Drops the state of shards that moved to other gateways; those learn each series from scratch. */
   forget(shards: ReadonlySet<number>): void {
-    for (const [key, watched] of this.#devices) {
-      watched.isForgotten = shards.has(watched.shard);
-      if (watched.isForgotten) this.#devices.delete(key);
-    }
+    for (const [key, { shard }] of this.#devices) if (shards.has(shard)) this.#remove(key);
   }
 
   /** Keeps what was learned about a device under its new name. Without one, the device is learned again. */
   move(site: string, from: string, to?: string): void {
-    const watched = this.#devices.get(deviceKey(site, from));
-    if (watched === undefined) return;
-    for (const each of [watched, this.#devices.get(deviceKey(site, to ?? from)) ?? watched]) each.isForgotten = true;
-    this.#devices.delete(deviceKey(site, from));
-    if (to !== undefined) this.#devices.set(deviceKey(site, to), { ...watched, isForgotten: false });
+    const watched = this.#remove(deviceKey(site, from));
+    if (watched === undefined || to === undefined) return;
+    this.#remove(deviceKey(site, to));
+    this.#devices.set(deviceKey(site, to), watched);
+  }
+
+  #remove(key: string): Watched | undefined {
+    const watched = this.#devices.get(key);
+    if (watched !== undefined) watched.key = undefined;
+    this.#devices.delete(key);
+    return watched;
   }
 
   #note(batch: ReadingBatch, index: number): void {
     const { device, series, kinds, metricCount } = batch.shapes[index] as Shape;
     const cached = WATCHED.get(device);
-    const watched = cached?.isForgotten === false ? cached : this.#watch(device, batch.shard[index] as number);
+    const watched = cached?.key === device.key ? cached : this.#watch(device, batch.shard[index] as number);
     const tsMs = batch.tsMs[index] as number;
     // Skips out-of-order readings, as after an outage, which would look like two jumps.
     if (watched === undefined || tsMs < watched.lastMs) return;
@@ -96,7 +99,7 @@ export class Detector {
       const { name } = series[field]!;
       const scaleMin = kinds[field] === 'number' ? this.#noiseFloorOf(name) : null;
       if (scaleMin === null) continue;
-      const event = watched.series.note(name, scaleMin, batch.values[at + field] as number, tsMs);
+      const event = watched.note(name, scaleMin, batch.values[at + field] as number, tsMs);
       if (event !== undefined) this.#report(device, name, event);
     }
   }
@@ -124,12 +127,9 @@ export class Detector {
       this.unwatched++;
       return undefined;
     }
-    const watched = known ?? {
-      shard,
-      lastMs: Number.NEGATIVE_INFINITY,
-      series: new DeviceSeries(),
-      isForgotten: false,
-    };
+    const watched = known ?? new Watched();
+    watched.key = row.key;
+    watched.shard = known?.shard ?? shard;
     this.#devices.set(row.key, watched);
     return WATCHED.set(row, watched);
   }

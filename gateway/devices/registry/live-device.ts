@@ -39,6 +39,9 @@ const ARRIVAL = 2;
 const INTERVAL = 3;
 const WIDTH = 4;
 const EMPTY_SLOT = [0, Number.NaN, Number.NaN, 0];
+/** The device's own times follow the slots, since V8 would box each as a field. The offsets count from the end. */
+const TIME = { saved: 4, late: 3, seen: 2, reading: 1 } as const;
+const NO_TIMES = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NaN];
 
 /** For each metric of a shape, its slot in the LiveDevice. */
 const SLOTS = new Column<Shape, readonly number[]>(Shape);
@@ -53,20 +56,13 @@ export class LiveDevice {
   shard: number;
   /** A bit for each DeviceQueue that holds the device. */
   queues = 0;
-  /** When its values were last written to the CRDT state, by the monotonic clock. */
-  savedMs = Number.NEGATIVE_INFINITY;
   /** Whether it has values that wait to be written to the CRDT state. */
   isUnsaved = false;
   /** Whether this process has written when its numbers go stale. */
   hasSavedFreshness = false;
-  tsMs = Number.NaN;
-  /** The receive time of the last reading that was over LATE_MS old on arrival. */
-  lateMs = Number.NEGATIVE_INFINITY;
-  // Uses -Infinity instead of undefined, since V8 updates a field that is always a number without allocating.
-  #seenMs = Number.NEGATIVE_INFINITY;
   #names: readonly string[] = [];
-  /** WIDTH numbers for each slot. It grows by `concat`, since `push` would reserve 16 more elements in each device. */
-  #cells: number[] = [];
+  /** WIDTH numbers for each slot, then the times. It grows by `concat`, since `push` would reserve 16 more elements in each device. */
+  #cells: number[] = NO_TIMES.slice();
   #others: (string | boolean)[] | undefined;
   /** The raw value by slot, or NaN if the latest value is unchanged. Undefined until a reading has a raw value. */
   #raws: number[] | undefined;
@@ -76,6 +72,40 @@ export class LiveDevice {
     this.shard = row.shard;
   }
 
+  /** When its values were last written to the CRDT state, by the monotonic clock. */
+  get savedMs(): number {
+    return this.#cells[this.#cells.length - TIME.saved] as number;
+  }
+
+  set savedMs(ms: number) {
+    this.#cells[this.#cells.length - TIME.saved] = ms;
+  }
+
+  /** The receive time of the last reading that was over LATE_MS old on arrival. */
+  get lateMs(): number {
+    return this.#cells[this.#cells.length - TIME.late] as number;
+  }
+
+  set lateMs(ms: number) {
+    this.#cells[this.#cells.length - TIME.late] = ms;
+  }
+
+  get tsMs(): number {
+    return this.#cells[this.#cells.length - TIME.reading] as number;
+  }
+
+  set tsMs(ms: number) {
+    this.#cells[this.#cells.length - TIME.reading] = ms;
+  }
+
+  get #seenMs(): number {
+    return this.#cells[this.#cells.length - TIME.seen] as number;
+  }
+
+  set #seenMs(ms: number) {
+    this.#cells[this.#cells.length - TIME.seen] = ms;
+  }
+
   get lastSeenMs(): number | undefined {
     return this.#seenMs === Number.NEGATIVE_INFINITY ? undefined : this.#seenMs;
   }
@@ -83,7 +113,7 @@ export class LiveDevice {
   /** Moves the metrics' own receive times by as much. */
   set lastSeenMs(seenMs: number | undefined) {
     const byMs = (seenMs ?? Number.NaN) - this.#seenMs;
-    for (let at = ARRIVAL; at < this.#cells.length; at += WIDTH) this.#cells[at]! += byMs;
+    for (let at = ARRIVAL; at < WIDTH * this.#names.length; at += WIDTH) this.#cells[at]! += byMs;
     this.lateMs += Number.isFinite(byMs) ? byMs : 0;
     this.#seenMs = seenMs ?? Number.NEGATIVE_INFINITY;
   }
@@ -296,6 +326,8 @@ export class LiveDevice {
 
   #add(names: readonly string[]): void {
     this.#names = interned(this.#names.concat(names));
-    this.#cells = this.#cells.concat(...names.map(() => EMPTY_SLOT));
+    this.#cells = this.#cells
+      .slice(0, -NO_TIMES.length)
+      .concat(...names.map(() => EMPTY_SLOT), this.#cells.slice(-NO_TIMES.length));
   }
 }

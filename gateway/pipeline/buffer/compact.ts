@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
-import { Column, FLAGS, Layout, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
+import { Column, FLAGS, Layout, NONE, type ReadingBatch, type Shape } from '../../series/index.ts';
 
 /*
  * A binary format for readings and gaps, half the size of JSON and faster. Numbers are varints; text is length-prefixed UTF-8.
@@ -48,16 +48,8 @@ const TEXT_BYTES_MAX = 64 * 1024;
 
 const writer = new ByteWriter();
 
-/** The encoded site and device, and each field name, as Latin-1 strings, which take far less memory than buffers. */
-const SOURCE = new Column<Shape, string>(Shape);
+/** The encoded field names, as Latin-1 strings, which take far less memory than buffers. */
 const FIELDS = new Column<Layout, string[]>(Layout);
-
-function sourceOf({ device }: Shape): string {
-  writer.reset();
-  writer.text(device.site);
-  writer.text(device.device);
-  return writer.written().toString('latin1');
-}
 
 function fieldsOf({ series }: Layout): string[] {
   return series.map(({ name }) => {
@@ -72,7 +64,6 @@ function fieldsOf({ series }: Layout): string[] {
 /** The reading's timestamp must not be before 1970. */
 export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: number): void {
   const shape = batch.shapes[index] as Shape;
-  const source = SOURCE.get(shape) ?? SOURCE.set(shape, sourceOf(shape));
   const fields = FIELDS.get(shape.layout) ?? FIELDS.set(shape.layout, fieldsOf(shape.layout));
   const boot = batch.boot[index] as number;
   const seq = batch.seq[index] as number;
@@ -84,7 +75,8 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   const marks = (batch.has(index, FLAGS.plain) ? PLAIN : 0) + (hasShard ? HAS_SHARD : 0);
   into.byte(receipt ? RECEIPT_MARK : READING_MARK);
   into.byte(has + 8 * (batch.timeQuality[index] as number) + marks);
-  into.ascii(source);
+  into.text(shape.device.site);
+  into.text(shape.device.device);
   if (boot !== NONE) into.text(batch.strings[boot] as string);
   if (seq !== NONE) into.varint(seq);
   into.varint(batch.tsMs[index] as number);
