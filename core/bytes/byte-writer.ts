@@ -1,3 +1,5 @@
+import { release } from './release.ts';
+
 const VARINT_BYTES_MAX = 8;
 const BYTES_MIN = 256;
 const LOOP_BYTES_MAX = 48;
@@ -144,6 +146,11 @@ export class ByteWriter {
     if (this.#at > LOOP_BYTES_MAX) this.#buffer.copy(copied, 0, 0, this.#at);
     else for (let at = 0; at < this.#at; at++) copied[at] = this.#buffer[at] as number;
     return copied;
+  }
+
+  /** Frees a large buffer now. The writer and its views must not be used afterwards. */
+  release(): void {
+    release(this.#buffer);
   }
 
   #reserve(bytes: number): void {

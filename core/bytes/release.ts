@@ -1,5 +1,5 @@
 /** Smaller buffers may come from Node's shared pool, and are not worth freeing. */
-const BYTES_MIN = 32 * 1024;
+const BYTES_MIN = 16 * 1024;
 
 /**
  * Frees a large buffer now; it and every view of it are empty afterwards. Left to the collector, each few dozen megabytes of

@@ -40,7 +40,7 @@ export class MemoryLog implements DurableLog {
     if (this.failure !== undefined) return Promise.reject(this.failure);
     return new Promise((resolve, reject) => {
       const settle = (): void => {
-        const position = this.#records.push(record) - 1;
+        const position = this.#records.push(Buffer.from(record)) - 1;
         this.#durable = this.#records.length;
         resolve(position);
         for (const wake of [...this.#waiters]) wake();

@@ -1,3 +1,4 @@
+import { release } from '../../../core/bytes/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import { type DurableLog, type RecordRun, runBytes, Waiters } from '../../../core/wal/index.ts';
 import { type Block, RecentRecords } from './recent.ts';
@@ -87,7 +88,8 @@ export class RecordBuffer {
    * otherwise once it is durable. Rejects with the log's error; then none of the block is in the buffer.
    */
   appendBlock(block: Block, isLazy: boolean, onPlaced: (position: number) => void): Promise<void> {
-    return this.#add(block.run, isLazy, (position) => {
+    // The bytes may wait for seconds, and then only a full garbage collection would free them. A copy can be freed after its sync.
+    return this.#add(copyOf(block.run), isLazy, (position) => {
       this.recent.note(position, block);
       onPlaced(position);
     });
@@ -166,7 +168,10 @@ export class RecordBuffer {
       this.fault = undefined;
       this.#keep(this.#queue.slice(group.length));
       left -= group.length;
-      for (const { place } of group) place?.();
+      for (const { run, place } of group) {
+        release(run.bytes);
+        place?.();
+      }
     }
   }
 
@@ -182,4 +187,11 @@ export class RecordBuffer {
     this.#queue = queue;
     this.#queuedBytes = queue.reduce((sum, { run }) => sum + runBytes(run), 0);
   }
+}
+
+function copyOf({ bytes, offsets }: RecordRun): RecordRun {
+  const start = offsets[0] as number;
+  const copy = Buffer.allocUnsafeSlow((offsets.at(-1) as number) - start);
+  copy.set(bytes.subarray(start, start + copy.length));
+  return { bytes: copy, offsets: start === 0 ? offsets : offsets.map((at) => at - start) };
 }

@@ -176,6 +176,7 @@ export class Retimer {
       for (const { origin, era, writer, readings, hasReceipts } of chunks) {
         const newest = later(this.#known.get(origin)?.get(eraKey(era)), era);
         const held = await provisional.add(origin, newest, writer.written(), readings, hasReceipts);
+        writer.release();
         this.#progressOf(held).bufferEnd = bufferEnd;
       }
       this.#unsyncedEnds.shift();

@@ -168,3 +168,18 @@ it('syncs a few urgent records after the shorter wait', async () => {
   clock.advance(1);
   await expect.poll(onDisk).toHaveLength(1);
 });
+
+it("frees its copy of a block after the sync, and leaves the caller's bytes intact", async () => {
+  const { log, buffer } = setUp();
+  const appendRuns = vi.spyOn(log, 'appendRuns');
+  const batch = batchOf(Array.from({ length: 2_000 }, (_, seq) => readingOf(seq)));
+  const { bytes, offsets } = encodeRecords(batch, []);
+  await buffer.appendBlock(
+    { run: { bytes, offsets: offsets.subarray(1) }, batch, from: 1, others: [] },
+    false,
+    () => {},
+  );
+  expect(appendRuns.mock.calls[0]?.[0][0]?.bytes).toHaveLength(0);
+  const stored = Buffer.concat((await log.read(0, 1e9)).map(({ payload }) => payload));
+  expect([stored.length > 0, stored.equals(bytes.subarray(offsets[1]))]).toEqual([true, true]);
+});
