@@ -2,6 +2,8 @@ import type { Shape } from '../../series/index.ts';
 
 /** Limit on readings held back because another gateway may have counted them. Beyond it, the oldest is decided without waiting. */
 const DOUBTFUL_MAX = 20_000;
+/** The limit after a crash, when a whole flush interval of readings awaits the other gateways' progress. */
+const RECOVERED_MAX = 200_000;
 /** Allows for clock skew and different delivery delays between gateways. */
 export const SLACK_MS = 100;
 
@@ -50,9 +52,14 @@ export class DoubtfulReadings {
     return this.#waiting.length;
   }
 
+  get hasRecovered(): boolean {
+    return this.#waiting[0]?.doubt === 'recovered';
+  }
+
   add(reading: HeldReading, doubt: Doubt, nowMs: number): void {
     this.#waiting.push({ reading, doubt, untilMs: nowMs + this.#options.waitMs });
-    if (this.#waiting.length > DOUBTFUL_MAX) this.#decide(this.#waiting.splice(0, DOUBTFUL_MAX / 10));
+    const max = this.hasRecovered && this.#options.waitMs > 0 ? RECOVERED_MAX : DOUBTFUL_MAX;
+    if (this.#waiting.length > max) this.#decide(this.#waiting.splice(0, DOUBTFUL_MAX / 10));
   }
 
   settle(nowMs: number): void {

@@ -107,7 +107,7 @@ export class Gatherer {
     this.#beforeMs = [...this.#counted.throughMs];
     this.#starts = new ShardStarts(startCells(shared), this.#beforeMs);
     this.#doubtful = new DoubtfulReadings({
-      waitMs: 2 * FLUSH_INTERVAL_MS,
+      waitMs: options.isAlone ? 0 : 2 * FLUSH_INTERVAL_MS,
       takenOverMs: (shard) => this.#takenOverMs[shard] ?? Number.POSITIVE_INFINITY,
       othersMs: (shard) => this.#othersMs[shard] ?? 0,
       count: ({ shape, shard, tsMs, values }, receivedMs) => {
@@ -131,6 +131,8 @@ export class Gatherer {
   start(): void {
     const { clock, isAlone } = this.#options;
     if (!isAlone) this.#stallDetector.start();
+    // Recovery needs a saved position.
+    if (!this.#hasSaved && this.#options.shared.isWhole) this.#saveCounted();
     this.#timers.push(
       repeat(clock, FLUSH_INTERVAL_MS, () => (this.#maySkipFlush() ? undefined : this.flush())),
       repeat(clock, COMPACT_INTERVAL_MS, () => this.compact()),
@@ -143,6 +145,7 @@ export class Gatherer {
     if (this.#timers.length === 0) return;
     for (const timer of this.#timers.splice(0)) timer.cancel();
     this.#stallDetector.stop();
+    this.#readOthers();
     this.#doubtful.settle(Number.POSITIVE_INFINITY);
     this.flush();
   }
@@ -211,13 +214,15 @@ export class Gatherer {
 
   /** Writes this gateway's statistics to the CRDT state. Skipped while that state is merging a large delta, which forbids writes. */
   flush(): void {
-    const { shared, clock, position } = this.#options;
+    const { shared, clock } = this.#options;
     if (!shared.isWhole) return;
     this.#flushedMs = clock.monotonicMs();
     this.#hasSkipped = false;
     this.#seriesCount = undefined;
     this.#readOthers();
     this.#doubtful.settle(clock.monotonicMs());
+    // The saved position must not pass readings that another crash would have to recover again.
+    if (this.#doubtful.hasRecovered) return;
     this.#numbers.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));
     this.#devices.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));
     for (const [site, totals] of this.#totals) {
@@ -226,9 +231,14 @@ export class Gatherer {
         for (const [name, amount] of totals) totalOf(shared, site, name).add(amount);
       });
     }
+    this.#saveCounted();
+    if (!this.#options.isAlone) this.#write(() => this.#starts.save());
+  }
+
+  #saveCounted(): void {
+    const { shared, position } = this.#options;
     this.#counted.position = position();
     this.#write(() => countedCells(shared).set(NEWEST, encodeCounted(this.#counted)));
-    if (!this.#options.isAlone) this.#write(() => this.#starts.save());
   }
 
   /** Flushes if the last flush is old. Call it before a query, which would otherwise report an idle gateway as offline. */

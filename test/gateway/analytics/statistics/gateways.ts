@@ -53,7 +53,7 @@ export class CountingGateway {
   }
 
   /** Restarts as after SIGKILL: only the flushed state and the buffer survive. */
-  async restart(options: { isUnobserved?: boolean } = {}): Promise<void> {
+  async restart(options: { isUnobserved?: boolean; isAlone?: boolean } = {}): Promise<void> {
     this.table = new SeriesTable();
     this.gatherer = this.#newGatherer(options);
     await countLeftOver(this.buffer, this.gatherer, 0);

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { answerQuery, parseQuery } from '../../../../gateway/analytics/queries/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
@@ -93,6 +93,25 @@ describe('a gateway gathering statistics', () => {
       expect({ saved, committed, count: countAt(a) }).toEqual({ saved, committed, count: 8 });
     }
   });
+
+  it.each([true, false])(
+    'survives a crash before its first flush, and another after one (alone: %s)',
+    async (isAlone) => {
+      a.owns(nextReading());
+      a.gatherer.start();
+      // Its timers outlive the simulated crash.
+      vi.spyOn(a.gatherer, 'flush').mockReturnValue();
+      for (let crashes = 0; crashes < 2; crashes++) {
+        await a.take(nextReading());
+        await a.restart({ isAlone });
+        clock.advance(5_000);
+        a.gatherer.flush();
+      }
+      clock.advance(SETTLED_MS);
+      a.gatherer.flush();
+      expect(countAt(a)).toBe(2);
+    },
+  );
 
   it('leaves its standby only what was unpublished when it died', async () => {
     a.owns(nextReading());
