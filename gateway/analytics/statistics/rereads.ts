@@ -1,4 +1,4 @@
-import type { ReadingBatch, Shape } from '../../series/index.ts';
+import { NONE, type ReadingBatch, type Shape } from '../../series/index.ts';
 
 /**
  * The readings that were buffered just before a crash. A broker sends those with an uncommitted cursor again, and without a
@@ -25,5 +25,7 @@ export class Rereads {
 }
 
 function keyOf({ shapes, tsMs, tieBreak, seq }: ReadingBatch, index: number): string {
-  return `${(shapes[index] as Shape).device.key} ${tsMs[index]} ${tieBreak[index]} ${seq[index]}`;
+  // The tie-break identifies the message, even if its device was renamed since.
+  const source = tieBreak[index] === NONE ? (shapes[index] as Shape).device.key : tieBreak[index];
+  return `${source} ${tsMs[index]} ${seq[index]}`;
 }

@@ -113,6 +113,21 @@ describe('a gateway gathering statistics', () => {
     },
   );
 
+  it('recognizes a reading that is fetched again under a new name', async () => {
+    const reading = { ...nextReading(), tieBreak: 7 };
+    const renamed = { ...reading, device: 'cellar' };
+    a.owns(reading, renamed);
+    await a.take(reading);
+    a.gatherer.flush();
+    await a.restart();
+    await a.take({ ...renamed, tieBreak: 8 });
+    settle(a);
+    expect(countAt(a)).toBe(2);
+    await a.take(renamed);
+    settle(a);
+    expect(countAt(a)).toBe(2);
+  });
+
   it('leaves its standby only what was unpublished when it died', async () => {
     a.owns(nextReading());
     const kept = [];
