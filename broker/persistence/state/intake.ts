@@ -73,8 +73,10 @@ export class Intake {
       applied.taken = false;
       return;
     }
-    const source = link === undefined ? undefined : `${link.peer}/${link.incarnation}`;
-    const plain: MessageMarks | undefined = link === undefined ? undefined : { origin: link.peer };
+    // A message recovered from a copy (formerPeer) keeps its deduplication id, since an adopted session may have it too.
+    const origin = link?.peer.replace(/~$/, '');
+    const source = link === undefined ? undefined : `${origin}/${link.incarnation}`;
+    const plain: MessageMarks | undefined = origin === undefined ? undefined : { origin };
     for (const [index, { topic, payload, qos, stampMs, stampBroker, properties, ...rest }] of messages.entries()) {
       let marks = plain;
       let isLatest = true;

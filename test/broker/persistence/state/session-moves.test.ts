@@ -4,6 +4,7 @@ import {
   type BrokerRecord,
   BrokerState,
   encodeMoved,
+  formerPeer,
   type MovedDelivery,
   type Session,
 } from '../../../../broker/persistence/state/index.ts';
@@ -46,9 +47,9 @@ function moved(...all: (Partial<MovedDelivery> & { identity: string; text: strin
 }
 
 /** A batch received from broker a over a link. */
-function fromA(position: number, sequence: number, text: string): BrokerRecord {
+function fromA(position: number, sequence: number, text: string, peer = 'a'): BrokerRecord {
   const messages: BatchMessage[] = [{ topic: 't', payload: Buffer.from(text), qos: 1, retain: false, sequence }];
-  return { kind: 'batch', stampMs: 0, messages, link: { peer: 'a', incarnation: 'i', position, previous: -1 } };
+  return { kind: 'batch', stampMs: 0, messages, link: { peer, incarnation: 'i', position, previous: -1 } };
 }
 
 describe('a session that comes from another broker', () => {
@@ -62,6 +63,14 @@ describe('a session that comes from another broker', () => {
     apply({ kind: 'moveEnd', ...CLIENT, from: 'a' });
     apply(fromA(8, 8 * 4_096, 'eight'));
     expect(queued()).toEqual(['five', 'six', 'seven', 'eight']);
+  });
+
+  it("recognizes a message that was also recovered from the copy of a wiped broker's journal", () => {
+    const { apply, queued } = createState();
+    apply(begin());
+    apply(fromA(7, 7 * 4_096, 'seven', formerPeer('a')));
+    apply(moved({ identity: 'a/i/40960', text: 'five' }, { identity: `a/i/${2 * 7 * 4_096}`, text: 'seven' }));
+    expect(queued()).toEqual(['five', 'seven']);
   });
 
   it('keeps the order of each publishing broker, whichever of two brokers sends its part first', () => {
