@@ -86,6 +86,10 @@ export class Holder implements HeldCopies {
     for (const origin of origins) this.#receivers.get(origin)?.retire();
   }
 
+  onUnreachable(origins: readonly string[]): void {
+    for (const origin of origins) this.#receivers.get(origin)?.onUnreachable();
+  }
+
   tick(): void {
     const { peers } = this.#options;
     for (const [origin, receiver] of this.#receivers) if (peers.isMute(origin)) receiver.setHolders(undefined);
@@ -143,6 +147,7 @@ export class Holder implements HeldCopies {
     const { brokerId, peers } = this.#options;
     const { label, log } = files;
     const isEnded = (): boolean => this.#ended.has(files);
+    const receivers = this.#receivers;
     const rivals = (): { end: number; holder: string }[] => this.#rivalsOf(copy);
     const copy: Copy = {
       origin: label.origin,
@@ -164,6 +169,9 @@ export class Holder implements HeldCopies {
       },
       get isLongest() {
         return !rivals().some(({ end, holder }) => end > copy.end || (end === copy.end && holder < brokerId));
+      },
+      get isConfirmed() {
+        return !isEnded() && receivers.get(label.origin)?.isConfirmed === true;
       },
       open() {
         if (entry.replayed?.end === copy.end) return entry.replayed.opened;

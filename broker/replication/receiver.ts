@@ -22,6 +22,10 @@ interface Stream extends NonNullable<Ack['stream']> {
   cutter: FrameCutter;
   /** Not yet on disk. The origin's window limits them. */
   frames: Buffer[];
+  /** The origin has compared the copy with its journal, and the copy was ended if they differ. */
+  isJudged?: true;
+  /** The origin has been unreachable since the stream began. */
+  isStale?: true;
   checkpoint?: { chunks: PassThrough; saved: Promise<void> } | undefined;
 }
 
@@ -49,6 +53,11 @@ export class Receiver {
   get isDamaged(): boolean {
     const log = this.files?.log;
     return log?.gaps.some(({ toPosition }) => toPosition >= log.firstPosition) === true;
+  }
+
+  /** See Copy.isConfirmed. */
+  get isConfirmed(): boolean {
+    return this.#stream?.isJudged === true && !this.#stream.isStale;
   }
 
   start(): void {
@@ -110,6 +119,14 @@ export class Receiver {
     if (files === undefined || holders?.join() === files.label.holders?.join()) return;
     files.label.holders = holders;
     this.#then(async () => this.files?.saveLabel());
+  }
+
+  /** Ends the stream once its frames are on disk, so that the origin compares the copy with its journal when it returns. */
+  onUnreachable(): void {
+    const stream = this.#stream;
+    if (stream === undefined) return;
+    stream.isStale = true;
+    this.#then(async () => this.#endStream(stream));
   }
 
   /** Ends the copy, because its origin was removed. */
@@ -191,6 +208,7 @@ export class Receiver {
       (action === 'replace' && this.previous?.label.incarnation !== incarnation) ||
       isForked({ runs: this.previous?.label.runs, end }, { runs, end });
     if (isEnded || from === undefined) await this.#release(isEnded);
+    stream.isJudged = true;
     if (this.previous !== undefined) this.previous.label.holders = undefined;
     if (from === undefined) return this.#endStream(stream);
     if (this.files === undefined) {

@@ -139,6 +139,7 @@ export class Replication {
     });
     network.onReachableChanged((joined, left) => {
       for (const id of left) this.#shippers.get(id)?.reset();
+      this.holder.onUnreachable(left);
       this.#beat(joined);
     });
     this.#mark = source.log.durablePosition;

@@ -19,6 +19,8 @@ export interface Copy {
   readonly holders: readonly string[] | undefined;
   /** Whether no reachable broker has a longer copy of the same branch. Of equal ones, one is chosen. */
   readonly isLongest: boolean;
+  /** Whether the origin has shown, since it was last unreachable, that it has lost none of these records. */
+  readonly isConfirmed: boolean;
   /** Replays the copy. Callers share the result, and must not write to the log. Rejects with DATA_DAMAGED. */
   open(): Promise<{ state: BrokerState; log: DurableLog }>;
   /**

@@ -66,11 +66,7 @@ export class StandIn {
     this.#adoptions = new Notes(store, config.site, 'adoptions', adoptionSchema);
     this.#timer = new OnDemandTimer(clock, RETRY_MS, () => this.#run());
     copies.use(USER, () => this.#timer.arm());
-    // Drop the standby sessions as soon as their broker is back, or it would fetch them when its clients reconnect.
-    federation.onReachableChanged((joined) => {
-      if (joined.length > 0) for (const key of store.state.sessions.keys()) this.settle(key);
-      this.#timer.arm();
-    });
+    federation.onReachableChanged(() => this.#timer.arm());
     // Connected clients' brokers ask for the adopted sessions as for any others.
     this.#adoptions.onSet((name) => {
       queueMicrotask(() => roaming.claimAgain(this.#adoptions.get(name)?.by ?? ''));
@@ -82,7 +78,7 @@ export class StandIn {
   /** Whether a session is about to be adopted from a copy here, supposing that the `silent` brokers are lost. */
   async willAdopt(key: string, silent: readonly string[]): Promise<boolean> {
     for (const copy of this.#parts.copies.list()) {
-      const isUp = copy.state === 'live' && this.#isBack(nameOf(copy));
+      const isUp = copy.state === 'live' && this.#isBack(nameOf(copy)) && this.#isIntact(copy);
       if ((isUp && !silent.includes(copy.origin)) || this.#adoptionOf(copy) !== undefined) continue;
       if (this.#isAdoptable(copy, (await copy.open()).state, key)) return true;
     }
@@ -104,6 +100,8 @@ export class StandIn {
       if (left !== undefined || isEnded || (!isBack && federation.reachable().includes(origin))) {
         if (left !== undefined && !isEnded && !isBack) void this.#try(this.#handOver(origin, key, left.stampMs, true));
         void this.#try(roaming.endAdoption(key, name));
+      } else if (isBack && copy !== undefined && !this.#isIntact(copy)) {
+        this.#timer.arm();
       } else if (isBack) {
         offline.discardWill(key);
         void this.#try(offline.end(key));
@@ -116,6 +114,14 @@ export class StandIn {
     return federation.reachable().some((id) => name === `${id}/${federation.incarnationOf?.(id)}`);
   }
 
+  /**
+   * Whether a broker that is back still has its journal. The incarnation does not prove it: a wiped broker is at first known by
+   * its old one, and a restored broker starts with it. A broker that no longer replicates gives no other evidence.
+   */
+  #isIntact(copy: Copy): boolean {
+    return copy.isConfirmed || this.#parts.peers.isMute(copy.origin);
+  }
+
   #adoptionOf(copy: Copy): Adoption | undefined {
     const adoption = this.#adoptions.get(nameOf(copy));
     return branchesOf(adoption).some((each) => each.end >= copy.end && !isForked(each, copy)) ? adoption : undefined;
@@ -125,8 +131,9 @@ export class StandIn {
     const { copies, port, store } = this.#parts;
     for (const [name, { by }] of this.#adoptions.list('#')) {
       const copy = copies.list().find((each) => nameOf(each) === name);
-      if (by === port.brokerId && copy?.state === 'live' && this.#isBack(name))
-        await this.#try(this.#adoptions.set(name, undefined));
+      if (by !== port.brokerId || copy?.state !== 'live' || !this.#isBack(name)) continue;
+      if (this.#isIntact(copy)) await this.#try(this.#adoptions.set(name, undefined));
+      else this.#timer.arm();
     }
     for (const copy of copies.list()) if (copy.state !== 'live') await this.#try(this.#standIn(copy));
     for (const key of store.state.sessions.keys()) this.settle(key);

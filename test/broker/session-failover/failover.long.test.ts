@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { acknowledgeDamage, damageProblems } from '../../../core/files/index.ts';
 import { eventually as within } from '../../support/eventually.ts';
 import { connect, credentials, type TestBroker } from '../support/harness.ts';
-import { Site } from './site.ts';
+import { copyFolder, Site } from './site.ts';
 
 const eventually = (check: () => void): Promise<void> => within(check, 30_000);
 
@@ -126,6 +126,42 @@ describe('with replicated acknowledgements', () => {
       await eventually(() => expect(client.payloads()).toEqual(expect.arrayContaining(payloads)));
     }
   }, 60_000);
+
+  it.each(['wiped', 'restored'])(
+    'an adopted session is kept when its broker returns %s',
+    async (fate) => {
+      const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+      const { dataDir } = site.at('a');
+      await copyFolder(dataDir, `${dataDir}-backup`);
+      await subscribeAndLeave(site.at('a'), 'logger');
+      await publish(site.at('a'), 't/a', 'before');
+      await site.kill();
+      await logged(site, 'adopted the persistent sessions');
+      await publish(site.at('b'), 't/b', 'meanwhile');
+      await rm(dataDir, { recursive: true });
+      if (fate === 'restored') await copyFolder(`${dataDir}-backup`, dataDir);
+      await site.revive();
+      await eventually(() => expect(JSON.stringify(site.at('a').log)).toContain('with two copies'));
+      const logger = await connect(site.at('c').port, kept('logger'));
+      expect(logger.sessionPresent).toBe(true);
+      await eventually(() => expect(logger.payloads()).toEqual(['before', 'meanwhile']));
+    },
+    40_000,
+  );
+
+  it('a wiped broker does not send its old commands to a device again', async () => {
+    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+    await publish(site.at('a'), 't/heater', 'on');
+    await publish(site.at('b'), 't/heater', 'off');
+    await site.kill();
+    await site.revive({ isWiped: true });
+    const heater = await connect(site.at('a').port);
+    await heater.mqtt.subscribeAsync('t/#', { qos: 1 });
+    await logged(site, 'adopted the persistent sessions');
+    await publish(site.at('a'), 't/heater', 'end');
+    await eventually(() => expect(heater.payloads()).toContain('end'));
+    expect(heater.payloads()).not.toContain('on');
+  }, 40_000);
 
   it('a session survives a wipe, with the messages that its broker had not streamed', async () => {
     const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });

@@ -16,6 +16,10 @@ const federate: NonNullable<BrokerDeps['federate']> = (options) =>
     limits: { ...options.limits, keepAliveMs: 500, silenceMsMax: 2_000, reconnectMsMax: 300, handshakeMsMax: 1_000 },
   });
 
+/** Copies the data folder of a broker that may be running. */
+export const copyFolder = (from: string, to: string): Promise<void> =>
+  cp(from, to, { recursive: true, filter: (path) => !/lock|\.tmp/.test(path) });
+
 /** In-process brokers. The links of the first, `a`, pass through proxies, so that it can fail without a word. */
 export class Site {
   readonly brokers = new Map<string, TestBroker>();
@@ -84,7 +88,7 @@ export class Site {
   async kill(): Promise<void> {
     const { dataDir, stop } = this.at('a');
     this.isolate();
-    await cp(dataDir, `${dataDir}-crashed`, { recursive: true, filter: (path) => !/lock|\.tmp/.test(path) });
+    await copyFolder(dataDir, `${dataDir}-crashed`);
     await stop();
     await rm(dataDir, { recursive: true });
     await cp(`${dataDir}-crashed`, dataDir, { recursive: true });
