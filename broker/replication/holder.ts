@@ -93,6 +93,7 @@ export class Holder implements HeldCopies {
   tick(): void {
     const { peers } = this.#options;
     for (const [origin, receiver] of this.#receivers) if (peers.isMute(origin)) receiver.setHolders(undefined);
+    this.onUnreachable(peers.ids.filter((id) => !peers.isHeard(id)));
     for (const files of this.#ended) this.#deleteIfDone(files);
     for (const entry of this.#listed()) {
       const { copy } = entry;

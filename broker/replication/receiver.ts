@@ -22,8 +22,6 @@ interface Stream extends NonNullable<Ack['stream']> {
   cutter: FrameCutter;
   /** Not yet on disk. The origin's window limits them. */
   frames: Buffer[];
-  /** The origin has compared the copy with its journal, and the copy was ended if they differ. */
-  isJudged?: true;
   /** The origin has been unreachable since the stream began. */
   isStale?: true;
   checkpoint?: { chunks: PassThrough; saved: Promise<void> } | undefined;
@@ -37,6 +35,8 @@ export class Receiver {
   files: CopyFiles | undefined;
   /** A stale copy, which is kept until its replacement is complete. */
   previous: CopyFiles | undefined;
+  /** See Copy.isConfirmed. */
+  isConfirmed = false;
   #checksum: number | undefined;
   #end = 0;
   #stream: Stream | undefined;
@@ -53,11 +53,6 @@ export class Receiver {
   get isDamaged(): boolean {
     const log = this.files?.log;
     return log?.gaps.some(({ toPosition }) => toPosition >= log.firstPosition) === true;
-  }
-
-  /** See Copy.isConfirmed. */
-  get isConfirmed(): boolean {
-    return this.#stream?.isJudged === true && !this.#stream.isStale;
   }
 
   start(): void {
@@ -124,7 +119,8 @@ export class Receiver {
   /** Ends the stream once its frames are on disk, so that the origin compares the copy with its journal when it returns. */
   onUnreachable(): void {
     const stream = this.#stream;
-    if (stream === undefined) return;
+    this.isConfirmed = false;
+    if (stream === undefined || stream.isStale) return;
     stream.isStale = true;
     this.#then(async () => this.#endStream(stream));
   }
@@ -208,7 +204,7 @@ export class Receiver {
       (action === 'replace' && this.previous?.label.incarnation !== incarnation) ||
       isForked({ runs: this.previous?.label.runs, end }, { runs, end });
     if (isEnded || from === undefined) await this.#release(isEnded);
-    stream.isJudged = true;
+    if (stream === this.#stream && !stream.isStale) this.isConfirmed = true;
     if (this.previous !== undefined) this.previous.label.holders = undefined;
     if (from === undefined) return this.#endStream(stream);
     if (this.files === undefined) {

@@ -74,6 +74,8 @@ export class Shipper {
   #until = 0;
   #checkpointFrom = -1;
   #pauseTicks = 0;
+  /** An incarnation that is about to be renewed. A new copy under it would soon end, and be taken for a lost broker's. */
+  #rolledBack: string | undefined;
 
   constructor(options: ShipperOptions) {
     this.#options = options;
@@ -104,6 +106,10 @@ export class Shipper {
     // `isWanted` was decided from the previous response, so a copy that is new in this one may yet be needed.
     const isSurplus = this.ack?.copy !== undefined && ack.copy !== undefined;
     this.ack = ack;
+    if (this.#rolledBack !== undefined && this.#rolledBack !== this.#options.source.incarnation()) {
+      this.#rolledBack = undefined;
+      this.#pauseTicks = 0;
+    }
     if (stream === undefined) {
       if (this.#pauseTicks <= 0 && (this.isWanted || isSurplus)) this.#begin(ack);
     } else if (ack.stream?.id === stream.id && !ack.stream.isOver) this.#advance(stream, ack.stream, ack.copy);
@@ -133,12 +139,18 @@ export class Shipper {
     this.#stream = { id, incarnation, sent: 0, received: 0, done: 0, stalled: 0, trimmed: 0, isPumping: false };
     void this.#run(this.#stream, async (stream) => {
       const action = await this.#judge(copy, incarnation);
-      if (action === 'end' && copy?.incarnation === incarnation) source.onRollback(this.#options.holder);
+      const isRollback = action === 'end' && copy?.incarnation === incarnation;
+      if (isRollback) {
+        this.#rolledBack = incarnation;
+        this.#pauseTicks = RETRY_TICKS;
+        source.onRollback(this.#options.holder);
+      }
       const from = action === 'continue' ? copy?.end : await this.#seedFrom();
       if (action !== 'continue' || !copy?.isComplete) this.#checkpointFrom = -1;
-      const open = { incarnation, runs: source.runs, action, judged: copy?.end, ...(this.isWanted && { from }) };
+      const isSent = this.isWanted && !isRollback;
+      const open = { incarnation, runs: source.runs, action, judged: copy?.end, ...(isSent && { from }) };
       this.#send(stream, frame('open', encode(open)));
-      if (this.isWanted) stream.next = from;
+      if (isSent) stream.next = from;
       this.#until = source.log.durablePosition;
       await this.#pump(stream);
     });

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { messageOf } from '../../core/errors/index.ts';
 import { isForked, type Lineage, lineageSchema } from '../../core/protocol/index.ts';
-import { HLC_COUNTS, OnDemandTimer } from '../../core/time/index.ts';
+import { delay, HLC_COUNTS, OnDemandTimer } from '../../core/time/index.ts';
 import {
   type BatchMessage,
   BrokerState,
@@ -32,6 +32,7 @@ type Adoption = z.infer<typeof adoptionSchema>;
 
 const USER = 'sessions';
 const RETRY_MS = 250;
+const POLL_MS = 25;
 const SETTLE_TIMEOUT_MS = 2_000;
 /** Time for the clients to reconnect, before their wills are published. */
 const WILL_GRACE_MS = 5_000;
@@ -55,6 +56,8 @@ export class StandIn {
   readonly #adoptions: Notes<Adoption>;
   readonly #timer: OnDemandTimer;
   readonly #willsDueMs = new Map<string, number>();
+  /** Standby sessions whose broker returned before their client. They are kept only if it has lost its journal. */
+  readonly #superseded = new WeakSet<Session>();
   #adopting: string | undefined;
 
   constructor(parts: FailoverParts, claims: ClaimLog, handovers: Handovers, undelivered: Undelivered) {
@@ -66,7 +69,10 @@ export class StandIn {
     this.#adoptions = new Notes(store, config.site, 'adoptions', adoptionSchema);
     this.#timer = new OnDemandTimer(clock, RETRY_MS, () => this.#run());
     copies.use(USER, () => this.#timer.arm());
-    federation.onReachableChanged(() => this.#timer.arm());
+    federation.onReachableChanged((joined) => {
+      if (joined.length > 0) for (const key of store.state.sessions.keys()) this.settle(key);
+      this.#timer.arm();
+    });
     // Connected clients' brokers ask for the adopted sessions as for any others.
     this.#adoptions.onSet((name) => {
       queueMicrotask(() => roaming.claimAgain(this.#adoptions.get(name)?.by ?? ''));
@@ -78,17 +84,29 @@ export class StandIn {
   /** Whether a session is about to be adopted from a copy here, supposing that the `silent` brokers are lost. */
   async willAdopt(key: string, silent: readonly string[]): Promise<boolean> {
     for (const copy of this.#parts.copies.list()) {
-      const isUp = copy.state === 'live' && this.#isBack(nameOf(copy)) && this.#isIntact(copy);
-      if ((isUp && !silent.includes(copy.origin)) || this.#adoptionOf(copy) !== undefined) continue;
+      const isUp = (): boolean => copy.state === 'live' && this.#isBack(nameOf(copy)) && !silent.includes(copy.origin);
+      await this.#waitWhile(() => isUp() && !this.#isIntact(copy));
+      if (isUp() || this.#adoptionOf(copy) !== undefined) continue;
       if (this.#isAdoptable(copy, (await copy.open()).state, key)) return true;
     }
     return false;
   }
 
+  /** Call before a client resumes its session here. If it stays unknown whether the original has survived, both are merged. */
+  async beforeResume(key: string): Promise<void> {
+    const { sessions } = this.#parts.store.state;
+    const session = sessions.get(key);
+    if (session === undefined) return;
+    await this.#waitWhile(() => sessions.get(key) === session && this.#superseded.has(session));
+    this.#superseded.delete(session);
+  }
+
   /** Clears a session's standby mark, once it is decided whether the adopted session or the original is kept. */
   settle(key: string): void {
     const { store, offline, roaming, copies, federation } = this.#parts;
-    for (const name of standbyFor(store.state.sessions.get(key))) {
+    const session = store.state.sessions.get(key);
+    if (session === undefined) return;
+    for (const name of standbyFor(session)) {
       if (name === this.#adopting || store.isEnding(key)) continue;
       const origin = name.split('/')[0] as string;
       const copy = copies.list().find((each) => nameOf(each) === name);
@@ -97,16 +115,22 @@ export class StandIn {
       // An interrupted adoption is repeated.
       if (!isBack && copy !== undefined && this.#adoptionOf(copy) === undefined) continue;
       const left = this.#claims.left(key, origin, this.#adoptions.get(name)?.sinceMs);
-      if (left !== undefined || isEnded || (!isBack && federation.reachable().includes(origin))) {
-        if (left !== undefined && !isEnded && !isBack) void this.#try(this.#handOver(origin, key, left.stampMs, true));
-        void this.#try(roaming.endAdoption(key, name));
-      } else if (isBack && copy !== undefined && !this.#isIntact(copy)) {
+      if (!isBack) this.#superseded.delete(session);
+      else if (left === undefined) this.#superseded.add(session);
+      if (this.#superseded.has(session) && copy !== undefined && !this.#isIntact(copy)) {
         this.#timer.arm();
-      } else if (isBack) {
+      } else if (this.#superseded.has(session)) {
         offline.discardWill(key);
         void this.#try(offline.end(key));
+      } else if (left !== undefined || isEnded || (!isBack && federation.reachable().includes(origin))) {
+        if (left !== undefined && !isEnded && !isBack) void this.#try(this.#handOver(origin, key, left.stampMs, true));
+        void this.#try(roaming.endAdoption(key, name));
       }
     }
+  }
+
+  async #waitWhile(isPending: () => boolean): Promise<void> {
+    for (let ms = 0; ms < SETTLE_TIMEOUT_MS && isPending(); ms += POLL_MS) await delay(this.#parts.clock, POLL_MS);
   }
 
   #isBack(name: string): boolean {

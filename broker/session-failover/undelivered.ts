@@ -77,7 +77,7 @@ export class Undelivered {
     for (const filter of port.localFilters())
       filters.set(filter, (added?.accepted === from ? added.from.get(filter) : undefined) ?? 0);
     const isDue = ({ topic, retain, shares, sequence = 0 }: FederatedMessage): boolean => {
-      // This broker delivered its own messages before it was wiped or restored, and the sessions bring their queues back.
+      // This broker routed its own messages before it was wiped or restored. A replay could repeat an old command.
       if (origin === port.brokerId) return retain;
       const starts: number[] = [];
       filters.match(topic, (position) => starts.push(position * BATCH_MESSAGES_MAX));
