@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 
 const MARKER = '--heap-growing-percent=30';
-const YOUNG_MAX = '--max-semi-space-size=16';
+const YOUNG_MAX = '--max-semi-space-size=8';
 /** With so small a young generation, waking helper threads costs more CPU than they save. */
 const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
 /**
