@@ -45,7 +45,7 @@ export class SessionFailover implements Failover {
     const { store, port } = this.#parts;
     if (!isUserKey(key)) return false;
     if (!isClean && store.state.sessions.has(key)) await this.rejoin.rejoined();
-    if (this.isAdopting(key)) await this.#standIn.beforeResume(key);
+    if (!isClean && this.isAdopting(key)) await this.#standIn.beforeResume(key);
     this.claimed(key, port.brokerId, isClean);
     if (isClean || isHeld || store.state.sessions.has(key)) return !isClean && this.isAdopting(key);
     const asked = [port.brokerId, ...livePeers(this.#parts).filter((id) => !silent.includes(id))];

@@ -143,7 +143,8 @@ export class StandIn {
    * its old one, and a restored broker starts with it. A broker that no longer replicates gives no other evidence.
    */
   #isIntact(copy: Copy): boolean {
-    return copy.isConfirmed || this.#parts.peers.isMute(copy.origin);
+    const { peers } = this.#parts;
+    return copy.isConfirmed || peers.isMute(copy.origin) || !peers.has(copy.origin);
   }
 
   #adoptionOf(copy: Copy): Adoption | undefined {
@@ -207,22 +208,24 @@ export class StandIn {
         await roaming.sessions.adopt(key, name, reader.push(page));
       }
     };
+    const install = async (session: Session): Promise<void> => {
+      const { clientId, expiry } = session;
+      // The client may have started a clean session meanwhile.
+      if (!this.#isAdoptable(copy, state, clientId)) return;
+      const isNew = !store.state.sessions.has(clientId);
+      const { image, deliveries } = roaming.sessions.export(session, `${name}/`);
+      await Promise.all([
+        store.commit({ kind: 'session', clientId, username: accountOf(clientId) }),
+        isNew && expiry !== undefined && store.commit({ kind: 'expiry', clientId, expiry }),
+        roaming.sessions.install(clientId, name, image),
+      ]);
+      if (isNew && !roaming.isClaimed(clientId)) offline.restore(clientId);
+      await queue(clientId, deliveries());
+    };
     this.#adopting = name;
     try {
-      await Promise.all(
-        sessions.map(async (session) => {
-          const { clientId, expiry } = session;
-          const isNew = !store.state.sessions.has(clientId);
-          const { image, deliveries } = roaming.sessions.export(session, `${name}/`);
-          await Promise.all([
-            store.commit({ kind: 'session', clientId, username: accountOf(clientId) }),
-            isNew && expiry !== undefined && store.commit({ kind: 'expiry', clientId, expiry }),
-            roaming.sessions.install(clientId, name, image),
-          ]);
-          if (isNew && !roaming.isClaimed(clientId)) offline.restore(clientId);
-          await queue(clientId, deliveries());
-        }),
-      );
+      // Another branch of the journal reuses deduplication ids, so its messages must not reach a session before its own.
+      await this.#undelivered.exclusively(() => Promise.all(sessions.map(install)));
       if (keys.length > 0) {
         // From here on, new messages reach the sessions by their subscriptions.
         await federation.interestSettled(SETTLE_TIMEOUT_MS);

@@ -29,18 +29,26 @@ export class Undelivered {
   readonly #streamedUntil = new Map<string, number>();
   /** For each origin, the filters added since its stream last advanced, and the first position that each is entitled to. */
   readonly #added = new Map<string, { accepted: number; from: Map<string, number> }>();
+  #work: Promise<unknown> = Promise.resolve();
 
   constructor(parts: FailoverParts, requests: Requests) {
     const { federation, port } = parts;
     this.#parts = parts;
     this.#read = requests.define('read', readSchema, (request) => this.#page(request));
     this.#drain = requests.define('drain', journalSchema.extend({ isEnded: z.boolean() }), (lost, holder) =>
-      this.#finishStream(holder, lost, lost.isEnded),
+      this.exclusively(() => this.#finishStream(holder, lost, lost.isEnded)),
     );
     port.onLocalFilter((filter, isWanted) => isWanted && this.#noteFilter(filter));
     federation.onReachableChanged((_, left) => {
       for (const id of left) this.#streamedUntil.set(`${id}/${federation.incarnationOf?.(id)}`, this.#cursorOf(id));
     });
+  }
+
+  /** Runs `work` while no recovered message is being routed here. */
+  exclusively(work: () => Promise<unknown>): Promise<void> {
+    const done = this.#work.then(work).then(() => {});
+    this.#work = done.catch(() => {});
+    return done;
   }
 
   /** Delivers the lost broker's unsent messages to every remaining broker. Rejects if one of them still gets its heartbeats. */
