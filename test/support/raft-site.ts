@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { seededRandom } from '../../core/random/index.ts';
+import { type Random, seededRandom } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import type { LogFs } from '../../core/wal/index.ts';
 import { GroupNode, type GroupNodeOptions } from '../../gateway/cluster/consensus/index.ts';
@@ -29,11 +29,24 @@ export type SiteOptions = Partial<Omit<GroupNodeOptions, 'name' | 'directory' | 
   fsOf?: (name: string) => LogFs | undefined;
   /** Offset of a member's wall clock as its transport sees it. Default 0. */
   aheadMsOf?: (name: string) => number;
+  /** Gives each member a different, fixed election timeout. With random ones, any number of votes in a row may be split. */
+  isStaggered?: boolean;
 };
 /** A site's name and key. */
 export type SiteIdentity = typeof HOME;
 
 const DISKS = 'disks/';
+
+/** Makes the stream that a replica forks for its elections always draw that share of its range. */
+function fixElectionTimeout(random: Random, share: number): void {
+  const fork = random.fork.bind(random);
+  random.fork = (name) => {
+    const forked = fork(name);
+    if (name === 'elections') forked.below = (bound) => Math.floor(share * bound);
+    else fixElectionTimeout(forked, share);
+    return forked;
+  };
+}
 
 /** A site of gateways that form a Raft group. */
 export class RaftSite {
@@ -133,7 +146,8 @@ export class RaftSite {
     const random = seededRandom(`${name} ${process.hrtime.bigint()}`);
     const machine = new GroupMachine({ client: `leader-${name}-${random.below(2 ** 32)}` });
     const initialMembers = this.#initial.map((each) => ({ name: each, address: this.addressOf(each) }));
-    const { fsOf, aheadMsOf: _, ...options } = this.#options;
+    const { fsOf, aheadMsOf: _, isStaggered, ...options } = this.#options;
+    if (isStaggered) fixElectionTimeout(random, this.#initial.indexOf(name) / this.#initial.length);
     const fs = fsOf?.(name);
     const group = new GroupNode(
       { name, directory: join(this.folder, name), initialMembers, ...options },

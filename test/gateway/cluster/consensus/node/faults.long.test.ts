@@ -92,7 +92,7 @@ describe('five gateways in a partial partition', () => {
   });
 
   test('where the leader reaches one other alone elect another within two terms', async () => {
-    site = await RaftSite.start(5);
+    site = await RaftSite.start(5, { electionTicks: 20, isStaggered: true });
     const leader = await site.leader();
     await leader.coordinator.put('a', '1');
     const term = termOf(leader);
@@ -102,7 +102,7 @@ describe('five gateways in a partial partition', () => {
     await eventually(() => expect(rest.some(({ group }) => group.status?.leader !== leader.name)).toBe(true));
     const settled = Math.max(...rest.map(termOf));
     expect(settled - term).toBeLessThanOrEqual(2);
-    for (let n = 0; n < 20; n++) {
+    for (let n = 0; n < 40; n++) {
       await bridge.coordinator.put('a', String(n));
       await pause(100);
     }
