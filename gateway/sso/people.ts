@@ -20,7 +20,7 @@ const linkSchema = z.object({
   mayReturn: z.boolean().optional(),
 });
 type Link = z.infer<typeof linkSchema>;
-export type Person = Link & { name: string };
+export type Person = Link & { name: string; unverified?: string[] };
 type Editor = Pick<AccountEditor, 'directory' | 'write'>;
 
 function peopleOf({ directory }: Editor): { username: string; sso: Link; isRemoved: boolean }[] {
@@ -55,7 +55,8 @@ const lapse = (editor: Editor, username: string, sso: Link) =>
   });
 
 /** Creates or updates the account of a person who has logged in. Throws SSO_FAILED if they get none. */
-export async function admit(editor: Editor, settings: SsoSettings, { issuer, subject, name, groups }: Person) {
+export async function admit(editor: Editor, settings: SsoSettings, person: Person) {
+  const { issuer, subject, name, groups, unverified = [] } = person;
   const { directory } = editor;
   const sso = {
     issuer,
@@ -69,6 +70,8 @@ export async function admit(editor: Editor, settings: SsoSettings, { issuer, sub
     throw new LatticeError('SSO_FAILED', `An operator has removed your account, ${known.username}.`);
   if (access === undefined) {
     if (known?.isRemoved === false) await lapse(editor, known.username, sso);
+    if (unverified.length > 0)
+      throw new LatticeError('SSO_FAILED', `The provider has not verified ${unverified[0]}. Verify it there first.`);
     const cause =
       groups.length === 0 ? 'The provider lists no groups for you' : 'None of your groups may use this site';
     throw new LatticeError('SSO_FAILED', `${cause}. Ask an operator for access.`);

@@ -3,6 +3,7 @@ import * as oidc from 'openid-client';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { hostOf, isLoopback } from '../../core/net/index.ts';
 import type { SsoSettings } from '../../core/operations/sso.ts';
+import { groupsOf, needsUserInfo } from './claims.ts';
 import type { Person } from './people.ts';
 
 /*
@@ -38,12 +39,14 @@ export async function discover({ issuer, clientId, clientSecret, groupsClaim }: 
       const tokens = await oidc
         .authorizationCodeGrant(client, callback, { ...checks, pkceCodeVerifier: verifier })
         .catch(fail);
-      let claims = tokens.claims() as oidc.IDToken;
-      if (claims[groupsClaim] === undefined && userinfo_endpoint !== undefined)
-        claims = { ...(await oidc.fetchUserInfo(client, tokens.access_token, claims.sub).catch(fail)), ...claims };
-      const { sub: subject, preferred_username, email, [groupsClaim]: groups } = claims;
+      const idToken = tokens.claims() as oidc.IDToken;
+      const userInfo =
+        needsUserInfo(idToken, groupsClaim) && userinfo_endpoint !== undefined
+          ? await oidc.fetchUserInfo(client, tokens.access_token, idToken.sub).catch(fail)
+          : {};
+      const { sub: subject, preferred_username, email }: oidc.IDToken = { ...userInfo, ...idToken };
       const name = String(preferred_username || email || subject);
-      return { issuer, subject, name, groups: [groups ?? []].flat().map(String) };
+      return { issuer, subject, name, ...groupsOf([idToken, userInfo], groupsClaim) };
     },
   };
 }

@@ -14,7 +14,7 @@ export async function startProvider(redirectUri: string, people: Record<string, 
   const issuer = `http://127.0.0.1:${port}`;
   const provider = new Provider(issuer, {
     clients: [{ ...CLIENT, redirect_uris: [redirectUri], token_endpoint_auth_method: 'client_secret_post' }],
-    claims: { profile: ['preferred_username'], email: ['email'], groups: ['groups'] },
+    claims: { profile: ['preferred_username'], email: ['email', 'email_verified'], groups: ['groups'] },
     ttl: { Interaction: 600, Grant: 600, Session: 600, AccessToken: 600, IdToken: 600 },
     pkce: { required: () => true },
     // The built-in pages load fonts from the internet.

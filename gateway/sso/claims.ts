@@ -1,0 +1,24 @@
+/** A person can enter any value for these, until the provider verifies it (OpenID Connect Core 1.0, section 5.1). */
+const NEED_PROOF = ['email', 'phone_number'];
+
+type Claims = Record<string, unknown>;
+
+/** Whether the ID token lacks the claim, or the statement that it was verified. */
+export function needsUserInfo(idToken: Claims, claim: string): boolean {
+  return idToken[claim] === undefined || (NEED_PROOF.includes(claim) && idToken[`${claim}_verified`] === undefined);
+}
+
+/** A person's groups: the values of the claim in the first source that has it, without those that are unverified. */
+export function groupsOf(sources: Claims[], claim: string): { groups: string[]; unverified: string[] } {
+  const valuesOf = (source: Claims | undefined, name: string): string[] => [source?.[name] ?? []].flat().map(String);
+  // A flag covers only the value beside it. Some providers send it as text.
+  const flagged = (name: string, flag: string): string[] =>
+    sources.flatMap((source) => (String(source[`${name}_verified`]) === flag ? valuesOf(source, name) : []));
+  // Another claim, such as the username, may repeat an unverified address.
+  const denied = [claim, ...NEED_PROOF].flatMap((name) => flagged(name, 'false')).map((value) => value.toLowerCase());
+  const isUnverified = (value: string): boolean =>
+    denied.includes(value.toLowerCase()) || (NEED_PROOF.includes(claim) && !flagged(claim, 'true').includes(value));
+  const source = sources.find((each) => each[claim] !== undefined);
+  const values = valuesOf(source, claim);
+  return { groups: values.filter((value) => !isUnverified(value)), unverified: values.filter(isUnverified) };
+}
