@@ -32,9 +32,10 @@ export class RuleBook {
     let confirming: Timer | undefined;
     const current = async (): Promise<void> => {
       const rules = await this.rules(signal);
-      confirming?.cancel();
-      if (rules.length > 0 && !signal.aborted)
-        confirming = repeat(this.#options.clock, CONFIRM_MS, () => current().catch(() => {}));
+      confirming ??= repeat(this.#options.clock, CONFIRM_MS, () => current().catch(() => {}));
+      if (rules.length > 0 && !signal.aborted) return;
+      confirming.cancel();
+      confirming = undefined;
     };
     // The engine saves the rules with their state, and reports them as unconfirmed while these reads fail.
     await follow(this.#options, { key: HEAD_KEY }, signal, { unloaded: 'wait', saved: 'wait', current });

@@ -39,11 +39,14 @@ export function cronSchedule(expression: string, timezone = 'UTC'): Schedule {
     nextMs,
     start(onDue) {
       let dueMs = nextMs();
+      let lastMs = systemClock.wallMs();
       const look = (): void => {
         const nowMs = systemClock.wallMs();
         // If the process was busy at the due time, run late rather than skip.
         const isDue = nowMs >= dueMs;
-        dueMs = nextMs();
+        // node-cron takes milliseconds to find the next time, which changes only once it has passed or the clock is set back.
+        if (isDue || nowMs < lastMs) dueMs = nextMs();
+        lastMs = nowMs;
         timer = systemClock.setTimer(Math.min(dueMs - nowMs, POLL_MS_MAX), look);
         if (isDue) onDue();
       };
