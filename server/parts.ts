@@ -7,7 +7,7 @@ import type { Broker, BrokerDeps } from '../broker/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import { merged } from '../core/local-mesh/index.ts';
 import { hostPort, isWildcard } from '../core/net/index.ts';
-import { type AcceptInProcess, type BrokerChannel, openBrokerChannel, routeInProcess } from '../core/net/mqtt/index.ts';
+import { type AcceptInProcess, openBrokerChannel, routeInProcess } from '../core/net/mqtt/index.ts';
 import type { ChildMessage } from '../core/process/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { LocalStore } from '../core/store-client/index.ts';
@@ -18,6 +18,7 @@ import { type Checker, HealthChecks } from './health-checks.ts';
 import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 import { activeNodes, type Roster, removedParts } from './roster.ts';
+import type { StoreThreadSettings } from './store-thread.ts';
 
 /** Startup order. The roles of a stage start in parallel, and depend on those of the previous stage. */
 const STAGES: Role[][] = [
@@ -33,12 +34,6 @@ interface Part {
   broker?: Broker;
   agreement?: Consensus | undefined;
   features?: GatewayService['features'];
-}
-
-interface StoreThreadSettings {
-  config: unknown;
-  level: string;
-  broker: BrokerChannel | undefined;
 }
 
 /** Runs this node's parts: its broker, gateway, store and console. Each part's code is imported when it first starts. */

@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { isIP } from 'node:net';
-import { parentPort, workerData } from 'node:worker_threads';
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import * as x509 from '@peculiar/x509';
 
 /** Keys and certificates are PEM. */
@@ -34,10 +34,10 @@ const VALIDITY = { notBefore: new Date(0), notAfter: new Date('9999-12-31T23:59:
 const SERIAL_NUMBER = '2.5.4.5';
 const ISSUER = 'CN=Lattice site CA';
 
-const request = workerData as CertificateRequest;
 const publicKeyOf = (pem: string) => createPublicKey(pem).toCryptoKey(ALGORITHM, true, ['verify']) as CryptoKey;
 
 async function sign(
+  request: CertificateRequest,
   subject: string | x509.JsonName,
   key: string,
   extensions: x509.Extension[],
@@ -61,27 +61,33 @@ async function sign(
   return `${certificate.toString('pem')}\n`;
 }
 
-const ca =
-  request.ca ??
-  (await sign(ISSUER, request.caKey, [
-    new x509.BasicConstraintsExtension(true, 0, true),
-    new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-  ]));
-const { unit = 'nodes', name, hosts = unit === 'nodes' ? [name] : [] } = request;
-const altNames = hosts.map((value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
-const cert = await sign(
-  [
-    { OU: [unit] },
-    { CN: [name] },
-    ...(request.issue === undefined ? [] : [{ [SERIAL_NUMBER]: [String(request.issue)] }]),
-  ],
-  request.publicKey,
-  [
-    new x509.BasicConstraintsExtension(false, undefined, true),
-    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-    new x509.ExtendedKeyUsageExtension(USAGES[unit]),
-    ...(altNames.length > 0 ? [new x509.SubjectAlternativeNameExtension(altNames)] : []),
-  ],
-  request.notAfterMs,
-);
-parentPort?.postMessage({ ca, cert });
+export async function runThread(parent: MessagePort, request: CertificateRequest): Promise<void> {
+  const ca =
+    request.ca ??
+    (await sign(request, ISSUER, request.caKey, [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+    ]));
+  const { unit = 'nodes', name, hosts = unit === 'nodes' ? [name] : [] } = request;
+  const altNames = hosts.map((value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
+  const cert = await sign(
+    request,
+    [
+      { OU: [unit] },
+      { CN: [name] },
+      ...(request.issue === undefined ? [] : [{ [SERIAL_NUMBER]: [String(request.issue)] }]),
+    ],
+    request.publicKey,
+    [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension(USAGES[unit]),
+      ...(altNames.length > 0 ? [new x509.SubjectAlternativeNameExtension(altNames)] : []),
+    ],
+    request.notAfterMs,
+  );
+  parent.postMessage({ ca, cert });
+  parent.close();
+}
+
+if (parentPort) await runThread(parentPort, workerData);
