@@ -1,3 +1,4 @@
+import { type CommandIo, io } from '../core/command/io.ts';
 import { gatewayWarnings } from '../core/gateway-client/warnings.ts';
 import { VERSION } from '../core/version.ts';
 import { Command } from './arguments/lattice-command.ts';
@@ -61,19 +62,24 @@ import { addUserCommands } from './commands/user/command.ts';
 const audited: Audited = async (data, act, operation) =>
   (await import('./clients/audit-log.ts')).auditedOrDeferred(data, act, operation);
 
+const warned = new WeakMap<CommandIo, string>();
+
+/** A command that polls gets the same warning with each response. */
+function warnOnce(warning: string): void {
+  const earlier = warned.get(io()) ?? '';
+  if (earlier.includes(warning)) return;
+  io().stderr.write(`Warning: ${warning}\n`);
+  warned.set(io(), earlier + warning);
+}
+
 /** The command tree; implementations load on demand. `entry` is the script that `up` spawns. */
 export function createProgram(entry: string): Command {
   const program = new Command('lattice')
     .description('An IoT sensor mesh: federated MQTT brokers, edge gateways and a time-series store for Grafana.')
+    .configureOutput({ writeOut: (text) => io().stdout.write(text), writeErr: (text) => io().stderr.write(text) })
     .version(VERSION)
     .showHelpAfterError('See --help.');
-  // A command that polls gets the same warning with each response.
-  let warned = '';
-  gatewayWarnings.report = (warning) => {
-    if (warned.includes(warning)) return;
-    process.stderr.write(`Warning: ${warning}\n`);
-    warned += warning;
-  };
+  gatewayWarnings.report = warnOnce;
 
   program.commandsGroup('Everyday:');
   addUpCommand(program, entry);

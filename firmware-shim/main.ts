@@ -1,4 +1,5 @@
 import pino from 'pino';
+import { io } from '../core/command/io.ts';
 import { escapeControls } from '../core/command/terminal.ts';
 import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
@@ -90,8 +91,8 @@ async function printOnce(sysfsRoot: string, config: ShimConfig | undefined): Pro
   });
   const metrics = await sensors.read();
   const tsMs = systemClock.wallMs();
-  process.stdout.write(`${encodeReading({ tsMs, seq: undefined, boot: undefined, timeQuality: 'est', metrics })}\n`);
+  io().stdout.write(`${encodeReading({ tsMs, seq: undefined, boot: undefined, timeQuality: 'est', metrics })}\n`);
   if (Object.keys(metrics).length > 0) return 0;
-  process.stderr.write(`No sensor was found under ${sysfsRoot}: it must contain sys/ and proc/.\n`);
+  io().stderr.write(`No sensor was found under ${sysfsRoot}: it must contain sys/ and proc/.\n`);
   return 1;
 }

@@ -1,13 +1,18 @@
 import { fstatSync, writeSync } from 'node:fs';
-import pino, { type Logger, type LoggerOptions } from 'pino';
+import pino, { type DestinationStream, type Logger, type LoggerOptions } from 'pino';
+import { io } from '../core/command/io.ts';
 import { escapeControls } from '../core/command/terminal.ts';
 
 const STDERR = 2;
 
 /** Logs to standard error. If that is a file on a full disk, lines are dropped instead of stopping the node. */
 export function createNodeLog(options: Pick<LoggerOptions, 'level' | 'base'>): Logger {
-  const destination = fstatSync(STDERR).isFile() ? { write: writeIfPossible } : pino.destination(STDERR);
-  return pino({ ...options, hooks: { streamWrite: escapeControls } }, destination);
+  return pino({ ...options, hooks: { streamWrite: escapeControls } }, destination());
+}
+
+function destination(): DestinationStream {
+  if (io() !== process) return io().stderr;
+  return fstatSync(STDERR).isFile() ? { write: writeIfPossible } : pino.destination(STDERR);
 }
 
 function writeIfPossible(line: string): void {

@@ -17,6 +17,7 @@ import {
   grantsSchema,
   mergeGrants,
 } from '../../core/auth/index.ts';
+import { io } from '../../core/command/io.ts';
 import { TerminalPrompter } from '../../core/command/prompter.ts';
 import { loadConfig } from '../../core/config/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
@@ -73,7 +74,7 @@ export class AccountAdmin extends AccountEditor {
     command: (admin: AccountAdmin) => Promise<{ json: unknown; text: string }>,
   ): Promise<number> {
     const { json, text } = await AccountAdmin.use(options.data, command);
-    process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
+    io().stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
     return EXIT.ok;
   }
 
@@ -132,9 +133,7 @@ export class AccountAdmin extends AccountEditor {
     this.disconnects = this.clients.map(connectionLost);
     for (const { reason } of results.filter((result) => result.status === 'rejected')) {
       if (this.clients.length === 0) throw reason;
-      process.stderr.write(
-        `A broker is offline and gets account changes when its link is back. ${messageOf(reason)}\n`,
-      );
+      io().stderr.write(`A broker is offline and gets account changes when its link is back. ${messageOf(reason)}\n`);
     }
   }
 
@@ -173,7 +172,7 @@ export async function confirmRemoval(name: string, yes: boolean): Promise<void> 
   if (yes) return;
   const prompter = new TerminalPrompter();
   const question = `Remove ${name} and close its connections? [y/N] `;
-  const answer = process.stdin.isTTY ? await prompter.ask(question).finally(() => prompter.close()) : '';
+  const answer = io().stdin.isTTY ? await prompter.ask(question).finally(() => prompter.close()) : '';
   if (!/^y(es)?$/i.test(answer))
     throw new LatticeError('REFUSED_FOR_SAFETY', `${name} was not removed; confirm with --yes.`);
 }

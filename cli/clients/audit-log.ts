@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { io } from '../../core/command/io.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
 import { type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
@@ -64,7 +65,7 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
     // On a full disk the entry may be lost. Only switching, which may be urgent, takes that risk.
     const isUrgent = act.act === 'device.switch' && codeOf(error) === 'DISK_FULL';
     if (!UNAVAILABLE.has(codeOf(error)) && !isUrgent) throw error;
-    process.stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
+    io().stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
     const result = await operation();
     const performedMs = Math.round(systemClock.wallMs());
     const directory = join(site.dataDir, PENDING_DIRECTORY);
@@ -76,7 +77,7 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
       );
     } catch (cause) {
       if (codeOf(cause) !== 'DISK_FULL') throw cause;
-      process.stderr.write(
+      io().stderr.write(
         'Warning: the command was carried out, but its audit entry is lost because the disk is full.\n',
       );
     }

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { io } from '../../core/command/io.ts';
 import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import { gatewayRequest, readResponse, tryGateways } from '../../core/gateway-client/index.ts';
@@ -89,7 +90,7 @@ export async function refreshContext(dataDir: string): Promise<void> {
   } catch (error) {
     if (!(error instanceof LatticeError)) throw error;
     if (error.code === 'AUTH_FAILED')
-      process.stderr.write(
+      io().stderr.write(
         `The saved password was rejected. Run: lattice login ${saved.gateways[0]?.http} --name ${basename(dataDir)} --username ${username}\n`,
       );
   }

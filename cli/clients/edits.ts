@@ -1,3 +1,4 @@
+import { io } from '../../core/command/io.ts';
 import { TerminalPrompter } from '../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../core/errors/index.ts';
 import { EDITS, type EditView } from '../../core/operations/edits.ts';
@@ -19,7 +20,7 @@ export interface EditOptions {
 export async function confirm(question: string, yes: boolean): Promise<void> {
   if (yes) return;
   const prompter = new TerminalPrompter();
-  const answer = process.stdin.isTTY ? await prompter.ask(`${question} [y/N] `).finally(() => prompter.close()) : '';
+  const answer = io().stdin.isTTY ? await prompter.ask(`${question} [y/N] `).finally(() => prompter.close()) : '';
   if (!/^y(es)?$/i.test(answer))
     throw new LatticeError('REFUSED_FOR_SAFETY', 'Nothing was changed.', { remedy: 'Confirm with --yes.' });
 }
@@ -31,7 +32,7 @@ export async function followEdit(options: { data: string }, id: string): Promise
     const edit = (await callSite(options, EDITS.list).catch(() => undefined))?.edits.find((one) => one.id === id);
     if (edit === undefined) continue;
     if (edit.state !== 'running') return edit;
-    if (edit.progress && edit.progress !== shown) process.stderr.write(`${edit.progress}\n`);
+    if (edit.progress && edit.progress !== shown) io().stderr.write(`${edit.progress}\n`);
     [shown, knownMs] = [edit.progress ?? '', systemClock.monotonicMs()];
   }
   throw new LatticeError('UNREACHABLE', 'The change was accepted, and finishes by itself. See: lattice data edits');
@@ -44,18 +45,18 @@ export async function runEdit<T extends { id?: string | undefined; notes: string
   texts: { preview: (planned: T) => string | undefined; nothing?: string; done: string; pending?: string },
 ): Promise<number> {
   const print = (...lines: string[]): void => {
-    if (!options.json) process.stdout.write(`${lines.join('\n')}\n`);
+    if (!options.json) io().stdout.write(`${lines.join('\n')}\n`);
   };
   const planned = await request(true);
   const preview = texts.preview(planned);
   print(preview ?? texts.nothing ?? '', ...planned.notes);
   const isWanted = preview !== undefined && !options.dryRun;
-  if (options.json && !(isWanted && options.yes)) process.stdout.write(`${JSON.stringify(planned)}\n`);
+  if (options.json && !(isWanted && options.yes)) io().stdout.write(`${JSON.stringify(planned)}\n`);
   if (!isWanted) return EXIT.ok;
   await confirm('This cannot be undone. Continue?', options.yes);
   const started = await request(false);
   const { state, waitingFor } = started.id ? await followEdit(options, started.id) : { state: 'done', waitingFor: [] };
-  if (options.json) process.stdout.write(`${JSON.stringify({ ...started, state, waitingFor })}\n`);
+  if (options.json) io().stdout.write(`${JSON.stringify({ ...started, state, waitingFor })}\n`);
   if (state === 'done') print(texts.done);
   else {
     const waits = waitingFor.map((text) => `  ${text}`);

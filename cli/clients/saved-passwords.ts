@@ -1,3 +1,4 @@
+import { io } from '../../core/command/io.ts';
 import { loadEndpoints, saveEndpoints, updateBuiltInUser } from '../../core/local-mesh/index.ts';
 import { type BuiltInChange, shareBuiltInUser } from '../../gateway/admin/built-in-users.ts';
 import { isContext } from './contexts.ts';
@@ -12,7 +13,7 @@ export async function updateSavedPasswords(dataDir: string, username: string, ch
   }
   for (const id of await shareBuiltInUser(account, username, change)) {
     if (change.password === undefined) continue;
-    process.stderr.write(
+    io().stderr.write(
       `Warning: ${id} did not save the new password for commands on its machine; repeat this command when it is online.\n`,
     );
   }

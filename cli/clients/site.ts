@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../core/command/io.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
@@ -50,11 +51,11 @@ function targetIn(dataDir: string, gateway: string[] | undefined): HttpTarget {
 /** Aborts on SIGINT, SIGTERM or a stdout error, so that a command can exit cleanly. */
 export function shutdownSignal(): AbortSignal {
   const told = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => told.abort());
-  process.stdout.on('error', () => told.abort());
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) io().once(signal, () => told.abort());
+  io().stdout.on('error', () => told.abort());
   return told.signal;
 }
 
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value)}\n`);
+  io().stdout.write(`${JSON.stringify(value)}\n`);
 }

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
+import { io } from '../../core/command/io.ts';
 import { dataOption, jsonOption } from '../../core/command/options.ts';
 import { EXIT, LatticeError } from '../../core/errors/index.ts';
 import type { Command } from '../arguments/lattice-command.ts';
@@ -26,7 +27,7 @@ async function exportCa({ data, json }: { data: string; json: boolean }): Promis
     throw new LatticeError('USAGE', 'This site has no CA. It creates one at its next start.');
   }
   const root = new X509Certificate(ca);
-  process.stdout.write(
+  io().stdout.write(
     json ? `${JSON.stringify({ ca: String(root), fingerprint: root.fingerprint256 })}\n` : String(root),
   );
   return EXIT.ok;

@@ -1,5 +1,6 @@
 import type { Command as Commander } from 'commander';
 import { Argument } from 'commander';
+import { io } from '../../core/command/io.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 /** A command path, optionally ending in a flag that takes a value, and the words that can follow it. */
@@ -76,6 +77,6 @@ export function addCompletionCommand(program: Command): void {
     .addArgument(new Argument('<shell>', 'target shell').choices(Object.keys(SCRIPTS)))
     .details('\nExamples:\n  $ eval "$(lattice completion bash)"\n  $ lattice completion fish | source')
     .action((shell: keyof typeof SCRIPTS) => {
-      process.stdout.write(`${SCRIPTS[shell](contexts(program, 'lattice'))}\n`);
+      io().stdout.write(`${SCRIPTS[shell](contexts(program, 'lattice'))}\n`);
     });
 }

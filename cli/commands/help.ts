@@ -1,4 +1,5 @@
 import type { Command as Commander } from 'commander';
+import { io } from '../../core/command/io.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 /** Must fit a terminal of 80 by 24, with the next prompt. */
@@ -54,7 +55,7 @@ export function addHelpCommand(program: Command): void {
     .action((words: string[], { all }: { all?: true }) => {
       const command = commandAt(program, words);
       if (command === program && /^[^-]/.test(words[0] ?? '')) program.error(`error: unknown command '${words[0]}'`);
-      if (command === program && all) process.stdout.write(`${fullHelp()}${DETAILS}\n`);
+      if (command === program && all) io().stdout.write(`${fullHelp()}${DETAILS}\n`);
       else command.outputHelp();
     });
 }

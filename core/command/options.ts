@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { serviceFolder } from '../files/service-folder.ts';
+import { io } from './io.ts';
 
 /* Shared command options. Imports little besides commander, so that every command starts fast. */
 
@@ -53,7 +54,7 @@ export function run(command: (options: any, ...args: any[]) => Promise<number>) 
   // biome-ignore lint/suspicious/noExplicitAny: see above.
   return async (...args: any[]): Promise<void> => {
     const [positional, options] = [args.slice(0, -2), args.at(-2)];
-    process.exitCode = await command(options, ...positional);
+    io().exitCode = await command(options, ...positional);
   };
 }
 

@@ -1,4 +1,5 @@
 import { EXIT } from '../errors/index.ts';
+import { io } from './io.ts';
 import { escapeField } from './terminal.ts';
 
 /** Rounds, and groups digits in threes: 1 234 567. */
@@ -58,7 +59,7 @@ export function oneLine(text: string, lengthMax = 120): string {
 
 /** Prints a command's result: `value` with `--json`, otherwise the text. Returns the exit code for success. */
 export function printResult<T>(json: boolean | undefined, value: T, text: string | ((value: T) => string)): number {
-  if (json) process.stdout.write(`${JSON.stringify(value)}\n`);
-  else process.stdout.write(`${typeof text === 'string' ? text : text(value)}\n`);
+  if (json) io().stdout.write(`${JSON.stringify(value)}\n`);
+  else io().stdout.write(`${typeof text === 'string' ? text : text(value)}\n`);
   return EXIT.ok;
 }

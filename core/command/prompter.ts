@@ -2,6 +2,7 @@ import { createInterface, type Interface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { LatticeError } from '../errors/index.ts';
+import { io } from './io.ts';
 import { writeRaw } from './terminal.ts';
 
 export interface Prompter {
@@ -23,7 +24,7 @@ export class TerminalPrompter implements Prompter {
   }
 
   async #readLine(question: string): Promise<string> {
-    process.stderr.write(question);
+    io().stderr.write(question);
     this.#answers ??= this.#open();
     const { value, done } = await this.#answers.next();
     if (done) throw new LatticeError('USAGE', 'Input ended at a prompt.');
@@ -36,7 +37,7 @@ export class TerminalPrompter implements Prompter {
       return await (verbatim ? this.#readLine(question) : this.ask(question));
     } finally {
       this.#isMuted = false;
-      process.stderr.write('\n');
+      io().stderr.write('\n');
     }
   }
 
@@ -47,18 +48,18 @@ export class TerminalPrompter implements Prompter {
   #open(): AsyncIterator<string> {
     const echo = new Writable({
       write: (chunk, _encoding, done) => {
-        if (!this.#isMuted) writeRaw(process.stderr, chunk);
+        if (!this.#isMuted) writeRaw(io().stderr, chunk);
         done();
       },
     });
-    this.#lines = createInterface({ input: process.stdin, output: echo, terminal: process.stdin.isTTY });
+    this.#lines = createInterface({ input: io().stdin, output: echo, terminal: io().stdin.isTTY });
     return this.#lines[Symbol.asyncIterator]();
   }
 }
 
 /** Prompts on a terminal, and otherwise reads standard input. */
 export async function readPassword(): Promise<string> {
-  if (!process.stdin.isTTY) return (await text(process.stdin)).replace(/\r?\n$/, '');
+  if (!io().stdin.isTTY) return (await text(io().stdin)).replace(/\r?\n$/, '');
   const prompter = new TerminalPrompter();
   return prompter.secret('Password: ').finally(() => prompter.close());
 }

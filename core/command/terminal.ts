@@ -1,4 +1,5 @@
 import { StringDecoder } from 'node:string_decoder';
+import { io } from './io.ts';
 
 /*
  * Commands print text from devices and other users, and a terminal would obey the control characters in it. So everything written
@@ -25,7 +26,7 @@ export function escapeField(text: string): string {
 
 /** A raw value within a line of standard output: escaped for a terminal, unchanged for a pipe. */
 export function outputField(text: string): string {
-  return process.stdout.isTTY ? escapeField(text) : text;
+  return io().stdout.isTTY ? escapeField(text) : text;
 }
 
 /** Guards this process's standard output and error. Loggers that pino creates afterwards without a destination are covered. */

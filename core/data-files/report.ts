@@ -1,3 +1,4 @@
+import { io } from '../command/io.ts';
 import { count, oneLine } from '../command/output.ts';
 import { LatticeError } from '../errors/index.ts';
 
@@ -64,5 +65,5 @@ export class FileReport {
 }
 
 export function printWarning(warning: string): void {
-  process.stderr.write(`Warning: ${warning}\n`);
+  io().stderr.write(`Warning: ${warning}\n`);
 }

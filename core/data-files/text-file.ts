@@ -1,5 +1,6 @@
 import { createReadStream, statSync } from 'node:fs';
 import { Readable } from 'node:stream';
+import { io } from '../command/io.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
 import { decodeLines, peek } from './lines.ts';
 import { FileReport } from './report.ts';
@@ -32,7 +33,7 @@ export function openTextFile(
       : new LatticeError(unreadable, `${report.name}: ${messageOf(cause)}.`, { cause });
   async function* read(to: FileReport): LineBatches {
     try {
-      const source = bytes ? Readable.from(chunksOf(bytes)) : path === '-' ? process.stdin : createReadStream(path);
+      const source = bytes ? Readable.from(chunksOf(bytes)) : path === '-' ? io().stdin : createReadStream(path);
       yield* decodeLines(source, to, encoding);
     } catch (cause) {
       throw coded(cause);

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { io } from '../../core/command/io.ts';
 import { dryRun } from '../dry-run.ts';
 import { endS, type Scenario } from '../scenario.ts';
 import type { RunSimOptions } from './options.ts';
@@ -20,14 +21,12 @@ export async function runDry(scenario: Scenario, { hash, json, truth }: RunSimOp
     const line = `${JSON.stringify(reading)}\n`;
     readings++;
     if (hash) sha256.update(line);
-    else if (!process.stdout.write(line)) await once(process.stdout, 'drain');
+    else if (!io().stdout.write(line)) await once(io().stdout, 'drain');
   }
   truthFile.close();
   if (hash) {
     const digest = sha256.digest('hex');
-    process.stdout.write(
-      json ? `${JSON.stringify({ sha256: digest, readings })}\n` : `${digest}  ${readings} readings\n`,
-    );
+    io().stdout.write(json ? `${JSON.stringify({ sha256: digest, readings })}\n` : `${digest}  ${readings} readings\n`);
   }
   return 0;
 }

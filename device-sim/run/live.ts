@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
+import { io } from '../../core/command/io.ts';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
 import { hostService } from '../../core/process/index.ts';
 import { createFleet, type Fleet, type FleetDeps } from '../fleet.ts';
@@ -70,12 +71,12 @@ function host(fleet: Fleet, scenario: Scenario, problems: Problems): Promise<num
 function tell(summary: Summary, { budgets }: Scenario, { check, json }: RunSimOptions): void {
   const exceeded = exceededBudgets(budgets, summary);
   if (check && summary.received === undefined) {
-    process.stderr.write('Delivery was not checked: could not subscribe to the readings on any broker.\n');
+    io().stderr.write('Delivery was not checked: could not subscribe to the readings on any broker.\n');
   }
   const text = json
     ? `${JSON.stringify({ ...summary, exceeded })}\n`
     : summaryText(summary) + exceeded.map((budget) => `exceeded      ${budget}\n`).join('');
-  process.stdout.write(text);
+  io().stdout.write(text);
 }
 
 function exitCodeOf(fleet: Fleet, { budgets }: Scenario): number {

@@ -1,3 +1,4 @@
+import { io } from '../../core/command/io.ts';
 import { replaceLine } from '../../core/command/terminal.ts';
 import { repeat, systemClock } from '../../core/time/index.ts';
 import type { Fleet } from '../fleet.ts';
@@ -9,7 +10,7 @@ const LOG_MS = 10_000;
 
 /** Prints progress to stderr: every second on a terminal, otherwise every LOG_MS. */
 export function showProgress(fleet: Fleet, problems: Problems): { cancel(): void } {
-  const isTty = process.stderr.isTTY === true;
+  const isTty = io().stderr.isTTY === true;
   let lastMs = systemClock.monotonicMs();
   let lastSent = 0;
   let sinceLineMs = 0;
@@ -20,15 +21,15 @@ export function showProgress(fleet: Fleet, problems: Problems): { cancel(): void
     const nowMs = systemClock.monotonicMs();
     const summary = fleet.summary();
     const line = progressLine(summary, ((summary.sent - lastSent) * 1_000) / (nowMs - lastMs), problems.last);
-    if (isTty) replaceLine(process.stderr, line);
-    else process.stderr.write(`${line}\n`);
+    if (isTty) replaceLine(io().stderr, line);
+    else io().stderr.write(`${line}\n`);
     lastMs = nowMs;
     lastSent = summary.sent;
   });
   return {
     cancel() {
       timer.cancel();
-      if (isTty) process.stderr.write('\n');
+      if (isTty) io().stderr.write('\n');
     },
   };
 }

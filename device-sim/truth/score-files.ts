@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { io } from '../../core/command/io.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { alertSchema, parseMeshTopic } from '../../core/protocol/index.ts';
 import { type DeviceAlert, score, scoreText } from './score.ts';
@@ -19,7 +20,7 @@ export function scoreFiles(truthFile: string, alertsFile: string, { toleranceS, 
   const alerts = linesOf(alertsFile, alertOf).filter((alert) => alert !== undefined);
   const faults = truths.filter((truth): truth is FaultTruth => truth.type === 'fault');
   const result = score(faults, alerts, toleranceS * 1_000);
-  process.stdout.write(json ? `${JSON.stringify(result)}\n` : scoreText(result));
+  io().stdout.write(json ? `${JSON.stringify(result)}\n` : scoreText(result));
   return 0;
 }
 

@@ -1,5 +1,6 @@
 import { homedir } from 'node:os';
 import { join, parse, resolve } from 'node:path';
+import { io } from '../../core/command/io.ts';
 import { bytes } from '../../core/command/output.ts';
 import { type Prompter, TerminalPrompter } from '../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
@@ -59,7 +60,7 @@ export async function verify(path: string, { json }: Pick<FlashOptions, 'json'>)
   const text = json
     ? JSON.stringify({ target: path, node, site, instance, image })
     : `${path} is verified: device ${node}, site ${site}, image ${image}.`;
-  process.stdout.write(`${text}\n`);
+  io().stdout.write(`${text}\n`);
   return EXIT.ok;
 }
 
@@ -95,7 +96,7 @@ export async function flash(
         if (index > 0 && first.isDevice) await prompter.ask(`Insert the card for ${node}, then press Enter. `);
         const target = await confirmed(targets[index] as string, limits, options.yes, prompter);
         checkRoom(target, image.sizeBytes);
-        const onProgress = progressLine(image.sizeBytes, process.stderr);
+        const onProgress = progressLine(image.sizeBytes, io().stderr);
         await writeCard(image, { target, partition: boot.partition, identity, files, onProgress });
         if (options.reprovision) await lockOutBefore(identity, options);
         note(`${target.path} is ready: a Raspberry Pi will boot from it as ${node} in site ${identity.site}.`);
@@ -196,5 +197,5 @@ async function lockOutBefore(
 }
 
 function note(text: string): void {
-  process.stderr.write(`${text}\n`);
+  io().stderr.write(`${text}\n`);
 }

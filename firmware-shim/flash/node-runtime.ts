@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGzip } from 'node:zlib';
+import { io } from '../../core/command/io.ts';
 import { fetchFaultOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { progressLine } from './progress.ts';
 
@@ -57,7 +58,7 @@ async function fetchArchive({ url, sha256, sizeBytes }: RuntimeSource, folder: s
   try {
     const { ok, status, body } = await fetch(url);
     if (!ok || body === null) throw new Error(`the server returned HTTP ${status}`);
-    const show = progressLine(sizeBytes, process.stderr);
+    const show = progressLine(sizeBytes, io().stderr);
     let doneBytes = 0;
     const watched = async function* (chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const chunk of chunks) {

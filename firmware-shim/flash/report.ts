@@ -1,4 +1,5 @@
 import { writeFile } from 'node:fs/promises';
+import { io } from '../../core/command/io.ts';
 import { bytes } from '../../core/command/output.ts';
 import { labelSheet } from './labels.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
@@ -24,8 +25,8 @@ export async function report(
       firstBoot,
       files: files.map(({ path, content, isSecret }) => ({ path, bytes: content.byteLength, isSecret })),
     }));
-    process.stdout.write(`${JSON.stringify({ target, dryRun, cards })}\n`);
-  } else if (dryRun) process.stdout.write(plans.map(planText).join('\n'));
+    io().stdout.write(`${JSON.stringify({ target, dryRun, cards })}\n`);
+  } else if (dryRun) io().stdout.write(plans.map(planText).join('\n'));
 }
 
 /** The contents of Lattice's payload files are not printed. */

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
+import { io } from '../../core/command/io.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, machineBoot, writeMirrored } from '../../core/files/index.ts';
 import { lastNtpSyncMs } from '../../core/process/index.ts';
@@ -12,7 +13,7 @@ const CHECK_MS = 2_000;
 const PLAIN = { isPlain: true };
 const lastRunSchema = z.object({ atMs: z.number(), isStopped: z.boolean(), boot: z.string(), process: z.string() });
 /** A gateway restarts within its process when the site's nodes or keys change, which is not an outage. */
-const PROCESS = `${process.pid}-${performance.timeOrigin}`;
+const processId = (): string => `${io().pid}-${performance.timeOrigin}`;
 
 /**
  * Reports the outage that preceded this start. It adds two writes to each run, at the start and at a clean stop. After a crash,
@@ -54,7 +55,7 @@ export class DowntimeWatch {
     const previous = await this.#previous;
     const boot = await machineBoot();
     await this.#save(boot, false);
-    for (let isDone = previous === undefined || previous.process === PROCESS; !isDone; ) {
+    for (let isDone = previous === undefined || previous.process === processId(); !isDone; ) {
       await delay(this.#site.deps.clock, CHECK_MS, engine.signal);
       isDone =
         engine.signal.aborted ||
@@ -95,7 +96,7 @@ export class DowntimeWatch {
   }
 
   async #save(boot: string, isStopped: boolean): Promise<void> {
-    const text = JSON.stringify({ atMs: Math.floor(this.#site.clock.wallMs()), isStopped, boot, process: PROCESS });
+    const text = JSON.stringify({ atMs: Math.floor(this.#site.clock.wallMs()), isStopped, boot, process: processId() });
     await writeMirrored(this.#path, text, PLAIN).catch((error: unknown) =>
       this.#site.deps.log.debug({ reason: messageOf(error) }, 'failed to record the run'),
     );

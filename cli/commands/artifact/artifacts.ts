@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { printResult, table } from '../../../core/command/output.ts';
 import {
   ARTIFACT_BYTES_MAX,
@@ -53,7 +54,7 @@ export async function putArtifact(
     if (options.json) printJson(told);
     else {
       const fewest = uploaded.copiesMin === undefined ? '' : `, each to at least ${uploaded.copiesMin} gateways`;
-      process.stdout.write(
+      io().stdout.write(
         `Published ${name}@${version}: ${sizeBytes} bytes in ${chunks.length} chunks, ${uploaded.sent} uploaded${fewest}.\n`,
       );
     }
@@ -67,13 +68,13 @@ export async function listArtifacts({ data, json, name }: Options & { name?: str
   const all = await callSite({ data }, ARTIFACTS.list);
   const found = all.filter((one) => name === undefined || one.name === name);
   if (json) printJson(found);
-  else if (found.length === 0) process.stdout.write('There are no artifacts.\n');
+  else if (found.length === 0) io().stdout.write('There are no artifacts.\n');
   else {
     const rows = found.map((one) => [
       ...[one.name, String(one.version), one.label ?? '', String(one.sizeBytes)],
       ...[new Date(one.atMs).toISOString(), `${one.publicKey.slice(0, 16)}…`],
     ]);
-    process.stdout.write(`${table(['NAME', 'VERSION', 'LABEL', 'BYTES', 'CREATED', 'SIGNED BY'], rows)}\n`);
+    io().stdout.write(`${table(['NAME', 'VERSION', 'LABEL', 'BYTES', 'CREATED', 'SIGNED BY'], rows)}\n`);
   }
   return EXIT.ok;
 }
@@ -95,7 +96,7 @@ export async function verifyArtifact(options: Options & { artifact: string; publ
       isWhole ? all : 'CHUNKS ARE LOST: upload the same file again.',
       table(['GATEWAY', 'INTACT CHUNKS'], rows),
     ];
-    process.stdout.write(`${lines.join('\n')}\n`);
+    io().stdout.write(`${lines.join('\n')}\n`);
   }
   return signature.isSigned && isWhole ? EXIT.ok : EXIT.failed;
 }

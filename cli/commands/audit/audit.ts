@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
@@ -23,12 +24,12 @@ export interface AuditOptions extends SiteOptions {
 export async function auditList(options: AuditOptions): Promise<number> {
   if (options.file === undefined && options.gateway === undefined) {
     await flushDeferredAudit(openSite(options)).catch((error: unknown) => {
-      process.stderr.write(`Deferred audit entries are still pending: ${messageOf(error)}\n`);
+      io().stderr.write(`Deferred audit entries are still pending: ${messageOf(error)}\n`);
     });
   }
   const text = options.file === undefined ? await (await openAuditLog(options)).text() : await textOf(options.file);
   if (options.json) {
-    process.stdout.write(text);
+    io().stdout.write(text);
     return EXIT.ok;
   }
   const entries = text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as AuditEntry]));
@@ -39,7 +40,7 @@ export async function auditList(options: AuditOptions): Promise<number> {
     act,
     JSON.stringify(details),
   ]);
-  process.stdout.write(
+  io().stdout.write(
     rows.length === 0
       ? 'The audit log is empty.\n'
       : `${table(['SEQ', 'TIME', 'AUTHOR', 'OPERATION', 'DETAILS'], rows)}\n`,
@@ -50,7 +51,7 @@ export async function auditList(options: AuditOptions): Promise<number> {
 export async function auditRevoke({ name, ...options }: SiteOptions & { name: string }): Promise<number> {
   const sequence = await revokeAuthor(openSite(options), name);
   if (options.json) printJson({ revoked: name, sequence });
-  else process.stdout.write(`Revoked the signing key of ${name} (entry ${sequence}).\n`);
+  else io().stdout.write(`Revoked the signing key of ${name} (entry ${sequence}).\n`);
   return EXIT.ok;
 }
 
@@ -72,7 +73,7 @@ export async function auditVerify(options: VerifyOptions): Promise<number> {
   const verdict = file === undefined ? await verifyOwn(options, trust) : await verifyAuditLogFile(file, trust);
   if (options.json) printJson(verdict);
   else if (verdict.ok) {
-    process.stdout.write(`Verified ${verdict.count} entries; the head hash is ${verdict.headHash}.\n`);
+    io().stdout.write(`Verified ${verdict.count} entries; the head hash is ${verdict.headHash}.\n`);
   }
   if (verdict.ok) return EXIT.ok;
   if (!options.json) throw auditLogError(verdict);

@@ -1,6 +1,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { splitLines } from '../../../core/bytes/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { bytes } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { keyFor, readKeyFile } from '../../../core/files/index.ts';
@@ -63,7 +64,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   };
   await (external ? write() : withStores(resolve(options.data), 'backup', ([store]) => write(store)));
   const { size } = statSync(file);
-  for (const what of missing) process.stderr.write(`Warning: the backup lacks ${what}.\n`);
+  for (const what of missing) io().stderr.write(`Warning: the backup lacks ${what}.\n`);
   const advice =
     key === undefined
       ? 'The file is not encrypted and holds the site key; keep it private.'
@@ -72,7 +73,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
     ? `It has no readings: back up ${storeTitle(external)} too. ${engineAdvice(external, 'backup')}\n`
     : '';
   const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${readings}${advice}`;
-  process.stdout.write(
+  io().stdout.write(
     `${options.json ? JSON.stringify({ file, bytes: size, encrypted: key !== undefined, ...summary, missing: [...missing] }) : text}\n`,
   );
   return missing.size === 0 ? EXIT.ok : EXIT.failed;

@@ -1,4 +1,5 @@
 import { splitLines } from '../../../core/bytes/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
@@ -21,7 +22,7 @@ export async function awaitQueuedReadings(poll: () => Promise<Views>, clock: Clo
   const deadlineMs = clock.monotonicMs() + QUEUE_TIMEOUT_MS;
   for (const { broker, state } of meshDelivery(statuses)?.origins ?? []) {
     if (state === 'unreachable')
-      process.stderr.write(`Warning: ${broker} is unreachable; readings queued only on its disk are not backed up.\n`);
+      io().stderr.write(`Warning: ${broker} is unreachable; readings queued only on its disk are not backed up.\n`);
   }
   const targets = [...Map.groupBy(shardViews(statuses), ({ key }) => key)].map(([key, views]) => ({
     key,

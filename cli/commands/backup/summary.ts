@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { HUB_KEYS } from '../../../core/operations/hub.ts';
@@ -27,7 +28,7 @@ export class Summary {
   #defaultPolicy: { name: string; durationS: number } | undefined;
 
   async *track(activity: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
-    const show = (text: string): void => replaceLine(process.stderr, text);
+    const show = (text: string): void => replaceLine(io().stderr, text);
     try {
       for await (const record of records) {
         this.#add(record);

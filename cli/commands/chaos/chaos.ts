@@ -1,4 +1,5 @@
 import { tmpdir } from 'node:os';
+import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { statusText } from '../status/status.ts';
@@ -23,7 +24,7 @@ export async function chaos({
   json,
   ...options
 }: ChaosOptions): Promise<number> {
-  const print = (text: string): void => void (json ? process.stderr : process.stdout).write(`${text}\n`);
+  const print = (text: string): void => void (json ? io().stderr : io().stdout).write(`${text}\n`);
   print(`Repeat these faults with --seed ${seed}`);
   if (options.model) {
     const run = await runModel(seed, { ...options, tempDir, onEvent: print });
@@ -31,7 +32,7 @@ export async function chaos({
     const ok = run.failure === undefined;
     if (ok) print(`\nPassed: the site matched the model after every step, with ${count(run.readings)} readings.`);
     else print(`\nFAILED with --seed ${seed}: ${run.failure}`);
-    if (json) process.stdout.write(`${JSON.stringify({ ok, seed, ...run })}\n`);
+    if (json) io().stdout.write(`${JSON.stringify({ ok, seed, ...run })}\n`);
     return ok ? EXIT.ok : EXIT.failed;
   }
   const faults = planFaults({ ...options, seed });
@@ -44,6 +45,6 @@ export async function chaos({
   print(`\n${table(['check', 'found', 'expected', ''], rows)}\n`);
   const scope = options.ack === 'replicated' ? 'no damaged file took' : 'a surviving disk held';
   print(ok ? `Passed: every acknowledged reading that ${scope} is stored once.` : 'FAILED: see the marked checks.');
-  if (json) process.stdout.write(`${JSON.stringify({ ok, seed, faults, checks })}\n`);
+  if (json) io().stdout.write(`${JSON.stringify({ ok, seed, faults, checks })}\n`);
   return ok ? EXIT.ok : EXIT.failed;
 }

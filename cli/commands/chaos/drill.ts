@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { duration } from '../../../core/command/output.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { damageProblems } from '../../../core/files/index.ts';
@@ -49,8 +50,8 @@ export function timestamped(print: (text: string) => void): (text: string) => vo
 /** Resolves on a signal, or when the output is closed. */
 export function interruption(): Promise<undefined> {
   return new Promise((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve(undefined));
-    for (const output of [process.stdout, process.stderr]) output.on('error', () => resolve(undefined));
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) io().on(signal, () => resolve(undefined));
+    for (const output of [io().stdout, io().stderr]) output.on('error', () => resolve(undefined));
   });
 }
 

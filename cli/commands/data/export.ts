@@ -1,5 +1,6 @@
 import { extname, resolve } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
+import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { codeOf, EXIT, errnoOf, LatticeError } from '../../../core/errors/index.ts';
@@ -70,22 +71,22 @@ export async function exportData(options: ExportOptions): Promise<number> {
     const response = await openAtGateways(endpoints, EXPORT.readings, { body, signal });
     const { rows, warnings } = await writeExport(history.readEvents(response), format, sink, dialect);
     if (rows === 0) warnings.push('No readings in this time range.');
-    for (const warning of warnings) process.stderr.write(`${warning}\n`);
+    for (const warning of warnings) io().stderr.write(`${warning}\n`);
     if (output !== undefined && options.json) printJson({ output, format, rows, warnings });
-    else if (output !== undefined) process.stderr.write(`Exported ${count(rows)} rows to ${output}.\n`);
+    else if (output !== undefined) io().stderr.write(`Exported ${count(rows)} rows to ${output}.\n`);
     return EXIT.ok;
   } catch (error) {
     await sink.abandon(INCOMPLETE[format]);
     // A closed pipe is not an error, as in `| head`.
     if (errnoOf(sink.fault) === 'EPIPE') return EXIT.ok;
     if (!signal.aborted || sink.fault !== undefined) throw error;
-    process.stderr.write('The export was interrupted.\n');
+    io().stderr.write('The export was interrupted.\n');
     return EXIT.failed;
   }
 }
 
 function formatOf({ format, output, json, every, locale }: ExportOptions): Format {
-  const isTerminal = output === undefined && process.stdout.isTTY;
+  const isTerminal = output === undefined && io().stdout.isTTY;
   if (format === 'parquet' && isTerminal) throw new LatticeError('USAGE', 'Parquet is binary; add --output FILE.');
   if (format !== undefined) return format;
   if (output === undefined) return json ? 'ndjson' : isTerminal && every !== undefined && !locale ? 'table' : 'csv';
@@ -107,7 +108,7 @@ async function writeExport(
   sink: Sink,
   dialect?: CsvDialect,
 ) {
-  const intervalMs = process.stderr.isTTY ? PROGRESS_MS.terminal : PROGRESS_MS.log;
+  const intervalMs = io().stderr.isTTY ? PROGRESS_MS.terminal : PROGRESS_MS.log;
   let [rows, devices, shownMs] = [0, 0, systemClock.monotonicMs()];
   let encoder: history.Encoder<string | Uint8Array> | undefined;
   // The header waits for the first row, so that a selection that matches nothing writes nothing.
@@ -129,16 +130,16 @@ async function writeExport(
         if (event.rows.length > 0) await begin();
         await sink.write(encoder?.rows(event.rows) ?? '');
         rows += event.rows.length;
-        if ((!sink.isFile && process.stdout.isTTY) || systemClock.monotonicMs() - shownMs < intervalMs) continue;
+        if ((!sink.isFile && io().stdout.isTTY) || systemClock.monotonicMs() - shownMs < intervalMs) continue;
         shownMs = systemClock.monotonicMs();
         const progress = `${count(rows)} rows, device ${event.done + 1} of ${devices}`;
-        if (process.stderr.isTTY) replaceLine(process.stderr, progress);
-        else process.stderr.write(`${progress}\n`);
+        if (io().stderr.isTTY) replaceLine(io().stderr, progress);
+        else io().stderr.write(`${progress}\n`);
       }
     }
     throw new LatticeError('UNREACHABLE', 'The export has no end.');
   } finally {
-    replaceLine(process.stderr);
+    replaceLine(io().stderr);
   }
 }
 

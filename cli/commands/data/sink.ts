@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createWriteStream, realpathSync, statSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { finished } from 'node:stream/promises';
+import { io } from '../../../core/command/io.ts';
 import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 
 /** Where an export goes. Methods reject with DISK_FAILED. */
@@ -26,7 +27,7 @@ export async function openSink(path: string | undefined): Promise<Sink> {
     await once(file, 'open').catch((cause: unknown) => {
       throw new LatticeError('USAGE', `Cannot write ${path}: ${errnoOf(cause)}.`, { cause });
     });
-  const stream: NodeJS.WritableStream = file ?? process.stdout;
+  const stream: NodeJS.WritableStream = file ?? io().stdout;
   // A failed write reports its error itself.
   stream.on('error', () => {});
   let hasBegun = false;

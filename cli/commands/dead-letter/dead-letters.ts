@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
+import { io } from '../../../core/command/io.ts';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -49,7 +50,7 @@ export async function listDeadLetters({ data, json, limit }: Options & { limit: 
   );
   const total = pages.reduce((sum, page) => sum + page.total, 0);
   const more = total > rows.length ? `${count(total)} in total; --limit shows more.\n` : '';
-  process.stdout.write(
+  io().stdout.write(
     rows.length === 0
       ? 'No dead letters.\n'
       : `${table(['ID', 'TIME', 'SOURCE', 'REASON', 'REJECTED BY', 'PAYLOAD'], rows)}\n${more}`,
@@ -78,7 +79,7 @@ export async function actOnDeadLetters(
     sum.refused.push(...outcome.refused.map(({ id, reason }) => ({ id: `${gateway}/${id}`, reason })));
   }
   if (json) printJson(sum);
-  else process.stdout.write(act === 'discard' ? `${count(sum.discarded)} discarded.\n` : replayText(sum));
+  else io().stdout.write(act === 'discard' ? `${count(sum.discarded)} discarded.\n` : replayText(sum));
   if (responses.size < chosen.size) return EXIT.unreachable;
   return sum.refused.length + sum.withoutStore > 0 ? EXIT.failed : EXIT.ok;
 }
@@ -91,7 +92,7 @@ async function askEach<T>(gateways: Gateway[], ask: (at: Gateway) => Promise<T>)
       responses.set(at.id, await ask(at));
     } catch (error) {
       if (codeOf(error) !== 'UNREACHABLE' || (at === gateways.at(-1) && responses.size === 0)) throw error;
-      process.stderr.write(`UNREACHABLE: ${at.id} did not respond; its dead letters were skipped.\n`);
+      io().stderr.write(`UNREACHABLE: ${at.id} did not respond; its dead letters were skipped.\n`);
     }
   }
   return responses;

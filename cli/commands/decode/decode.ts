@@ -1,4 +1,5 @@
 import { buffer } from 'node:stream/consumers';
+import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
@@ -21,7 +22,7 @@ export interface DecodeCommandOptions {
 
 export async function decode(topic: string, text: string, options: DecodeCommandOptions): Promise<number> {
   if (topic === '' || /[+#]/.test(topic)) throw new LatticeError('USAGE', 'Give a topic without wildcards.');
-  const payload = text === '-' ? await buffer(process.stdin) : Buffer.from(text);
+  const payload = text === '-' ? await buffer(io().stdin) : Buffer.from(text);
   // Treats the built-in `operator` as no account, since no settings file lists it.
   const given = options.account === 'operator' ? '' : (options.account ?? '');
   const account = given && options.config === undefined ? await ownName(options, given, true) : given;

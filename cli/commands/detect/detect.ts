@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { deviceKey, meshTopic } from '../../../core/protocol/index.ts';
@@ -19,7 +20,7 @@ export async function detect(path: string | undefined, options: HistoryOptions):
     ...config,
     onAlert: (site, device, alert) => {
       const line = { topic: meshTopic(site, device, 'alert'), payload: JSON.stringify(alert) };
-      process.stdout.write(`${JSON.stringify(line)}\n`);
+      io().stdout.write(`${JSON.stringify(line)}\n`);
     },
   });
   const file = openTextFile(path ?? '-', { encoding: options.encoding, unreadable: 'CONFIG_UNREADABLE' });

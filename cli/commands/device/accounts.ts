@@ -1,5 +1,6 @@
 import { addDevice, type IssueOptions, removeDevice, rotateDevice } from '../../../core/accounts/index.ts';
 import type { Grants } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../../core/history/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
@@ -86,7 +87,7 @@ export function deviceRemove(
           'ACCOUNT_NOT_FOUND',
           `No device matches ${JSON.stringify(device)}.${nearNames(device, names)}`,
         );
-      process.stderr.write(`${device} matches ${devices.length}: ${devices.join(', ')}\n`);
+      io().stderr.write(`${device} matches ${devices.length}: ${devices.join(', ')}\n`);
       await confirm('Remove them and close their connections?', options.yes);
       for (const name of devices) await remove(name);
       const text = `Removed ${devices.length}. To delete their history too: lattice data delete --device '${device}'`;

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { assertName } from '../../../core/accounts/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -35,7 +36,6 @@ export async function withLabels<T extends { device: string }>(
     async (at) => new Map((await callGateways(endpoints, DEVICES.labels, { at })).labels),
   );
   const [list, labels] = await Promise.all([devices, Promise.any(requests).catch(() => undefined)]);
-  if (labels === undefined)
-    process.stderr.write('Labels and locations are not shown: they need a quorum of gateways.\n');
+  if (labels === undefined) io().stderr.write('Labels and locations are not shown: they need a quorum of gateways.\n');
   return list.map((each) => ({ ...each, ...labels?.get(each.device) }));
 }

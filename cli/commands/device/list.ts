@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { duration, oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
@@ -45,7 +46,7 @@ export function deviceList(options: AccountOptions): Promise<number> {
     const retired = all.filter(({ device, lastSeenMs }) => isRetired(device, ownNameIn(renamed, device), lastSeenMs));
     const devices = all.filter((each) => !retired.includes(each));
     for (const { device } of retired.filter(({ account }) => account === 'registered'))
-      process.stderr.write(`A replaced sensor can still log in. To revoke that: lattice device remove ${device}\n`);
+      io().stderr.write(`A replaced sensor can still log in. To revoke that: lattice device remove ${device}\n`);
     const hasLabels = devices.some(({ label, location }) => label ?? location);
     const hasPolled = devices.some(({ poll }) => poll);
     const rows = devices.map((each) => [
@@ -150,7 +151,7 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: s
   const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway, only)));
   const lists = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
   if (lists.length === 0 && only === undefined)
-    process.stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
+    io().stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
   const oldestFirst = lists.flat().sort((a, b) => (a.lastSeenMs ?? 0) - (b.lastSeenMs ?? 0));
   const live = new Map(oldestFirst.filter((each) => each.site === site).map((each) => [each.device, each]));
   const renamed = await asked;
@@ -191,7 +192,7 @@ async function withImported(admin: AccountAdmin, wanted?: string): Promise<Devic
   };
   const imported = await importedDevices(query, site, isWanted).catch(() => {
     if (outputOf(endpoints.store).isEmbedded)
-      process.stderr.write('The store did not respond: imported devices are not shown.\n');
+      io().stderr.write('The store did not respond: imported devices are not shown.\n');
     return [];
   });
   for (const { device, values: metrics, importedUntilMs } of imported) {

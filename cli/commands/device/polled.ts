@@ -2,6 +2,7 @@ import type { MqttClient } from 'mqtt';
 import { addDevice, assertName } from '../../../core/accounts/index.ts';
 import type { Grants } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -75,7 +76,7 @@ export async function savePolled(
           audit: (_, action) => audit(DEVICES.add.audit, device, polling, action),
         });
       for (const [name, poll] of moved) await change(name, poll);
-      if (process.stderr.isTTY) process.stderr.write('Waiting for the first poll…\n');
+      if (io().stderr.isTTY) io().stderr.write('Waiting for the first poll…\n');
       const { poll, reading } = await firstPoll();
       const headline = `${verb === 'add' ? 'Added the device' : 'Changed'} ${device}.`;
       const others = moved.length > 0 ? ` Its node also polls ${moved.map(([name]) => name).join(', ')}.` : '';

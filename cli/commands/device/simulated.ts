@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval } from '../../clients/account-admin.ts';
@@ -12,7 +13,7 @@ export function removeSimulated(options: AccountOptions & { yes: boolean; delete
     const found = await callSite(options, DEVICES.removeSimulated, { body: { dryRun: true } });
     const { devices } = found;
     if (devices.length === 0) return { json: found, text: 'There are no simulated devices.' };
-    if (!options.yes) process.stderr.write(`Simulated devices: ${devices.join(', ')}\n`);
+    if (!options.yes) io().stderr.write(`Simulated devices: ${devices.join(', ')}\n`);
     await confirmRemoval(
       `The simulated fleet (${devices.length})${options.deleteHistory ? ' with its history' : ''}`,
       options.yes,
@@ -23,7 +24,7 @@ export function removeSimulated(options: AccountOptions & { yes: boolean; delete
       const { id, notes } = await callSite(options, EDITS.delete, {
         body: { device: devices.slice(at, at + DELETE_MAX) },
       });
-      for (const note of notes) process.stderr.write(`${note}\n`);
+      for (const note of notes) io().stderr.write(`${note}\n`);
       if (id && (await followEdit(options, id)).state !== 'done') history = 'is being deleted; see lattice data edits';
     }
     const json = await callSite(options, DEVICES.removeSimulated, { body: {} });

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { ERROR_CODES, type ErrorCode, EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -45,7 +46,7 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   const ok = results.every((result) => result.ok) && faults.length === 0;
   const text = [doctorText(results, outputOf(endpoints.store).language !== undefined), ...faults].join('\n');
   const told = { ok, paths: results, agreement, time, shards, problems, panels };
-  process.stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${text}\n`);
+  io().stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${text}\n`);
   return ok ? EXIT.ok : EXIT.failed;
 }
 

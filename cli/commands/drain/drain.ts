@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { MqttClient } from 'mqtt';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -37,13 +38,12 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
   // Connects to the target broker itself, since only that broker can authenticate the sender.
   const client = await connectToBroker(endpoints, broker);
   try {
-    const say = (state: DrainState): unknown =>
-      process.stdout.write(`${json ? jsonLine(id, state) : text(id, state)}\n`);
+    const say = (state: DrainState): unknown => io().stdout.write(`${json ? jsonLine(id, state) : text(id, state)}\n`);
     const remote = await BrokerRemote.open(client, endpoints, id, systemClock);
     let state = await remote.ask(undo ? 'undrain' : 'drain');
     say(state);
     if (!undo && !(await hasOtherBroker(endpoints, id)))
-      process.stderr.write(
+      io().stderr.write(
         `No other broker accepts devices, so they cannot connect until \`lattice drain ${id} --undo\`.\n`,
       );
     while (wait && !undo && state.clientsLeft > 0) {

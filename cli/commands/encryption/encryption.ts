@@ -3,6 +3,7 @@ import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
@@ -34,7 +35,7 @@ Use it with: lattice serve --encryption-key-file ${file}`;
 export async function decryptFile(path: string, options: { encryptionKeyFile?: string }): Promise<number> {
   const file = resolve(path);
   const plain = decryptStream(createReadStream(file), () => keyToRead(file, options.encryptionKeyFile), file);
-  await pipeline(plain, process.stdout, { end: false }).catch((cause: unknown) => {
+  await pipeline(plain, io().stdout, { end: false }).catch((cause: unknown) => {
     if (errnoOf(cause) === 'EPIPE') return;
     throw cause instanceof LatticeError ? cause : new LatticeError('USAGE', `${messageOf(cause)}.`, { cause });
   });

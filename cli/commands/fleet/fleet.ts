@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways, findAtGateways } from '../../../core/gateway-client/index.ts';
@@ -85,5 +86,5 @@ function settingsByDevice(pairs: string[]): Map<string, Settings> {
 }
 
 function print(isJson: boolean, value: unknown, text: () => string[]): void {
-  process.stdout.write(`${isJson ? JSON.stringify(value) : text().join('\n')}\n`);
+  io().stdout.write(`${isJson ? JSON.stringify(value) : text().join('\n')}\n`);
 }

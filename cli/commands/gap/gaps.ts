@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -33,8 +34,8 @@ export async function listGaps({ data, json }: Options): Promise<number> {
     oneLine(gap.devices.join(', '), 60),
   ]);
   if (json) printJson({ gaps });
-  else if (rows.length === 0) process.stdout.write('No gaps.\n');
-  else process.stdout.write(`${table(['ID', 'STATE', 'CAUSE', 'READINGS', 'FROM', 'TO', 'DEVICES'], rows)}\n`);
+  else if (rows.length === 0) io().stdout.write('No gaps.\n');
+  else io().stdout.write(`${table(['ID', 'STATE', 'CAUSE', 'READINGS', 'FROM', 'TO', 'DEVICES'], rows)}\n`);
   return EXIT.ok;
 }
 
@@ -74,14 +75,14 @@ export async function acknowledgeGaps(
     if (acknowledged.includes(DAMAGE_GAP.id)) await acknowledgeNodeDamage(dataDir);
   });
   if (options.json) printJson({ acknowledged });
-  else process.stdout.write(`Acknowledged ${count(chosen.length)} ${chosen.length === 1 ? 'gap' : 'gaps'}.\n`);
+  else io().stdout.write(`Acknowledged ${count(chosen.length)} ${chosen.length === 1 ? 'gap' : 'gaps'}.\n`);
   return EXIT.ok;
 }
 
 function gapsOf(mesh: MeshStatus, dataDir: string): DeliveryGap[] {
   const { gateways, gatewaysDown, delivery, storeLacks = 0, storeLacksAcknowledged = 0 } = mesh;
   if (gateways.length === 0) throw new LatticeError('UNREACHABLE', 'No gateway responded.');
-  for (const { id } of gatewaysDown) process.stderr.write(`Warning: ${id} is unreachable and may know of more gaps.\n`);
+  for (const { id } of gatewaysDown) io().stderr.write(`Warning: ${id} is unreachable and may know of more gaps.\n`);
   const ofStore = { ...STORE_GAP, count: storeLacks, acknowledged: storeLacks <= storeLacksAcknowledged };
   return [
     ...(delivery?.gaps ?? []),

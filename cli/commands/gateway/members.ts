@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { io } from '../../../core/command/io.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
@@ -27,7 +28,7 @@ export async function listMembers(options: SiteOptions): Promise<number> {
   const statuses = await statusesOf(openSite(options));
   const best = bestConsensusStatus(statuses) as StatusAnswer;
   if (options.json) printJson(best);
-  else process.stdout.write(`${consensusText(statuses)}\n`);
+  else io().stdout.write(`${consensusText(statuses)}\n`);
   return best.leader === undefined ? EXIT.failed : EXIT.ok;
 }
 
@@ -121,7 +122,7 @@ export async function transferLead({ name, ...options }: NamedOptions): Promise<
     }),
   );
   if (options.json) printJson({ leader: name });
-  else process.stdout.write(`${name} is the leader.\n`);
+  else io().stdout.write(`${name} is the leader.\n`);
   return EXIT.ok;
 }
 
@@ -141,6 +142,6 @@ async function changeMembers(
   );
   if (!isTold) return EXIT.ok;
   if (options.json) printJson({ members });
-  else process.stdout.write(`The members are ${members.map(({ name, role }) => `${name} (${role})`).join(', ')}.\n`);
+  else io().stdout.write(`The members are ${members.map(({ name, role }) => `${name} (${role})`).join(', ')}.\n`);
   return EXIT.ok;
 }

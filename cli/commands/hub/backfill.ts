@@ -1,4 +1,5 @@
 import { setTimeout } from 'node:timers/promises';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { HUB } from '../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
@@ -14,13 +15,13 @@ export async function backfill(options: Options): Promise<number> {
   let progress = await callSite(options, HUB_HISTORY.backfill, { body: { from, accept } });
   if (accept || !wait) return printResult(json, progress, accept ? 'The differences are accepted.' : BACKGROUND);
   const before = progress.resent;
-  if (!json) console.error(`${BACKGROUND} Ctrl-C only stops this display.`);
+  if (!json) io().stderr.write(`${BACKGROUND} Ctrl-C only stops this display.\n`);
   for (let shown = ''; progress.isBusy; ) {
     await setTimeout(POLL_MS);
     progress = await callSite(options, HUB_HISTORY.get);
     const { reason = progress.fault ?? '' } = await callSite(options, HUB.uplink);
     const line = `Days left: ${progress.daysLeft}. Readings sent: ${progress.resent - before}. ${reason}`.trim();
-    if (!json && progress.isBusy && line !== shown) console.error(line);
+    if (!json && progress.isBusy && line !== shown) io().stderr.write(`${line}\n`);
     shown = line;
   }
   const ranges = progress.differing.map((span) => `\n  ${span.map((ms) => new Date(ms).toISOString()).join(' to ')}`);

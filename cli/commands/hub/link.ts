@@ -1,4 +1,5 @@
 import { text } from 'node:stream/consumers';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { HUB, type HubQuota, QUOTA_DEFAULTS } from '../../../core/operations/hub.ts';
@@ -32,7 +33,7 @@ export async function invite(options: Options, name: string): Promise<number> {
 }
 
 export async function connect(options: Options, given: string): Promise<number> {
-  const token = given === '-' ? await text(process.stdin) : given;
+  const token = given === '-' ? await text(io().stdin) : given;
   const status = await callSite(options, HUB.connect, { body: { token } });
   if (options.history) await callSite(options, HUB_HISTORY.backfill, { body: {} });
   const next = options.history ? 'Earlier readings follow in the background. To watch' : 'To send earlier readings too';

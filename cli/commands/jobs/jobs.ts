@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { duration, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -23,7 +24,7 @@ export async function listJobs({ data, json }: Options): Promise<number> {
   const view = await readJobs(endpoints);
   if (json) printJson(view);
   else
-    process.stdout.write(
+    io().stdout.write(
       `${[jobsTable(view), ...engineJobs(endpoints).map((job) => `No ${job} job on ${storeTitle(endpoints.store)}. ${engineAdvice(endpoints.store, job)}`)].join('\n')}\n`,
     );
   return view.jobs.some(({ last }) => last?.outcome === 'failed') ? EXIT.failed : EXIT.ok;
@@ -40,7 +41,7 @@ export async function runJob({ data, json, name, timeoutS }: Options & { name: s
   const { startedAtMs } = await callGateways(endpoints, GATEWAY.runJob, { at, params: { name } });
   const last = await endOf(endpoints, { name, startedAtMs, leader, timeoutMs: timeoutS * 1_000 });
   if (json) printJson({ name, ...last });
-  else process.stdout.write(`${name} ${last.outcome} after ${duration(last.durationMs)}: ${last.detail ?? 'done'}\n`);
+  else io().stdout.write(`${name} ${last.outcome} after ${duration(last.durationMs)}: ${last.detail ?? 'done'}\n`);
   return last.outcome === 'succeeded' ? EXIT.ok : EXIT.failed;
 }
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { consoleCredentials, previousSiteKeysSchema, storeCredentials } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { loadConfig } from '../../../core/config/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 
@@ -13,6 +14,6 @@ export async function deriveCredentials(
   }
   const keys = loadConfig(config, z.object({ siteKey: z.string().min(16), previousSiteKeys: previousSiteKeysSchema }));
   const credentials = writers === undefined ? consoleCredentials(keys) : storeCredentials(keys, name, writers);
-  process.stdout.write(`${JSON.stringify(credentials)}\n`);
+  io().stdout.write(`${JSON.stringify(credentials)}\n`);
   return EXIT.ok;
 }

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
@@ -60,7 +61,7 @@ async function changeKeys(
     const waiting = names.length === 0 ? [] : [`Not applied yet on ${names.join(', ')}; each catches up when it runs.`];
     const next = '`lattice key status` lists the devices that are still on old credentials.';
     const hub = status?.sites || status?.uplink ? [HUB_NOTE] : [];
-    process.stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, next].join('\n')}\n`);
+    io().stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, next].join('\n')}\n`);
   }
   return pending.some(isLate) ? EXIT.failed : EXIT.ok;
 }

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { outputField } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
@@ -33,9 +34,9 @@ export async function kvGet({ revision, consistency, ...options }: GetOptions): 
   const { keyValues } = answer;
   if (options.json) printJson(answer);
   else if (options.prefix)
-    for (const { key, value } of keyValues) process.stdout.write(`${outputField(key)}\t${outputField(value)}\n`);
-  else if (keyValues[0] !== undefined) process.stdout.write(`${keyValues[0].value}\n`);
-  else process.stderr.write(`There is no key ${options.key}.\n`);
+    for (const { key, value } of keyValues) io().stdout.write(`${outputField(key)}\t${outputField(value)}\n`);
+  else if (keyValues[0] !== undefined) io().stdout.write(`${keyValues[0].value}\n`);
+  else io().stderr.write(`There is no key ${options.key}.\n`);
   return keyValues.length > 0 || options.prefix ? EXIT.ok : EXIT.failed;
 }
 
@@ -61,8 +62,8 @@ export async function kvPut({ key, ifVersion, ...options }: PutOptions): Promise
   const [result] = results;
   const found: KeyValue | undefined = result?.op === 'get' ? result.keyValues[0] : undefined;
   if (options.json) printJson({ succeeded, revision, ...(succeeded ? {} : { version: found?.version ?? 0 }) });
-  else if (succeeded) process.stdout.write(`revision ${revision}\n`);
-  else process.stderr.write(`Not written: ${key} has version ${found?.version ?? 0}, not ${ifVersion}.\n`);
+  else if (succeeded) io().stdout.write(`revision ${revision}\n`);
+  else io().stderr.write(`Not written: ${key} has version ${found?.version ?? 0}, not ${ifVersion}.\n`);
   return succeeded ? EXIT.ok : EXIT.failed;
 }
 
@@ -80,7 +81,7 @@ async function readValue({ value, file }: Pick<PutOptions, 'value' | 'file'>): P
 }
 
 async function readWhole(file: string): Promise<Buffer> {
-  if (file === '-') return buffer(process.stdin);
+  if (file === '-') return buffer(io().stdin);
   try {
     return await readFile(file);
   } catch (cause) {
@@ -106,7 +107,7 @@ export async function kvWatch({ from, ...options }: WatchOptions): Promise<numbe
   const watch = coordinator.watch(rangeOf(options), { signal, ...(from === undefined ? {} : { fromRevision: from }) });
   for await (const batch of watch) {
     if (options.json) printJson(batch);
-    else for (const event of batch.events) process.stdout.write(`${eventLine(batch.revision, event)}\n`);
+    else for (const event of batch.events) io().stdout.write(`${eventLine(batch.revision, event)}\n`);
   }
   return EXIT.ok;
 }

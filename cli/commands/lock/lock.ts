@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, hostname } from 'node:os';
+import { io } from '../../../core/command/io.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type HeldLock, Lock, Session } from '../../../gateway/cluster/coordination/index.ts';
 import { DEPS, openSite, type SiteOptions } from '../../clients/site.ts';
@@ -12,7 +13,7 @@ const KILL_AFTER_MS = 5_000;
  * A process group lets signals reach the command's children too. Not used at a terminal, where the command would lose keyboard
  * input.
  */
-const HAS_OWN_GROUP = !process.stdin.isTTY;
+const hasOwnGroup = (): boolean => !io().stdin.isTTY;
 /** Shell convention: the exit code is 128 + the signal number. */
 const EXIT_BY_SIGNAL = 128;
 
@@ -32,7 +33,7 @@ export async function lock({ name, command, timeoutS, ttlS, ...options }: LockOp
   const { coordinator } = openSite(options);
   const say = (event: string, fencingToken: number): void => {
     // Events go to stderr, because stdout belongs to the command being run.
-    if (options.json) process.stderr.write(`${JSON.stringify({ event, lock: name, fencingToken })}\n`);
+    if (options.json) io().stderr.write(`${JSON.stringify({ event, lock: name, fencingToken })}\n`);
   };
   const session = await Session.open(coordinator, DEPS, { ttlMs: ttlS * 1_000, signal: interrupts.told });
   try {
@@ -59,10 +60,10 @@ async function runHolding(held: HeldLock, name: string, command: string[], inter
   const watchdog = await startWatchdog();
   const child = spawn(program, args, {
     stdio: 'inherit',
-    detached: HAS_OWN_GROUP,
+    detached: hasOwnGroup(),
     env: { ...process.env, ...watchdog.env, LATTICE_LOCK_NAME: name, LATTICE_FENCING_TOKEN: String(held.fencingToken) },
   });
-  if (child.pid !== undefined) watchdog.watch(HAS_OWN_GROUP ? -child.pid : child.pid);
+  if (child.pid !== undefined) watchdog.watch(hasOwnGroup() ? -child.pid : child.pid);
   interrupts.passOnTo(child);
   let lost: unknown;
   let killing: { cancel(): void } | undefined;
@@ -96,11 +97,11 @@ class Interrupts {
 
   constructor() {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-      process.on(signal, () => {
+      io().on(signal, () => {
         this.#told.abort();
         this.#onNext();
         // Does not forward a terminal's Ctrl-C: the command already got it, and many programs treat a second SIGINT differently.
-        if (this.#child !== undefined && (signal !== 'SIGINT' || HAS_OWN_GROUP)) sendSignal(this.#child, signal);
+        if (this.#child !== undefined && (signal !== 'SIGINT' || hasOwnGroup())) sendSignal(this.#child, signal);
       });
     }
   }
@@ -124,7 +125,7 @@ class Interrupts {
 
 /** False if no process is left to signal. */
 function sendSignal(child: ChildProcess, signal: NodeJS.Signals): boolean {
-  if (!HAS_OWN_GROUP || child.pid === undefined) return child.kill(signal);
+  if (!hasOwnGroup() || child.pid === undefined) return child.kill(signal);
   try {
     return process.kill(-child.pid, signal);
   } catch {

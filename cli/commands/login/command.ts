@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command as Commander } from 'commander';
 import { Option } from 'commander';
+import { io } from '../../../core/command/io.ts';
 import { jsonOption } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
@@ -91,7 +92,7 @@ async function applyContext(program: Commander, command: Commander): Promise<voi
   assertContext(name);
   const folder = command.getOptionValue('data');
   if (chosenContext(program) === undefined && existsSync(join(folder, 'mesh.json'))) {
-    process.stderr.write(`Using the context ${name}. For the mesh in ${folder}, add --context local.\n`);
+    io().stderr.write(`Using the context ${name}. For the mesh in ${folder}, add --context local.\n`);
   }
   command.setOptionValue('data', contextDir(name));
   await (await import('../../clients/discovery.ts')).refreshContext(contextDir(name));

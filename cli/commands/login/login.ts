@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, readPem, writeFileAtomic } from '../../../core/files/index.ts';
@@ -42,7 +43,7 @@ export async function login(address: string, options: LoginOptions): Promise<num
   if (given.protocol === 'https:') {
     const fingerprint = await trustServer(given, ca ?? (isContext(dataDir) ? loadEndpoints(dataDir).ca : undefined));
     if (fingerprint !== undefined) {
-      process.stderr.write(
+      io().stderr.write(
         `Trusting the site's CA on first use. Compare with \`lattice ca export --json\` on a node:\n  SHA-256 ${fingerprint}\n`,
       );
     }
@@ -61,9 +62,9 @@ export async function login(address: string, options: LoginOptions): Promise<num
   await setCurrentContext(name);
   const { site } = description;
   const text = `Logged in to the site ${site} as ${username}. The current context is ${name}; try \`lattice status\`.`;
-  process.stdout.write(`${options.json ? JSON.stringify({ context: name, site, url, username }) : text}\n`);
+  io().stdout.write(`${options.json ? JSON.stringify({ context: name, site, url, username }) : text}\n`);
   if (url.startsWith('http:') && !isLoopback(hostOf(url)))
-    process.stderr.write('The connection is not encrypted; log in without http:// to use TLS.\n');
+    io().stderr.write('The connection is not encrypted; log in without http:// to use TLS.\n');
   return EXIT.ok;
 }
 

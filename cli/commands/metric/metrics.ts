@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -82,7 +83,7 @@ function printChanged(changed: MetricChanged, { json }: { json: boolean }, summa
   const when = isKindOnly ? 'also for its stored readings' : 'from its next reading on';
   const text = summary ?? `${metric} of ${device} has ${settingText(changed.settings) || 'no settings'}, ${when}.`;
   printResult(json, changed, oneLine(text, 2_000));
-  for (const warning of json ? [] : warnings) process.stderr.write(`Warning: ${warning}\n`);
+  for (const warning of json ? [] : warnings) io().stderr.write(`Warning: ${warning}\n`);
   return EXIT.ok;
 }
 

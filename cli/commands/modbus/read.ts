@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Bus, openBus } from '../../../core/modbus/bus/index.ts';
@@ -22,7 +23,7 @@ export async function read(url: string, address: string | undefined, options: Re
     const locations = parseAddress(address as string);
     const results = await inspect(bus, target, locations, options.length);
     const text = options.json ? JSON.stringify({ unit: target.unit, results }) : inspectionText(results);
-    process.stdout.write(`${text}\n`);
+    io().stdout.write(`${text}\n`);
     return results.some(({ shift, error }) => shift === 0 && error === undefined) ? EXIT.ok : EXIT.failed;
   } finally {
     await bus.close();
@@ -43,6 +44,6 @@ async function readMap(bus: Bus, target: ModbusTarget, map: RegisterMap, json: b
   const text = json
     ? JSON.stringify({ values, units, errors, issues })
     : table(['POINT', 'ADDRESS', 'VALUE'], rows) + notes.join('');
-  process.stdout.write(`${text}\n`);
+  io().stdout.write(`${text}\n`);
   return Object.keys(errors).length === 0 ? EXIT.ok : EXIT.failed;
 }

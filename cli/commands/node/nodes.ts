@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { oneLine, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -21,11 +22,11 @@ export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: n
   );
   if (json) printJson(created);
   else {
-    process.stdout.write(`${created.token}\n`);
-    process.stderr.write(`\nValid once, until ${created.expiresAt}. On the new machine: lattice serve --join TOKEN\n`);
+    io().stdout.write(`${created.token}\n`);
+    io().stderr.write(`\nValid once, until ${created.expiresAt}. On the new machine: lattice serve --join TOKEN\n`);
   }
   if (isLocalToken(decodeToken(created.token))) {
-    process.stderr.write(
+    io().stderr.write(
       'This node listens on loopback. For other machines, restart it with --listen 0.0.0.0 and create another token.\n',
     );
   }
@@ -45,18 +46,17 @@ export async function listNodes({ data, json }: Options): Promise<number> {
     roles.join(),
   ]);
   if (new Set(nodes.flatMap(({ settingsHash }) => settingsHash ?? [])).size > 1) {
-    process.stderr.write('The nodes run with different settings.yaml files, so they may treat a device differently.\n');
+    io().stderr.write('The nodes run with different settings.yaml files, so they may treat a device differently.\n');
   }
   const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).map(({ name }) => name);
   if (json) printJson({ nodes, floatingAddress });
   else
-    process.stdout.write(
+    io().stdout.write(
       `${table(['NODE', 'HOSTNAME', 'ADDRESS', 'STATE', 'RAFT', 'HISTORY', 'VERSION', 'ROLES'], rows)}\n`,
     );
   if (floatingAddress !== undefined && holders.length !== 1)
-    process.stderr.write(`${holderWarning(floatingAddress, holders)}\n`);
-  else if (holders[0] && !json)
-    process.stdout.write(`\nThe floating address ${floatingAddress} is on ${holders[0]}.\n`);
+    io().stderr.write(`${holderWarning(floatingAddress, holders)}\n`);
+  else if (holders[0] && !json) io().stdout.write(`\nThe floating address ${floatingAddress} is on ${holders[0]}.\n`);
   return EXIT.ok;
 }
 
@@ -71,7 +71,7 @@ export async function removeNodes({
   );
   if (json) printJson({ removed: names, nodes });
   else {
-    process.stdout.write(`Removed ${names.join(', ')}. Remaining: ${nodes.map(({ name }) => name).join(', ')}.
+    io().stdout.write(`Removed ${names.join(', ')}. Remaining: ${nodes.map(({ name }) => name).join(', ')}.
 Readings that only a removed broker may have had are a gap: see \`lattice gap list\`, then run \`lattice gap ack --all\`.\n`);
   }
   return EXIT.ok;

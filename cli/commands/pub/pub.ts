@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type ConnectionOptions, connectClient } from '../../clients/mqtt.ts';
@@ -29,9 +30,7 @@ export async function pub({ topic, message, qos, retain, ...connection }: PubOpt
   const [first, ...others] = isRetainedDelete ? [] : rejectionsOf(topic, message, systemClock.wallMs());
   if (first !== undefined) {
     const readings = others.length === 0 ? 'a reading' : `${others.length + 1} readings`;
-    process.stderr.write(
-      `Warning: published ${readings} that the gateway will reject. ${first.code}: ${first.message}\n`,
-    );
+    io().stderr.write(`Warning: published ${readings} that the gateway will reject. ${first.code}: ${first.message}\n`);
   }
   return EXIT.ok;
 }

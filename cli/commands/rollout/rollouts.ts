@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { printResult, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -49,7 +50,7 @@ export async function showRollouts({ data, json, id }: Options & { id?: string }
   const shown = all.filter(isShown);
   if (id !== undefined && shown.length === 0) throw new LatticeError('ROLLOUT_UNKNOWN', `There is no rollout ${id}.`);
   if (json) printJson(shown);
-  else process.stdout.write(shown.length === 0 ? 'There are no rollouts.\n' : `${shown.map(textOf).join('\n\n')}\n`);
+  else io().stdout.write(shown.length === 0 ? 'There are no rollouts.\n' : `${shown.map(textOf).join('\n\n')}\n`);
   return shown.some(({ phase }) => phase === 'halted') ? EXIT.failed : EXIT.ok;
 }
 

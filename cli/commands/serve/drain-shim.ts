@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { loadConfig } from '../../../core/config/index.ts';
 import { openUplink } from '../../../core/device/uplink/index.ts';
 import type { LatticeError } from '../../../core/errors/index.ts';
@@ -24,7 +25,7 @@ export async function drainShim(dataDir: string, generated: ProcessConfig, clock
     ...(await prepareUplink(config)),
     clock,
     random: systemRandom(),
-    log: { info: ignore, warn: ignore, error: (_, message) => process.stderr.write(`${message}\n`) },
+    log: { info: ignore, warn: ignore, error: (_, message) => io().stderr.write(`${message}\n`) },
     order: () => 'oldest-first',
     events: { up: ignore, down: ignore, heard: ignore, refused },
   });

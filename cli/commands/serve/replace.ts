@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { oneLine } from '../../../core/command/output.ts';
 import { TerminalPrompter } from '../../../core/command/prompter.ts';
 import { messageOf } from '../../../core/errors/index.ts';
@@ -13,7 +14,7 @@ import { meshStatus } from '../status/status.ts';
 const SETTLE_MS_MAX = 60_000;
 const POLL_MS = 1_000;
 
-const tell = (text: string): void => void process.stderr.write(`${text}\n`);
+const tell = (text: string): void => void io().stderr.write(`${text}\n`);
 
 /** Decides which offline node a joining machine replaces: the one that `--replace` names, or one that the user confirms. */
 export async function chooseReplaced(
@@ -26,7 +27,7 @@ export async function chooseReplaced(
   }
   for (const { name, hostname, address, risks } of offline) {
     const subject = `${name} (${oneLine(hostname)}, ${address}) is offline.`;
-    if (!process.stdin.isTTY) {
+    if (!io().stdin.isTTY) {
       tell(`${subject} A machine that replaces it joins with --replace ${name}.`);
       continue;
     }

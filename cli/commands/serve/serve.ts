@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
@@ -27,7 +28,7 @@ const JOIN_WAIT_MS = 30_000;
 const JOIN_POLL_MS = 500;
 const STOP_TIMEOUT_MS = 20_000;
 
-const tell = (text: string): void => void process.stderr.write(`${text}\n`);
+const tell = (text: string): void => void io().stderr.write(`${text}\n`);
 
 export async function serve(options: ServeOptions): Promise<number> {
   if (options.replace !== undefined && options.join === undefined)
@@ -35,8 +36,8 @@ export async function serve(options: ServeOptions): Promise<number> {
   const dataDir = resolve(options.data);
   const existed = existsSync(dataDir);
   // Output that is redirected to a full disk must not stop the node.
-  process.stdout.on('error', (error) => codeOf(error) === 'DISK_FULL' || process.exit());
-  process.stderr.on('error', () => {});
+  io().stdout.on('error', (error) => codeOf(error) === 'DISK_FULL' || process.exit());
+  io().stderr.on('error', () => {});
   try {
     await inDataFolder(dataDir, () => runNode(dataDir, options), options.encryptionKeyFile);
     return EXIT.ok;
@@ -68,8 +69,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   const api = await startNodeApi(node);
   const stopped = new AbortController();
   try {
-    if (isJoining && !options.json)
-      process.stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);
+    if (isJoining && !options.json) io().stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);
     await node.start();
     const joined = async (): Promise<void> => {
       await caughtUp(node);
@@ -78,7 +78,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
       if (replaced !== undefined && isRemoved)
         await (await import('./replace.ts')).settleReplacement(dataDir, replaced, stopped.signal);
       else if (replaced !== undefined)
-        process.stderr.write(`${replaced} is still a member: run \`lattice node remove ${replaced}\`.\n`);
+        io().stderr.write(`${replaced} is still a member: run \`lattice node remove ${replaced}\`.\n`);
     };
     const prepared = async (): Promise<boolean> => {
       if (isJoining) await joined();
@@ -118,7 +118,7 @@ async function caughtUp(node: SiteNode): Promise<void> {
       return;
     await delay(clock, JOIN_POLL_MS);
   }
-  process.stderr.write(
+  io().stderr.write(
     'This node is still catching up. `lattice node list` shows its state; check the firewall if it does not change.\n',
   );
 }

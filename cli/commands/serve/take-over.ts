@@ -4,6 +4,7 @@
  * nothing of their own. To the folder this is an ordinary run of `up`, and it may be killed at any time.
  */
 import { derivedPassword } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import {
   brokerUrlsOf,
@@ -38,7 +39,7 @@ import { handOverFiles } from './gateway-files.ts';
 /** Generous, because the first gateway saves the final counts as it stops. */
 const GATEWAY_STOP_MS = 60_000;
 
-const tell = (text: string): void => void process.stderr.write(`${text}\n`);
+const tell = (text: string): void => void io().stderr.write(`${text}\n`);
 
 /** Throws REFUSED_FOR_SAFETY, or a process's startup error. */
 export async function drainFolder(

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { keepalivedPaths, UNIT_DIR } from './keepalived.ts';
 import { WRITTEN_BY } from './unit.ts';
@@ -55,6 +56,6 @@ export function uninstallService({ output, json }: { output: string; json: boole
     const target = targetOf(output);
     const removed = removeOwn(target, [target.file, ...Object.values(keepalivedPaths(target.service))]);
     const text = stopSteps(removed) || `\`lattice service install\` has written nothing in ${dirname(target.file)}.\n`;
-    process.stdout.write(json ? `${JSON.stringify({ removed })}\n` : text);
+    io().stdout.write(json ? `${JSON.stringify({ removed })}\n` : text);
   });
 }

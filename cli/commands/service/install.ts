@@ -11,6 +11,7 @@ import {
   statSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { findKeyNote, readKeyFile, requireKey, serviceFolder, writeFileAtomic } from '../../../core/files/index.ts';
 import { checkSiteName, LOOPBACK, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -121,7 +122,7 @@ async function install(options: InstallOptions): Promise<void> {
     ? [unit, ...keepalived.map(({ path, text }) => `# ==> ${path} <==\n${text}`)].join('\n')
     : stopSteps(removed) + nextSteps(target, files, user.name, dataDir);
   const json = { file, written: !dryRun, user: user.name, dataDir, unit, keepalived };
-  process.stdout.write(options.json ? `${JSON.stringify(json)}\n` : text);
+  io().stdout.write(options.json ? `${JSON.stringify(json)}\n` : text);
 }
 
 /** keepalived's files; none unless the node's site has a floating address and this node can hold it. */
@@ -135,7 +136,7 @@ function floatingFiles(service: string, dataDir: string, options: InstallOptions
   const networkInterface = subnetOf(address, interfaces)?.name.replace(/:.*/, '');
   const fault = whyCannotHold(address, options.listen ?? listen, interfaces);
   if (fault !== undefined || networkInterface === undefined) {
-    process.stderr.write(`keepalived is left out, because the floating address ${address} ${fault}.\n`);
+    io().stderr.write(`keepalived is left out, because the floating address ${address} ${fault}.\n`);
     return [];
   }
   // Only the default ports have a separate one for TLS.

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { io } from '../../../core/command/io.ts';
 import { oneLine } from '../../../core/command/output.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -20,7 +21,7 @@ export async function warnOfRefusals(
   { site, device, version }: { site: string; device: string; version: number },
   patch: ShadowState,
 ): Promise<void> {
-  const warn = (text: string): unknown => process.stderr.write(`Warning: ${site}/${device} ${oneLine(text, 400)}\n`);
+  const warn = (text: string): unknown => io().stderr.write(`Warning: ${site}/${device} ${oneLine(text, 400)}\n`);
   const pollsMin = isSame(patch, mergePatch({}, patch)) ? 0 : DELETION_POLLS;
   const call = { params: { site, device } };
   // The change is already made, so a failed read must not fail the command.

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
 import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -56,13 +57,13 @@ export async function shadowWatch(options: ShadowOptions, device: string): Promi
   const { site } = loadEndpoints(resolve(options.data));
   const client = await connectClient(options);
   const ended = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => ended.abort());
-  process.stdout.on('error', () => ended.abort());
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) io().once(signal, () => ended.abort());
+  io().stdout.on('error', () => ended.abort());
   client.on('message', (_topic, payload) => {
     const { current, timestamp } = tryParseJson<{ current: object; timestamp: number } | null>(payload) ?? {};
     const isTooDeep = isNestedDeeper(current, 2 * NESTING_MAX);
     const document = isTooDeep ? undefined : shadowDocumentSchema.safeParse({ ...current, timestamp }).data;
-    if (document === undefined) process.stderr.write('SHADOW_INVALID: Skipped a message that is not a shadow.\n');
+    if (document === undefined) io().stderr.write('SHADOW_INVALID: Skipped a message that is not a shadow.\n');
     else print(options, document);
   });
   const lost = connectionLost(client);
@@ -82,7 +83,7 @@ function ofDevice({ data, site = loadEndpoints(resolve(data)).site }: ShadowOpti
 
 function print({ json }: ShadowOptions, document: ShadowDocument): void {
   printResult(json, document, () => shadowLines(document).join('\n'));
-  if (document.warning !== undefined) process.stderr.write(`Warning: ${oneLine(document.warning, 500)}\n`);
+  if (document.warning !== undefined) io().stderr.write(`Warning: ${oneLine(document.warning, 500)}\n`);
 }
 
 export function shadowLines({ state, version, waiting = [], conflicts = {} }: ShadowDocument): string[] {

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
@@ -9,9 +10,9 @@ export async function shards(options: { data: string; each: boolean; json: boole
   const mesh = await meshShards(loadEndpoints(resolve(options.data)));
   if (options.json) {
     const { epoch, term, members, weights } = mesh.map;
-    process.stdout.write(`${JSON.stringify({ epoch, term, members, weights, shards: shardRows(mesh) })}\n`);
+    io().stdout.write(`${JSON.stringify({ epoch, term, members, weights, shards: shardRows(mesh) })}\n`);
   } else {
-    process.stdout.write(`${shardsText(mesh, options.each)}\n`);
+    io().stdout.write(`${shardsText(mesh, options.each)}\n`);
   }
   const isHealthy = mesh.map.members.length < 2 || mesh.map.shards.every(({ standBy }) => standBy !== undefined);
   return isHealthy ? EXIT.ok : EXIT.failed;

@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { callAudited } from '../../clients/audit-log.ts';
@@ -10,6 +11,6 @@ export async function setShardWeight(
   const { name, weight, json } = options;
   await callAudited(options, GATEWAY.setWeight, { params: { gateway: name }, body: { weight } }, { name, weight });
   if (json) printJson({ gateway: name, weight });
-  else process.stdout.write(`Set the weight of ${name} to ${weight}; follow the rebalance with \`lattice shards\`.\n`);
+  else io().stdout.write(`Set the weight of ${name} to ${weight}; follow the rebalance with \`lattice shards\`.\n`);
   return EXIT.ok;
 }

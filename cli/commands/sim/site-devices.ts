@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
@@ -15,16 +16,14 @@ export function fitToSite(data: string, scenario: Scenario): Promise<Scenario> {
       const fleet = { ...given };
       while (deviceIds(fleet).some((id) => real.has(id))) fleet.prefix += '-sim';
       if (fleet.prefix !== given.prefix)
-        process.stderr.write(
-          `A real device is named like ${given.prefix}-N, so the simulator uses ${fleet.prefix}-N.\n`,
-        );
+        io().stderr.write(`A real device is named like ${given.prefix}-N, so the simulator uses ${fleet.prefix}-N.\n`);
       return fleet;
     });
     for (const fleet of fleets)
       if (fleet.dialect !== 'lattice') await markSimulated(admin, deviceIds(fleet), fleet.dialect);
     return { ...scenario, fleets };
   }).catch((error: unknown) => {
-    process.stderr.write(`The names were not compared with the site's devices: ${messageOf(error)}\n`);
+    io().stderr.write(`The names were not compared with the site's devices: ${messageOf(error)}\n`);
     return scenario;
   });
 }
@@ -38,7 +37,7 @@ export async function markSimulated(admin: AccountAdmin, names: string[], dialec
 
 export function printRemovalHint(data: string): void {
   const command = pasteableCommand(resolve(data))('device remove --simulated');
-  process.stderr.write(
+  io().stderr.write(
     `The devices stay on the site, marked as simulated, and fire \`silent\` rules. To remove them: ${command}\n`,
   );
 }

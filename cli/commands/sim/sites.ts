@@ -1,3 +1,4 @@
+import { io } from '../../../core/command/io.ts';
 import { count, printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { HubClient } from '../../../core/hub/client.ts';
@@ -36,7 +37,7 @@ export async function simulateSites(options: Options, scenario?: string): Promis
     .filter((name) => !inUse.has(name))
     .slice(0, options.sites);
   const stopping = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.abort());
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) io().on(signal, () => stopping.abort());
   const credentials = new Map<string, Credential>();
   try {
     await forEach('Connecting', names, async (name) => {
@@ -47,7 +48,7 @@ export async function simulateSites(options: Options, scenario?: string): Promis
       const client = new HubClient(credential, { node: 'sim', clock });
       await client.enrol().finally(() => client.close());
     });
-    process.stderr.write(`Sending ${devices} readings from each site every ${intervalMs / 1_000} s. Ctrl-C stops.\n`);
+    io().stderr.write(`Sending ${devices} readings from each site every ${intervalMs / 1_000} s. Ctrl-C stops.\n`);
     const summary = await runSites(
       names.flatMap((name) => credentials.get(name) ?? []),
       { devices, intervalMs, durationMs: durationS * 1_000 },
@@ -67,7 +68,7 @@ export async function simulateSites(options: Options, scenario?: string): Promis
 }
 
 async function forEach(action: string, names: string[], call: (name: string) => Promise<unknown>): Promise<void> {
-  process.stderr.write(`${action} ${count(names.length)} simulated sites …\n`);
+  io().stderr.write(`${action} ${count(names.length)} simulated sites …\n`);
   for (let at = 0; at < names.length; at += CALLS_AT_ONCE)
     await Promise.all(names.slice(at, at + CALLS_AT_ONCE).map(call));
 }

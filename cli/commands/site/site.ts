@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { bytes, printResult, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -49,7 +50,7 @@ export async function setSite(options: SetOptions): Promise<number> {
   const warning = expiring && text.expiringText(expiring);
   if (options.dryRun) return printResult(options.json, { expiring }, warning ?? 'This change deletes nothing.');
   if (warning !== undefined) {
-    process.stderr.write(`${warning}\n`);
+    io().stderr.write(`${warning}\n`);
     await confirm('Continue?', options.yes);
   }
   const view = await callSite(options, SETTINGS.set, { body: { ...change, confirm: expiring !== undefined } });

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
@@ -107,7 +108,7 @@ const SEARCHABLE_AFTER_MS = 6_000;
 /** Exit code 1 unless every reading is accounted for. */
 export async function status(options: { data: string; json: boolean }): Promise<number> {
   const mesh = await fullStatus(resolve(options.data));
-  process.stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${statusText(mesh)}\n`);
+  io().stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${statusText(mesh)}\n`);
   const isNobodyThere = mesh.gateways.length === 0 && mesh.brokers.length === 0;
   if (isNobodyThere) return EXIT.unreachable;
   return mesh.closed ? EXIT.ok : EXIT.failed;

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
@@ -59,13 +60,13 @@ export async function storeImport(options: ImportOptions, path: string): Promise
       warnings,
       ...(options.kind && { kinds: settings }),
     };
-    process.stdout.write(`${JSON.stringify(result)}\n`);
+    io().stdout.write(`${JSON.stringify(result)}\n`);
   } else {
     printMapping(mapping, options.dryRun ? mapping.length : SERIES_SHOWN);
     for (const text of new Set(settings.map(({ metric, kind }) => `Kind of ${oneLine(metric, 120)}: ${kind}.\n`)))
-      process.stderr.write(text);
+      io().stderr.write(text);
     const shown = format === 'csv' ? [...devices] : [];
-    if (!options.dryRun) process.stdout.write(`${summary(written, shown, skipped, scaler.untimed)}.\n`);
+    if (!options.dryRun) io().stdout.write(`${summary(written, shown, skipped, scaler.untimed)}.\n`);
   }
   return written.refusals.length + skipped === 0 ? EXIT.ok : EXIT.failed;
 }
@@ -76,8 +77,8 @@ function printMapping(mapping: Mapping, max: number): void {
   );
   const headings =
     mapping[0]?.device === undefined ? ['COLUMN', 'UNIT', 'METRIC'] : ['SERIES', 'UNIT', 'DEVICE', 'METRIC'];
-  if (rows.length > 0) process.stderr.write(`${table(headings, rows.slice(0, max))}\n`);
-  if (rows.length > max) process.stderr.write(`… and ${count(rows.length - max)} more; --dry-run lists all.\n`);
+  if (rows.length > 0) io().stderr.write(`${table(headings, rows.slice(0, max))}\n`);
+  if (rows.length > max) io().stderr.write(`… and ${count(rows.length - max)} more; --dry-run lists all.\n`);
 }
 
 function summary({ lines, refusals }: Written, devices: readonly string[], skipped: number, untimed: number): string {
@@ -93,8 +94,8 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
   let lines = 0;
   for await (const piece of pieces) {
     if (piece.type === 'lines') lines += piece.lines;
-    if (!json && !process.stdout.write(`${piece.type === 'lines' ? '' : '# '}${piece.text}\n`))
-      await once(process.stdout, 'drain');
+    if (!json && !io().stdout.write(`${piece.type === 'lines' ? '' : '# '}${piece.text}\n`))
+      await once(io().stdout, 'drain');
   }
   return { lines, refusals: [] };
 }
@@ -135,7 +136,7 @@ async function store(
     if (written.lines === 0) return written;
     await startRecomputing(resolve(data));
     const note = written.refusals.length === 0 ? await retentionNote(remote, db ?? remote.database) : undefined;
-    if (note !== undefined) process.stderr.write(`${note}\n`);
+    if (note !== undefined) io().stderr.write(`${note}\n`);
     return written;
   }).finally(() => showProgress(''));
 }
@@ -147,9 +148,9 @@ async function execute(remote: StoreRemote, statement: string): Promise<void> {
 }
 
 function showProgress(text: string): void {
-  replaceLine(process.stderr, text);
+  replaceLine(io().stderr, text);
   // Returns the cursor to the start of the line, so that a warning overwrites the progress text.
-  if (process.stderr.isTTY) writeRaw(process.stderr, '\r');
+  if (io().stderr.isTTY) writeRaw(io().stderr, '\r');
 }
 
 async function saveKinds(settings: readonly KindSetting[], options: { data: string }): Promise<void> {

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
@@ -36,7 +37,7 @@ export async function storeMigrate({ data, json }: { data: string; json: boolean
   const folders = storeFolders(dataDir);
   const target = migrationTarget({ ...config, timeoutMs: Math.max(config.timeoutMs, 60_000) });
   const migration = new Migration(target, await copyEditor(endpoints, true));
-  await migration.run(folders).finally(() => replaceLine(process.stderr));
+  await migration.run(folders).finally(() => replaceLine(io().stderr));
   const { policies, textsOmitted, notes } = migration;
   const all = Object.values(policies);
   if (all.every((counts) => Object.values(counts).every((points) => points === 0)))
@@ -52,7 +53,7 @@ export async function storeMigrate({ data, json }: { data: string; json: boolean
     `${isComplete ? 'The history' : 'Part of the history'} is in ${storeTitle(endpoints.store)}. The originals remain in ${folders.join(', ')}.`,
   ];
   const result = { complete: isComplete, policies, textsOmitted, notes: [...notes], folders };
-  process.stdout.write(`${json ? JSON.stringify(result) : lines.join('\n')}\n`);
+  io().stdout.write(`${json ? JSON.stringify(result) : lines.join('\n')}\n`);
   return isComplete ? EXIT.ok : EXIT.failed;
 }
 
@@ -163,10 +164,10 @@ class Migration {
   #showProgress(what: string, points: number): void {
     this.#seen += points;
     const line = `${count(this.#seen)} points read; ${what} …`;
-    if (process.stderr.isTTY) replaceLine(process.stderr, line);
+    if (io().stderr.isTTY) replaceLine(io().stderr, line);
     else if (clock.monotonicMs() - this.#shownMs >= 10_000) {
       this.#shownMs = clock.monotonicMs();
-      process.stderr.write(`${line}\n`);
+      io().stderr.write(`${line}\n`);
     }
   }
 }

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { printWarning } from '../../../core/data-files/index.ts';
@@ -53,13 +54,13 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
         ...(copy && { isWanted: (_device, measurement) => measurement === MEASUREMENTS.reading }),
         ...(!options.give && { edit: await editorFor(from, options) }),
         onProgress: (now) => {
-          replaceLine(process.stderr, `${summaryOf(now, !copy)} …`);
+          replaceLine(io().stderr, `${summaryOf(now, !copy)} …`);
         },
       });
-      replaceLine(process.stderr);
+      replaceLine(io().stderr);
       if (!options.give && counts.copied > 0) await startRecomputing(resolve(options.data));
       const { atMs: _atMs, ...result } = counts;
-      process.stdout.write(`${options.json ? JSON.stringify(result) : `${summaryOf(counts, !copy)}.`}\n`);
+      io().stdout.write(`${options.json ? JSON.stringify(result) : `${summaryOf(counts, !copy)}.`}\n`);
       return counts.refused === 0 ? EXIT.ok : EXIT.failed;
     } finally {
       await Promise.all([own.close(), other.close()]);
@@ -100,7 +101,7 @@ function writeOnlyCopy({ data, db, give }: StoreRepairOptions, url: string): Tim
   const known = copies.find((copy) => open(copy).name === open(given).name);
   const urls = copies.filter(({ driver }) => driver === given.driver).map((copy) => open(copy).name.split(' ').at(-1));
   if (known === undefined && urls.length > 0)
-    process.stderr.write(`Warning: settings.yaml has a login only for ${urls.join(', ')}, not for this URL.\n`);
+    io().stderr.write(`Warning: settings.yaml has a login only for ${urls.join(', ')}, not for this URL.\n`);
   return open(known ?? given);
 }
 

@@ -2,6 +2,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { io } from '../../../core/command/io.ts';
 import { bytes, count, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
@@ -38,7 +39,7 @@ export function storeCheck({ data, json }: StoreOptions): Promise<number> {
       found.damaged === 0 ? 'nothing is damaged' : `${count(found.damaged)} chunks or log records are DAMAGED`;
     printResult(json, found, `${count(found.points)} points in ${filesText(found)}: ${verdict}.`);
     if (found.damaged > 0) {
-      for (const problem of await storeProblems(stores)) process.stderr.write(`${problem}\n`);
+      for (const problem of await storeProblems(stores)) io().stderr.write(`${problem}\n`);
       return EXIT.failed;
     }
     return isPartial ? EXIT.unreachable : EXIT.ok;
@@ -74,11 +75,11 @@ export function storeExport({ data, db }: { data: string; db?: string }, file?: 
   return withStores(resolve(data), 'export', async (stores) => {
     const [store] = stores;
     const text = await store.open('GET', '/store/export', { db: db ?? store.database });
-    const target: Writable = file === undefined ? process.stdout : (await opened(file)).createWriteStream();
+    const target: Writable = file === undefined ? io().stdout : (await opened(file)).createWriteStream();
     // Standard output must stay open.
     await pipeline(text, target, { end: file !== undefined });
     for (const problem of await storeProblems(stores))
-      process.stderr.write(`Warning: the export may be incomplete. ${problem}\n`);
+      io().stderr.write(`Warning: the export may be incomplete. ${problem}\n`);
     return EXIT.ok;
   });
 }
@@ -95,7 +96,7 @@ async function opened(file: string): Promise<FileHandle> {
 async function onlineMaintenance(stores: Stores, path: string): Promise<Maintenance & { isPartial: boolean }> {
   const offline = stores.filter(({ isOffline }) => isOffline);
   for (const { id, url } of offline)
-    process.stderr.write(`STORE_UNREACHABLE: ${id} is unreachable at ${url} and was skipped.\n`);
+    io().stderr.write(`STORE_UNREACHABLE: ${id} is unreachable at ${url} and was skipped.\n`);
   return {
     ...(await maintenance(
       stores.filter(({ isOffline }) => !isOffline),

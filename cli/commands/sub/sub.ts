@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import type { MqttClient } from 'mqtt';
+import { io } from '../../../core/command/io.ts';
 import { escapeField } from '../../../core/command/terminal.ts';
 import { codeOf, EXIT } from '../../../core/errors/index.ts';
 import { isStreamTopic, isVia, meshFilter, streamTopic } from '../../../core/protocol/index.ts';
@@ -17,8 +18,8 @@ export interface SubOptions extends ConnectionOptions {
 export async function sub(options: SubOptions): Promise<number> {
   const client = await connectClient(options);
   const ended = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => ended.abort());
-  process.stdout.on('error', () => ended.abort());
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) io().once(signal, () => ended.abort());
+  io().stdout.on('error', () => ended.abort());
   let left = options.count ?? Number.POSITIVE_INFINITY;
   let hasStateTopics = options.filters.length === 0;
   client.on('message', (topic, payload, packet) => {
@@ -27,8 +28,8 @@ export async function sub(options: SubOptions): Promise<number> {
     if (left-- <= 0) return;
     const text = payload.toString();
     if (options.json) printJson({ topic, payload: text, qos: packet.qos, retain: packet.retain });
-    else if (process.stdout.isTTY) process.stdout.write(`${escapeField(`${topic} ${text}`)}\n`);
-    else process.stdout.write(Buffer.concat([Buffer.from(`${topic} `), payload, Buffer.from('\n')]));
+    else if (io().stdout.isTTY) io().stdout.write(`${escapeField(`${topic} ${text}`)}\n`);
+    else io().stdout.write(Buffer.concat([Buffer.from(`${topic} `), payload, Buffer.from('\n')]));
     if (left <= 0) ended.abort();
   });
   const lost = connectionLost(client);

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
+import { io } from '../../../core/command/io.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
@@ -33,7 +34,7 @@ export async function setTime(options: SetTimeOptions): Promise<number> {
   if (at === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'No time master is reachable.');
   const clock = await callAudited(options, GATEWAY.setTime, { at, body: { to } }, { to: options.to });
   if (options.json) printJson({ master: at.id, ...clock });
-  else process.stdout.write(`${at.id} has set mesh time to ${new Date(clock.ms).toISOString()}.\n`);
+  else io().stdout.write(`${at.id} has set mesh time to ${new Date(clock.ms).toISOString()}.\n`);
   return EXIT.ok;
 }
 

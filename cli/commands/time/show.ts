@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { clearScreen } from '../../../core/command/terminal.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -23,8 +24,8 @@ export async function time(options: TimeOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
   if (!options.watch) return show(endpoints, systemClock, options.json);
   const ended = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => ended.abort());
-  process.stdout.on('error', () => ended.abort());
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) io().once(signal, () => ended.abort());
+  io().stdout.on('error', () => ended.abort());
   let code: number = EXIT.ok;
   for (let n = 0; n < (options.iterations ?? Number.POSITIVE_INFINITY) && !ended.signal.aborted; n++) {
     if (n > 0) await delay(systemClock, options.intervalS * 1000, ended.signal);
@@ -49,10 +50,10 @@ async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, isWatch
       gateways: asked,
       faults,
     };
-    process.stdout.write(`${JSON.stringify(told)}\n`);
+    io().stdout.write(`${JSON.stringify(told)}\n`);
   } else {
-    if (isWatching) clearScreen(process.stdout);
-    process.stdout.write(`${[timeText(asked, now), ...faults.map((fault) => `${fault}.`)].join('\n')}\n`);
+    if (isWatching) clearScreen(io().stdout);
+    io().stdout.write(`${[timeText(asked, now), ...faults.map((fault) => `${fault}.`)].join('\n')}\n`);
   }
   if (asked.every(({ failure }) => failure !== undefined)) return EXIT.unreachable;
   return faults.length === 0 ? EXIT.ok : EXIT.failed;

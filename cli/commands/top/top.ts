@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { clearScreen } from '../../../core/command/terminal.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -15,8 +16,8 @@ export interface TopOptions {
 export async function top(options: TopOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
   const ended = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => ended.abort());
-  process.stdout.on('error', () => ended.abort());
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) io().once(signal, () => ended.abort());
+  io().stdout.on('error', () => ended.abort());
   let last: { atMs: number; stored: number } | undefined;
   for (let n = 0; n < (options.iterations ?? Number.POSITIVE_INFINITY) && !ended.signal.aborted; n++) {
     if (n > 0) await delay(systemClock, options.intervalS * 1000, ended.signal);
@@ -26,11 +27,11 @@ export async function top(options: TopOptions): Promise<number> {
     const storedPerS = last === undefined ? undefined : ((now.stored - last.stored) * 1000) / (now.atMs - last.atMs);
     last = now;
     if (options.json) {
-      process.stdout.write(`${JSON.stringify({ ...mesh, storedPerS: storedPerS ?? null })}\n`);
+      io().stdout.write(`${JSON.stringify({ ...mesh, storedPerS: storedPerS ?? null })}\n`);
     } else {
       const rate = storedPerS === undefined ? '' : `\nRate     ${storedPerS.toFixed(1)} readings/s stored`;
-      clearScreen(process.stdout);
-      process.stdout.write(`${statusText(mesh)}${rate}\n`);
+      clearScreen(io().stdout);
+      io().stdout.write(`${statusText(mesh)}${rate}\n`);
     }
   }
   return EXIT.ok;

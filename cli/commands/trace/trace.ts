@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -34,7 +35,7 @@ export async function trace({ data, json, device: name, count, timeout }: Option
   const interrupted = shutdownSignal();
   const report = (event: object, text: () => string): void => {
     if (json) printJson(event);
-    else process.stdout.write(`${text()}\n`);
+    else io().stdout.write(`${text()}\n`);
   };
   const reportMessage = (message: TracedMessage): void =>
     report({ type: 'message', ...message }, () => messageText(message));
@@ -59,7 +60,7 @@ export async function trace({ data, json, device: name, count, timeout }: Option
       isCutOff = false;
     } catch (error) {
       if (!(error instanceof LatticeError) || error.code !== 'UNREACHABLE') throw error;
-      if (!isCutOff) process.stderr.write(`Warning: ${error.message} Retrying; messages may be missed.\n`);
+      if (!isCutOff) io().stderr.write(`Warning: ${error.message} Retrying; messages may be missed.\n`);
       isCutOff = true;
     }
   }

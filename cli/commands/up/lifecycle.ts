@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { checkJsonVersion, lockDirectory, MIRROR_SUFFIX, makePrivateDirectory } from '../../../core/files/index.ts';
 import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
@@ -15,9 +16,9 @@ export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, e
     const secretsFile = join(dataDir, 'secrets.json');
     if (existsSync(secretsFile) && !existsSync(secretsFile + MIRROR_SUFFIX)) {
       const { correctSiteKey } = await import('./site-key-check.ts');
-      if (await correctSiteKey(dataDir)) process.stderr.write(`${secretsFile} was damaged; corrected its site key.\n`);
+      if (await correctSiteKey(dataDir)) io().stderr.write(`${secretsFile} was damaged; corrected its site key.\n`);
     }
-    await repairMeshFiles(dataDir, { warn: (_, message) => process.stderr.write(`${message}\n`) });
+    await repairMeshFiles(dataDir, { warn: (_, message) => io().stderr.write(`${message}\n`) });
     return await work();
   } finally {
     await unlock();
@@ -40,7 +41,7 @@ export function waitForShutdown(): Promise<void> {
   return new Promise((resolveEnd) => {
     let times = 0;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-      process.on(signal, () => {
+      io().on(signal, () => {
         if (++times > 1) process.exit(EXIT.failed);
         resolveEnd();
       });

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
@@ -51,10 +52,10 @@ export async function up(options: UpOptions): Promise<number> {
 }
 
 async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
-  const say = options.json ? () => {} : (line: string) => process.stdout.write(`${line}\n`);
+  const say = options.json ? () => {} : (line: string) => io().stdout.write(`${line}\n`);
   const tell = (line: string): void => {
-    replaceLine(process.stdout);
-    process.stderr.write(`${line}\n`);
+    replaceLine(io().stdout);
+    io().stderr.write(`${line}\n`);
   };
   const counts = settleCounts(dataDir, readCounts(dataDir), options);
   const network = await settleNetwork(dataDir, options);
@@ -83,7 +84,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     );
     const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
     if (endpoints !== undefined) {
-      process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
+      io().stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
       if (options.demo) demo = (await import('./demo.ts')).startDemo(dataDir, endpoints.site, tell);
       const live = options.json ? undefined : liveLine(run);
       await ended.finally(() => live?.cancel());
@@ -99,7 +100,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
 
 /** Live counts: one overwritten line on a terminal, or else a new line every 10 s. */
 function liveLine(run: MeshRun): { cancel(): void } {
-  const isTerminal = process.stdout.isTTY;
+  const isTerminal = io().stdout.isTTY;
   const show = async (): Promise<void> => {
     const endpoints = run.endpoints();
     const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
@@ -111,8 +112,8 @@ function liveLine(run: MeshRun): { cancel(): void } {
     // The warning goes at the start of the line, since a narrow terminal truncates the end.
     const needsAttention = findingsOf({ brokers: [], gateways: statuses, delivery }).length > 0;
     const line = `${needsAttention ? 'CHECK lattice status · ' : ''}${count(devices)} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
-    if (isTerminal) replaceLine(process.stdout, `  ${line.slice(0, (process.stdout.columns ?? 120) - 3)}`);
-    else process.stdout.write(`${line}\n`);
+    if (isTerminal) replaceLine(io().stdout, `  ${line.slice(0, (io().stdout.columns ?? 120) - 3)}`);
+    else io().stdout.write(`${line}\n`);
   };
   void show();
   return repeat(systemClock, isTerminal ? LIVE_INTERVAL_MS.terminal : LIVE_INTERVAL_MS.file, show);

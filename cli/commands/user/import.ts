@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
 import { type Grants, NO_GRANTS } from '../../../core/auth/index.ts';
 import { decodeText } from '../../../core/bytes/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { AccountAdmin, type AccountOptions, isReservedName, validGrants } from '../../clients/account-admin.ts';
 import { grantLines } from '../device/acl.ts';
@@ -41,7 +42,7 @@ export async function userImport(file: string, options: ImportOptions, audited: 
       }));
     const write = async (): Promise<void> => {
       for (const [done, { username, role, acl }] of users.entries()) {
-        if (done > 0 && done % PROGRESS_USERS === 0) process.stderr.write(`${done} of ${users.length} users\n`);
+        if (done > 0 && done % PROGRESS_USERS === 0) io().stderr.write(`${done} of ${users.length} users\n`);
         await admin.write(username, {
           role,
           acl,

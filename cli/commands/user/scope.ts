@@ -1,4 +1,5 @@
 import { type Scope, scopeSchema, scopeText } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
@@ -29,13 +30,11 @@ export function accessText({ role, scope }: { role: string; scope?: Scope | unde
 /** Warns of each location that no device has and each unknown site, since it may be misspelled. Says nothing without a gateway. */
 export async function warnOfLocations(endpoints: Endpoints, scope: Scope | undefined): Promise<void> {
   if (scope?.sites?.includes(endpoints.site))
-    process.stderr.write(
-      `Warning: --site covers only connected sites. For all of ${endpoints.site}, use --device '*'.\n`,
-    );
+    io().stderr.write(`Warning: --site covers only connected sites. For all of ${endpoints.site}, use --device '*'.\n`);
   for (const site of scope?.sites?.filter((each) => each !== endpoints.site && !each.includes('*')) ?? []) {
     const list = await callGateways(endpoints, SITES.list, { query: { query: site } }).catch(() => undefined);
     if (list?.sites.every(({ name }) => name !== site))
-      process.stderr.write(`Warning: This hub has no site named ${site}; \`lattice hub sites\` lists them.\n`);
+      io().stderr.write(`Warning: This hub has no site named ${site}; \`lattice hub sites\` lists them.\n`);
   }
   if (!scope?.locations.length) return;
   const labels = (await callGateways(endpoints, DEVICES.labels).catch(() => undefined))?.labels;
@@ -44,6 +43,6 @@ export async function warnOfLocations(endpoints: Endpoints, scope: Scope | undef
   for (const location of scope.locations) {
     if (known.some((each) => each.localeCompare(location, 'en', { sensitivity: 'accent' }) === 0)) continue;
     const near = nearNames(location, known, false);
-    process.stderr.write(`Warning: No device has the location ${location}; \`lattice device set\` sets one.${near}\n`);
+    io().stderr.write(`Warning: No device has the location ${location}; \`lattice device set\` sets one.${near}\n`);
   }
 }

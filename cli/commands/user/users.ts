@@ -7,6 +7,7 @@ import {
   scopeText,
   validPassword,
 } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
@@ -158,6 +159,6 @@ async function setPassword(
 }
 
 export async function userHash(): Promise<number> {
-  process.stdout.write(`${await hashPassword(validPassword(await readPassword()))}\n`);
+  io().stdout.write(`${await hashPassword(validPassword(await readPassword()))}\n`);
   return EXIT.ok;
 }

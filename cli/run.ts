@@ -1,0 +1,24 @@
+import { CommanderError } from 'commander';
+import { type CommandIo, withIo } from '../core/command/io.ts';
+import { overrideExits } from '../core/command/options.ts';
+import { EXIT, errorLine, exitCodeOf } from '../core/errors/index.ts';
+import { createProgram } from './program.ts';
+
+/**
+ * Runs one command in this process, and resolves with its exit code. `argv` has the form of `process.argv`: Node.js, the script
+ * that child processes run, then the arguments.
+ */
+export function runCli(argv: readonly string[], io: CommandIo): Promise<number> {
+  return withIo(io, async () => {
+    const program = createProgram(argv[1] as string);
+    overrideExits(program);
+    try {
+      await program.parseAsync(argv);
+      return Number(io.exitCode ?? EXIT.ok);
+    } catch (error) {
+      if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+      io.stderr.write(`${errorLine(error)}\n`);
+      return exitCodeOf(error);
+    }
+  });
+}
