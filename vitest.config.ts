@@ -11,37 +11,34 @@ process.env['XDG_CONFIG_HOME'] = join(tmpdir(), `lattice-tests-config-${process.
 delete process.env['LATTICE_CONTEXT'];
 
 const LONG = 'test/**/*.long.test.ts';
-const MESH = 'test/integration/**/*.test.ts';
+const FULL = 'test/**/*.full.test.ts';
 /** Mocks modules that another file may already have loaded. */
 const MOCKING = 'test/simulation/membership/planted-bugs.long.test.ts';
 /** Quick tests that need Vite's module runner, for `vi.mock`. */
 const TRANSFORMED = ['test/gateway/cluster/audit-log/audit-log.test.ts'];
 const WITH_VITE = { experimental: { viteModuleRunner: true } };
 const BROKER = 'test/broker/*.test.ts';
-/** The quick suite's whole mesh runs alone, after everything else. */
-const SERIAL = { fileParallelism: false, sequence: { groupOrder: 1 } };
 
-/** `npm test` selects the projects named quick*, and `npm run test:long` those named long*. */
+/** `npm test` selects the projects named quick*, `npm run test:long` those named long*, and `npm run test:full` all. */
 const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
-  { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, MESH, ...TRANSFORMED] },
+  { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, FULL, ...TRANSFORMED] },
   { name: 'quick-transformed', include: TRANSFORMED, ...WITH_VITE },
-  { name: 'quick-mesh', include: [MESH], exclude: [LONG], ...SERIAL },
-  { name: 'long', include: [LONG], exclude: [MESH, MOCKING] },
+  { name: 'long', include: [LONG], exclude: [MOCKING] },
   { name: 'long-mocking', include: [MOCKING], isolate: true, ...WITH_VITE },
+  { name: 'full', include: [FULL] },
   // The broker tests again, with the hot path disabled.
   {
-    name: 'long-no-hot-path',
+    name: 'full-no-hot-path',
     include: [BROKER],
     env: { LATTICE_TEST_HOT_PATH: '0' },
   },
   // The broker tests again, with the clients spread over three federated brokers.
   {
-    name: 'long-three-brokers',
+    name: 'full-three-brokers',
     include: [BROKER],
     exclude: ['test/broker/{crash,links,store,system-topics}.*'],
     env: { LATTICE_TEST_BROKERS: '3' },
   },
-  { name: 'long-mesh', include: ['test/integration/**/*.long.test.ts'] },
 ];
 
 const SHARED = {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import mqtt, { type MqttClient } from 'mqtt';
-import { eventually } from '../support/eventually.ts';
+import { eventually } from '../../cli/clients/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { TasmotaPlug } from '../support/tasmota-plug.ts';
 import { median } from './figures.ts';

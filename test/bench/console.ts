@@ -1,13 +1,13 @@
 import { tmpdir } from 'node:os';
 import mqtt from 'mqtt';
 import type { Page } from 'playwright-core';
+import { eventually } from '../../cli/clients/eventually.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import type { DeviceList } from '../../dashboards/console/model/types.ts';
 import { launchBrowser } from '../dashboards/support/browser.ts';
 import { fleetOf, type TestDevice } from '../dashboards/support/fleet.ts';
 import { loginLinkOf } from '../dashboards/support/session.ts';
-import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { median } from './figures.ts';
 import { FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';

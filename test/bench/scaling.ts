@@ -1,10 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { eventually } from '../../cli/clients/eventually.ts';
 import { SITE } from '../../core/local-mesh/index.ts';
 import { createReader } from '../../core/store-client/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { eventually } from '../support/eventually.ts';
 import { isInstalled } from '../support/peers.ts';
 import { rounded } from './figures.ts';
 import { sample } from './footprint/measure.ts';

@@ -4,6 +4,7 @@ import { type ParsedLine, parseLines, parseSeriesKey } from '../../core/line-pro
 import { type Point, ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../core/protocol/index.ts';
 import { encodePoint, LineWriter } from '../../gateway/outputs/line-protocol/index.ts';
 import { batchOf } from '../gateway/series/batch-of.ts';
+import { cases } from '../support/tier.ts';
 
 function parse(bytes: Buffer): { lines: ParsedLine[]; faults: string[] } {
   const lines: ParsedLine[] = [];
@@ -53,7 +54,7 @@ describe('line protocol', () => {
         });
         expect(parsed).toEqual(points);
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
   });
 
@@ -81,7 +82,7 @@ describe('line protocol', () => {
       expect(writer.addReading(batchOf([one]), 0)).toEqual(typeof line === 'string' ? undefined : line);
       expect(writer.take().bytes.toString()).toBe(typeof line === 'string' ? `${line}\n` : '');
     });
-    fc.assert(property, { numRuns: 2_000 });
+    fc.assert(property, { numRuns: cases(2_000) });
   });
 
   const pieces = ['m', ',', ' ', '=', '\\', '\n', '1', 'i', 'é', 't', '-', '.', 'e', '#', '\0', '\r', 'm v=1 1\n'];
@@ -95,7 +96,7 @@ describe('line protocol', () => {
         const { lines, faults } = parse(Buffer.from(text));
         expect(lines.length + faults.length).toBe(text.split('\n').filter(isLine).length);
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 
@@ -105,7 +106,7 @@ describe('line protocol', () => {
         const { lines, faults } = parse(Buffer.from(`${some.join('')}"\ngood v=1 7`));
         expect(lines.length + faults.length).toBeGreaterThan(0);
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 });

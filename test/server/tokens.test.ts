@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { decodeToken, encodeToken, TokenStore } from '../../server/tokens.ts';
+import { cases } from '../support/tier.ts';
 
 const TOKEN = {
   node: 'node-1',
@@ -26,7 +27,7 @@ describe('join tokens', () => {
         expect(() => decodeToken(text)).toThrow('incomplete or mistyped');
       }
     });
-    fc.assert(refused, { seed: 1, numRuns: 500 });
+    fc.assert(refused, { seed: 1, numRuns: cases(500) });
   });
 
   it('are spent by a successful join only, and stay spent after a restart', async () => {

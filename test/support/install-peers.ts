@@ -11,9 +11,9 @@ const QUICK_PEERS: readonly Peer[] = ['mosquitto_pub', 'mosquitto_sub', 'curl'];
  */
 export default function installPeers({ name }: TestProject): void {
   if (process.env['LATTICE_TEST_INSTALL'] === '0') return;
-  if (name.startsWith('long')) installDuckDb();
+  if (!name.startsWith('quick')) installDuckDb();
   if (process.getuid?.() !== 0) return;
-  const packages = ARE_PEERS_REQUIRED || name.startsWith('long') ? missingPackages() : missingPackages(QUICK_PEERS);
+  const packages = ARE_PEERS_REQUIRED || !name.startsWith('quick') ? missingPackages() : missingPackages(QUICK_PEERS);
   if (packages.length === 0 || !aptGet('--version')) return;
   process.stdout.write(`Installing test peers (LATTICE_TEST_INSTALL=0 disables this): ${packages.join(' ')} …\n`);
   const install = (): boolean => aptGet('install', '--yes', '--no-install-recommends', ...packages);

@@ -4,20 +4,27 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
-import { entryOf } from '../../bin/launcher/entry.js';
 import { type Endpoints, endpointsSchema } from '../../core/local-mesh/index.ts';
+import { ENTRY } from './entry.ts';
 import { freePortBase } from './free-port.ts';
+import { type CommandResult, TestCommand } from './in-process/command.ts';
 import { withSnapshot } from './startup-snapshot.ts';
 
-export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** The unbundled entry point, for tests that hook into a dependency, which the bundle would inline. */
-export const SOURCE_ENTRY = join(ROOT, 'lattice.ts');
-/** What the launcher would run: the bundle if it is up to date, which starts in half the time, and otherwise the source. */
-export const ENTRY = entryOf(ROOT);
+export { ENTRY, ROOT, SOURCE_ENTRY } from './entry.ts';
 
-/** Runs the CLI to completion. */
-export async function lattice(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
+/** These run services or start processes, and rely on their own process's exit to end them. */
+const NEEDS_PROCESS =
+  /^(up|serve|broker|console|shim|sim|chaos|lock|(gateway|store) (run|--config)|time serve)\b(?!.*--help)/;
+
+/** Runs a command to completion, in this process if it can. A benchmark's commands always get their own. */
+export function lattice(...args: string[]): Promise<CommandResult> {
+  return NEEDS_PROCESS.test(args.join(' ')) || !process.env['VITEST']
+    ? latticeProcess(...args)
+    : new TestCommand(args).ended;
+}
+
+/** Runs a command in a new process, which has loaded no encryption key and trusts no site's CA. */
+export async function latticeProcess(...args: string[]): Promise<CommandResult> {
   const child = spawn(process.execPath, [ENTRY, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: withSnapshot() });
   return collect(child);
 }
@@ -28,7 +35,7 @@ export async function run(
   args: readonly string[],
   input?: string | Uint8Array,
   options: Pick<SpawnOptions, 'cwd' | 'env'> = {},
-): Promise<{ code: number | null; stdout: string; stderr: string }> {
+): Promise<CommandResult> {
   const isLattice = program === process.execPath && /lattice\.[jt]s$/.test(args[0] ?? '');
   const env = isLattice ? withSnapshot(options.env) : options.env;
   const child = spawn(program, args, { ...options, env, stdio: ['pipe', 'pipe', 'pipe'] });
@@ -36,7 +43,7 @@ export async function run(
   return collect(child);
 }
 
-async function collect(child: ChildProcess): Promise<{ code: number | null; stdout: string; stderr: string }> {
+async function collect(child: ChildProcess): Promise<CommandResult> {
   let stdout = '';
   let stderr = '';
   child.stdout?.on('data', (chunk) => {
@@ -65,7 +72,7 @@ export class TestMesh {
   stderr = '';
   #child: ChildProcess | undefined;
 
-  private constructor(dataDir: string, portBase: number) {
+  protected constructor(dataDir: string, portBase: number) {
     this.dataDir = dataDir;
     this.portBase = portBase;
   }
@@ -89,11 +96,10 @@ export class TestMesh {
   /** Starts or restarts the mesh on the same data and ports. */
   async up(...args: string[]): Promise<void> {
     const env = { ...process.env, ...this.env };
-    const child = spawn(
-      this.node,
-      [this.entry, this.command, '--json', '--data', this.dataDir, '--port-base', String(this.portBase), ...args],
-      { stdio: ['ignore', 'pipe', 'pipe'], env: this.node === process.execPath ? withSnapshot(env) : env },
-    );
+    const child = spawn(this.node, [this.entry, ...this.startArgs, ...args], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: this.node === process.execPath ? withSnapshot(env) : env,
+    });
     this.#child = child;
     let stderr = '';
     child.stderr?.on('data', (chunk) => {
@@ -108,6 +114,21 @@ export class TestMesh {
       }),
     ])) as [string];
     this.endpoints = endpointsSchema.parse(JSON.parse(line));
+  }
+
+  protected get startArgs(): string[] {
+    return [this.command, '--json', '--data', this.dataDir, '--port-base', String(this.portBase)];
+  }
+
+  /** The standard output of a command that must succeed. `line` is split at spaces, and `more` is not. */
+  async cli(line: string, ...more: string[]): Promise<string> {
+    const { code, stdout, stderr } = await lattice(...line.split(' '), ...more, '--data', this.dataDir);
+    if (code !== 0) throw new Error(`lattice ${line} exited with ${code}: ${stdout}${stderr}`);
+    return stdout;
+  }
+
+  async json(line: string, ...more: string[]) {
+    return JSON.parse(await this.cli(line, ...more, '--json'));
   }
 
   get pid(): number {

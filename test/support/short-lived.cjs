@@ -18,4 +18,7 @@ ChildProcess.prototype.spawn = function (child) {
 };
 
 // Lattice changes V8's heap flags at run time to save memory, after which V8 would reject all cached code.
-if (process.execArgv.includes(`--require=${__filename}`)) require('node:v8').setFlagsFromString = () => {};
+const v8 = require('node:v8');
+const { setFlagsFromString } = v8;
+v8.setFlagsFromString = (flags) => /semi-space|heap-growing/.test(flags) || setFlagsFromString(flags);
+if (!process.execArgv.includes(`--require=${__filename}`)) require('node:module').syncBuiltinESMExports();

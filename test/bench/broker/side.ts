@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { eventually } from '../../support/eventually.ts';
+import { eventually } from '../../../cli/clients/eventually.ts';
 
 export const ACCOUNT = { username: 'bench', password: 'the load generator' };
 /** The account's ACL, which both brokers check for each message. */

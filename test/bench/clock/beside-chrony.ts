@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { eventually } from '../../../cli/clients/eventually.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { readWallClock, type WallReading } from '../../../gateway/clock-sync/reference/wall-clock.ts';
 import { Chronyd } from '../../gateway/clock-sync/reference/chronyd.ts';
-import { eventually } from '../../support/eventually.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { endWithParent } from '../processes.ts';
 import type { PeerCase } from './cases.ts';

@@ -1,4 +1,4 @@
-import { eventually } from '../../support/eventually.ts';
+import { eventually } from '../../../cli/clients/eventually.ts';
 import { lattice } from '../../support/mesh.ts';
 import { startLattice } from '../ingest/lattice.ts';
 import type { Run } from './measure.ts';

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { eventually } from '../../support/eventually.ts';
+import { eventually } from '../../../cli/clients/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
 import { PEER_PATH } from '../../support/peers.ts';
 import { endWithParent } from '../processes.ts';

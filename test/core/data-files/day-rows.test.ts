@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { cases } from '../../support/tier.ts';
 import { read, sample } from './read.ts';
 
 const BERLIN = { timeZone: 'Europe/Berlin' };
@@ -54,7 +55,7 @@ it('gives each value the start of its interval, under any labels and on any day'
       );
     },
   );
-  await fc.assert(property, { seed: 51, numRuns: 80 });
+  await fc.assert(property, { seed: 51, numRuns: cases(80) });
 });
 
 // biome-ignore format: one file per line

@@ -6,6 +6,7 @@ import { parseFormatted, parseNumber } from '../../../core/data-files/csv/number
 import { type CsvRecord, readRecords } from '../../../core/data-files/csv/records.ts';
 import { FileReport } from '../../../core/data-files/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
+import { cases } from '../../support/tier.ts';
 
 const textOf = (pieces: string[], maxLength: number) =>
   fc.array(fc.constantFrom(...pieces), { maxLength, size: 'max' }).map((parts) => parts.join(''));
@@ -17,7 +18,7 @@ it('reads a plain number as the general parser does', () => {
   );
   fc.assert(
     fc.property(cell, (text) => void expect(parseNumber(text)).toEqual(parseFormatted(text))),
-    { seed: 1, numRuns: 3_000 },
+    { seed: 1, numRuns: cases(3_000) },
   );
 });
 
@@ -27,7 +28,7 @@ it('reads a numeric timestamp as the general parser does', () => {
   );
   fc.assert(
     fc.property(cell, (text) => void expect(parseDate(text)).toEqual(parseWritten(text))),
-    { seed: 2, numRuns: 3_000 },
+    { seed: 2, numRuns: cases(3_000) },
   );
 });
 
@@ -62,6 +63,6 @@ it('splits lines as csv-parse does, with the same line numbers and errors', asyn
       // Compare the fast path with csv-parse, which reads the whole file if the first line has a stray quote.
       expect(await read([['a\n'], ...batches], separator)).toEqual(await read([['a"\n'], ...batches], separator));
     }),
-    { seed: 3, numRuns: 1_000 },
+    { seed: 3, numRuns: cases(1_000) },
   );
 });

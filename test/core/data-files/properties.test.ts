@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { cases } from '../../support/tier.ts';
 import { read } from './read.ts';
 
-const RUNS = { numRuns: 200 };
+const RUNS = { numRuns: cases(200) };
 
 const dateSpelling = fc.constantFrom<(date: Date) => string>(
   (date) => date.toISOString(),

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { TableOptions } from '../../../core/data-files/index.ts';
+import { cases } from '../../support/tier.ts';
 import { read, sample } from './read.ts';
 
 type Options = Partial<TableOptions>;
@@ -243,7 +244,7 @@ describe('series', () => {
         (error) => expect(error.message).toContain(`--device-column "${heading}"`),
       );
     });
-    await fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: cases(150) });
   });
 });
 

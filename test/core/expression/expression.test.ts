@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { evaluate, parseExpression, referenceText, renameDevice, type Value } from '../../../core/expression/index.ts';
 import { SEED } from '../../support/seed.ts';
+import { cases } from '../../support/tier.ts';
 
 function run(text: string, inputs: Record<string, Value> = {}): Value {
   const { root, references } = parseExpression(text);
@@ -107,7 +108,7 @@ describe('an expression', () => {
       }
       return typeof value !== 'number' || Number.isFinite(value);
     });
-    fc.assert(property, { seed: SEED, numRuns: 3_000 });
+    fc.assert(property, { seed: SEED, numRuns: cases(3_000) });
   });
 
   it(`keeps the value of a tree that is printed with the fewest parentheses (seed ${SEED})`, () => {
@@ -141,7 +142,7 @@ describe('an expression', () => {
     }));
     fc.assert(
       fc.property(term, ({ text, value }) => run(text) === value),
-      { seed: SEED, numRuns: 500 },
+      { seed: SEED, numRuns: cases(500) },
     );
   });
 });

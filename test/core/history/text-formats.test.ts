@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { csvEncoder, type ExportRow, ndjsonEncoder, readEvents } from '../../../core/history/index.ts';
 import { csvCell, csvDialect } from '../../../core/history/text-formats.ts';
+import { cases } from '../../support/tier.ts';
 import { read as readCsv } from '../data-files/read.ts';
 import { collect } from './collect.ts';
 
@@ -43,7 +44,7 @@ describe('the CSV file', () => {
       expect(rows.map((row) => row.map((cell) => cell.replaceAll("'", '')))).toEqual([[first, second, '1']]);
       for (const cell of [...rows[0]!, ...csv.split(/[;\t\r\n]/)]) expect(cell).not.toMatch(/^[\s"]*[=+\-@]/);
     });
-    fc.assert(property, { seed: 30, numRuns: 500 });
+    fc.assert(property, { seed: 30, numRuns: cases(500) });
   });
 });
 
@@ -76,7 +77,7 @@ describe('CSV in a locale', () => {
       const { values } = await readCsv(head + rows([...readings, [1.8e12, 'tank', 'firmware', '1.2', '']]));
       expect(values.slice(0, -1)).toEqual(numbers.map((level) => ({ level })));
     });
-    await fc.assert(property, { seed: 51, numRuns: 40, examples: [[[12.125]]] });
+    await fc.assert(property, { seed: 51, numRuns: cases(40), examples: [[[12.125]]] });
   });
 });
 

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { createInputRouter, createInputs, inputsSchema } from '../../../core/inputs/index.ts';
+import { cases } from '../../support/tier.ts';
 import { decoder, NOW_MS, summary } from './support.ts';
 
 const split = (line: string): [string, string] => [line.replace(/ .*/, ''), line.replace(/^\S+ ?/, '')];
@@ -88,7 +89,7 @@ test('is deterministic and throws only coded errors', () => {
     fc.property(fc.oneof(mutated, fc.record({ topic: topics, payload: fc.uint8Array() })), (message) => {
       expect(outcomeOf(message)).toEqual(outcomeOf(message));
     }),
-    { seed: 1, numRuns: 3_000 },
+    { seed: 1, numRuns: cases(3_000) },
   );
 });
 

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { Access, Declarations, volatileStore } from '../../../core/inputs/declarations.ts';
 import { createInputs, type DeclarationStore, inputsSchema } from '../../../core/inputs/index.ts';
 import { decodeMessage, type NormalReading } from '../../../core/protocol/index.ts';
+import { cases } from '../../support/tier.ts';
 import { NOW_MS } from './support.ts';
 
 /** A site in which the device already has the `stored` fields. */
@@ -198,7 +199,7 @@ test('shows a message the declarations of its receive time, also after any repla
       expect(seen.slice(-expected.length)).toEqual(expected);
       expect(store.get('s', 'unit')).toBe(expected.at(-1));
     }),
-    { seed: 1, numRuns: 500 },
+    { seed: 1, numRuns: cases(500) },
   );
 });
 

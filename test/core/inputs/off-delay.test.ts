@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { volatileStore } from '../../../core/inputs/declarations.ts';
 import { offDelayTopic } from '../../../core/protocol/index.ts';
+import { cases } from '../../support/tier.ts';
 import { decoder, NOW_MS } from './support.ts';
 
 const FIELD = 'binary_sensor.motion';
@@ -29,7 +30,7 @@ test('is on exactly until the delay after its last report', () => {
         expect(state).toBe(nowS < offS);
       }
     }),
-    { seed: 1, numRuns: 50 },
+    { seed: 1, numRuns: cases(50) },
   );
 });
 

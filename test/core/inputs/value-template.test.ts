@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { extract } from '../../../core/inputs/decoders/homeassistant/extract.ts';
 import { parseTemplate } from '../../../core/inputs/decoders/homeassistant/template.ts';
+import { cases } from '../../support/tier.ts';
 
 function read(template: string, json: unknown): unknown {
   const steps = parseTemplate(template);
@@ -120,7 +121,7 @@ test('computes arithmetic with the usual precedence', () => {
       );
       expect(read(`{{ ${text} }}`, x)).toBeCloseTo(new Function('value_json', `return ${text}`)(x), 6);
     }),
-    { seed: 1, numRuns: 500 },
+    { seed: 1, numRuns: cases(500) },
   );
 });
 
@@ -135,6 +136,6 @@ test('never throws, and gives steps that survive replication', () => {
         expect(JSON.parse(JSON.stringify(steps))).toEqual(steps);
       }
     }),
-    { seed: 1, numRuns: 500 },
+    { seed: 1, numRuns: cases(500) },
   );
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { allSiteKeys } from '../../../core/auth/index.ts';
 import { type MeshKeys, mergedKeys, meshKeysOf, rotatedKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
+import { cases } from '../../support/tier.ts';
 
 const FIRST: MeshKeys = { siteKey: 'first' };
 
@@ -32,5 +33,5 @@ it('converges on three nodes after concurrent changes, and forgets no key', () =
     for (const node of nodes) expect(meshKeysOf(node)).toEqual(meshKeysOf(nodes[0]!));
     expect(allSiteKeys(nodes[0]!).sort()).toEqual(made.sort());
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  fc.assert(property, { seed: 1, numRuns: cases(500) });
 });

@@ -6,6 +6,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { Bus } from '../../../core/modbus/bus/bus.ts';
 import { type ModbusTarget, parseModbusUrl, type RegisterMap } from '../../../core/modbus/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
+import { cases } from '../../support/tier.ts';
 
 interface Sent {
   unit: number;
@@ -172,7 +173,7 @@ describe.each<['tcp' | 'rtu+tcp', Line]>([
         clock.advance(60_000);
         expect((await read(1, map)).errors).toEqual({});
       }),
-      { numRuns: 60 },
+      { numRuns: cases(60) },
     );
   });
 
@@ -250,7 +251,7 @@ describe.each([0, 1, 5, 64])('an RTU line that echoes in chunks of %i bytes', (e
           clock.advance(11_000);
         }
       }),
-      { numRuns: 50 },
+      { numRuns: cases(50) },
     );
   });
 

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decode, encode } from '../../../core/modbus/codec.ts';
 import { ORDERS, type Point, pointsOf, registerMapSchema } from '../../../core/modbus/index.ts';
+import { cases } from '../../support/tier.ts';
 
 const point = (entry: object): Point =>
   pointsOf(registerMapSchema.parse({ registers: [{ name: 'x', holding: 0, ...entry }] }))[0] as Point;
@@ -116,7 +117,7 @@ describe('encoding', () => {
         const again = decode(each, encode(each, value), 0) as number;
         expect((type === 'float32' ? Math.fround(again) : again) + 0).toBe(value + 0);
       }),
-      { numRuns: 400 },
+      { numRuns: cases(400) },
     );
   });
 

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { type Block, plan, split } from '../../../core/modbus/bus/plan.ts';
 import { loadMap, type Point, pointsOf, registerMapSchema } from '../../../core/modbus/index.ts';
 import { READ_MAX, spanOf } from '../../../core/modbus/point.ts';
+import { cases } from '../../support/tier.ts';
 
 const pointsFrom = (entries: object[]): Point[] =>
   pointsOf(registerMapSchema.parse({ registers: entries.map((entry, at) => ({ name: `p${at}`, ...entry })) }));
@@ -34,7 +35,7 @@ it('reads each point once, with its scale register and no gap, also after any nu
       check(plan(points), points);
       check(plan(points).flatMap(leaves), points);
     }),
-    { numRuns: 50 },
+    { numRuns: cases(50) },
   );
 });
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { hostOf, parseHost, withHost } from '../../../core/net/index.ts';
+import { cases } from '../../support/tier.ts';
 
 it.each([
   ['Hub.LAN.', 'hub.lan'],
@@ -35,5 +36,5 @@ it('accepts only hosts that a URL carries unchanged', () => {
     fc.pre(host !== undefined);
     expect(hostOf(withHost('http://[::1]:8080/?token=a', host))).toBe(host);
   });
-  fc.assert(survives, { seed: 1, numRuns: 500 });
+  fc.assert(survives, { seed: 1, numRuns: cases(500) });
 });

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { filterCovers, filterMatches, meshFilter, meshTopic, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { cases } from '../../support/tier.ts';
 
 describe('topics', () => {
   it('builds what it parses', () => {
@@ -57,7 +58,7 @@ describe('topics', () => {
         if (filterCovers(allowed, asked) && filterMatches(asked, published))
           expect(filterMatches(allowed, published)).toBe(true);
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 });

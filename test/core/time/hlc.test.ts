@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../core/errors/index.ts';
 import { compareHlc, decodeHlc, encodeHlc, HLC_BYTES, HLC_COUNTS, Hlc } from '../../../core/time/index.ts';
+import { cases } from '../../support/tier.ts';
 
 const START_MS = 1_700_000_000_000;
 const TICK_MS = 1 / HLC_COUNTS;
@@ -126,7 +127,7 @@ describe('a hybrid logical clock', () => {
         }
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: cases(300) });
   });
 
   it('is never further from the wall time than clocks differ, and its counter is bounded', () => {
@@ -142,7 +143,7 @@ describe('a hybrid logical clock', () => {
         expect(counterOf(stampMs)).toBeLessThan(120);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: cases(300) });
   });
 
   it('is never dragged further ahead than the limit, however wrong others are', () => {
@@ -152,7 +153,7 @@ describe('a hybrid logical clock', () => {
         if (at === 0) expect(stampMs - wallMs).toBeLessThanOrEqual(1_000 + 1);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: cases(300) });
   });
 
   it('carries a full counter into the ms, and keeps the order', () => {

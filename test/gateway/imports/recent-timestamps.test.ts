@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RecentTimestamps } from '../../../gateway/imports/recent-timestamps.ts';
+import { cases } from '../../support/tier.ts';
 
 it('counts repeats like two generations of a plain map, in any order of rows', () => {
   const timeNs = fc.oneof(
@@ -21,6 +22,6 @@ it('counts repeats like two generations of a plain map, in any order of rows', (
         expect(timestamps.count(series, time)).toBe(repeats);
       }
     }),
-    { seed: 1, numRuns: 300 },
+    { seed: 1, numRuns: cases(300) },
   );
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Run, valueAt } from '../../../store/engine/columns.ts';
 import { HeadTable } from '../../../store/engine/head/index.ts';
+import { cases } from '../../support/tier.ts';
 
 function pointsOf(run: Run | undefined): unknown[] {
   if (run === undefined) return [];
@@ -36,7 +37,7 @@ it('gives each series its points in order of time, with the last value of each f
         expect(runs.map(pointsOf)).toEqual(model.map((points) => [...points.values()].sort((a, b) => a[0] - b[0])));
       }
     }),
-    { numRuns: 30 },
+    { numRuns: cases(30) },
   );
 });
 

@@ -5,6 +5,7 @@ import { KeyIndex } from '../../../store/engine/catalogue/key-index.ts';
 import { toTimeNs } from '../../../store/engine/era.ts';
 import { HeadTable } from '../../../store/engine/head/index.ts';
 import { type QuickContext, QuickLines } from '../../../store/engine/ingest/quick-line.ts';
+import { cases } from '../../support/tier.ts';
 
 /** What the quick path stores for a line of a known series; undefined if it leaves the line to the parser. */
 function storedOf(known: string, line: Buffer): HeadTable | undefined {
@@ -29,7 +30,7 @@ it('reads floats exactly, also with more than 15 digits', () => {
       const table = storedOf('m', Buffer.from(`m v=${sign * size} 1767225600123456789\n`));
       expect(table?.columns[0]?.values[0]).toBe(sign * size);
     }),
-    { numRuns: 1_000 },
+    { numRuns: cases(1_000) },
   );
 });
 

@@ -16,6 +16,7 @@ import { batchOf } from '../../gateway/series/batch-of.ts';
 import { siteCertificates } from '../../support/certificates.ts';
 import { FailingDisk } from '../../support/failing-disk.ts';
 import { freePort } from '../../support/free-port.ts';
+import { cases } from '../../support/tier.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { SITE_KEY, startEmbedded, startLocal, storeConfig, type TestServer, tempFolder } from '../servers.ts';
 
@@ -158,7 +159,7 @@ describe('a store in the same process', () => {
         });
         expect(String(body)).toBe(`m v=${v} ${BigInt(ms) * 1_000_000n + BigInt(ns)}\n`);
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 

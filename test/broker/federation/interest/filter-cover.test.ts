@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FilterCover } from '../../../../broker/federation/interest/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { covers, filter, isPrivateFilter, topic, wants } from './filters.ts';
 
 function coverOf(...filters: string[]): FilterCover {
@@ -45,7 +46,7 @@ describe('the cover of local filters', () => {
           expect([...told].sort()).toEqual(expected.sort());
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 

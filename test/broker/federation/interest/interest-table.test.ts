@@ -8,6 +8,7 @@ import {
   OwnInterest,
 } from '../../../../broker/federation/interest/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { filter, isPrivateFilter, sharesOf, topic, wants } from './filters.ts';
 
 const BOOT = 'boot-1';
@@ -132,7 +133,7 @@ describe('the interest of other brokers', () => {
           expect(table.damaged + table.refused).toBe(0);
         },
       ),
-      { numRuns: 1_000 },
+      { numRuns: cases(1_000) },
     );
   });
 

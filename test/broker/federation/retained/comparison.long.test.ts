@@ -8,6 +8,7 @@ import {
   RetainedDigest,
   type RetainedMessage,
 } from '../../../../broker/federation/retained/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { onlyProtocolErrors } from '../wire/arbitraries.ts';
 
 function message(topic: string, stampMs: number, stampBroker = 'a', payload = `${topic}@${stampMs}`): RetainedMessage {
@@ -56,7 +57,7 @@ describe('the comparison of retained sets', () => {
         });
         expect(exchange(a, b).pushed).toEqual(expected);
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
   });
 
@@ -125,7 +126,7 @@ describe('the comparison of retained sets', () => {
         onlyProtocolErrors(() => onKeys(body, () => set));
         onlyProtocolErrors(() => decodeEntries(body));
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
   });
 });

@@ -8,6 +8,7 @@ import {
   NODES_MAX,
 } from '../../../../broker/federation/topology/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { FloodingMesh } from './flooding.ts';
 
 function database(node: string, boot = 'b'): LinkStateDatabase {
@@ -107,7 +108,7 @@ describe('flooding', () => {
         expectAgreement(mesh);
         expectRoutes(mesh);
       }),
-      { numRuns: 1_000 },
+      { numRuns: cases(1_000) },
     );
   });
 
@@ -176,7 +177,7 @@ describe('an impossibly high sequence', () => {
         expectRoutes(mesh);
         expect(mesh.broker('a').own.sequence).toBeLessThan(1_000);
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 });

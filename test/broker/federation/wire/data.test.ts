@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DATA_BYTES_MAX, DataDecoder, DataEncoder } from '../../../../broker/federation/wire/index.ts';
 import { ByteWriter } from '../../../../core/bytes/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { dataFrame, frameOf, LINK_PROTOCOL, largeFrame, onlyProtocolErrors } from './arbitraries.ts';
 
 const MESSAGE = { topic: 'a/é', payload: Buffer.from('payload'), qos: 1 as const, retain: false, to: 1 };
@@ -32,7 +33,7 @@ describe('data frames', () => {
         const decoder = new DataDecoder();
         for (const frame of frames) expect(decoder.decode(encoder.encode(frame).subarray(5))).toEqual(frame);
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 
@@ -104,7 +105,7 @@ describe('damaged data frames', () => {
         for (const [at, byte] of mutations) body[at % body.length] = byte;
         onlyProtocolErrors(() => new DataDecoder().decode(body));
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 
@@ -113,7 +114,7 @@ describe('damaged data frames', () => {
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         onlyProtocolErrors(() => new DataDecoder().decode(Buffer.from(bytes)));
       }),
-      { numRuns: 3_000 },
+      { numRuns: cases(3_000) },
     );
   });
 

@@ -18,6 +18,7 @@ import {
   type Frame,
   FrameReader,
 } from '../../../../broker/federation/wire/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { LINK_PROTOCOL, name, onlyProtocolErrors, position } from './arbitraries.ts';
 
 function read(chunks: Iterable<Buffer>, frameBytesMax = FRAME_BYTES_MAX): Frame[] {
@@ -62,7 +63,7 @@ describe('frames', () => {
         const expected = frames.map(([kind, body]) => ({ kind, body: Buffer.from(body) }));
         expect(read(cut(stream, places))).toEqual(expected);
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
   });
 
@@ -107,7 +108,7 @@ describe('acknowledgements, credit and datagrams', () => {
         for (const decode of [decodeControl, decodeAck, decodeCredit, decodeDatagram, (b: Buffer) => read([b])])
           onlyProtocolErrors(() => decode(body));
       }),
-      { numRuns: 3_000 },
+      { numRuns: cases(3_000) },
     );
   });
 

@@ -6,6 +6,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type DurableLog, openLog } from '../../../../core/wal/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { cases } from '../../../support/tier.ts';
 import { startBroker } from '../../support/harness.ts';
 import { RawClient } from '../../support/raw-client.ts';
 
@@ -106,7 +107,7 @@ describe.each([true, false])('publishes of every kind, interleaved and split any
         for (const subscriber of subscribers) subscriber.end();
       }),
       // No shrinking: failures depend on timing, so smaller examples would pass or exhaust the test timeout.
-      { numRuns: 25, endOnFailure: true },
+      { numRuns: cases(25), endOnFailure: true },
     );
     const records = (await journal?.read(0, 64 * 1_024 * 1_024)) ?? [];
     expect(records.some(({ payload }) => payload[0] === RECEIPTS_VERSION && !isFeedOnly(Buffer.from(payload)))).toBe(

@@ -3,6 +3,7 @@ import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { PacketScanner } from '../../../../broker/mqtt/validation/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { connect, scan } from './bytes.ts';
 
 /** Text that MQTT allows. fast-check's `binary` unit is any code point except surrogates. */
@@ -80,7 +81,7 @@ describe('PacketScanner against mqtt-packet', () => {
       fc.property(validStream, fc.array(fc.nat(), { maxLength: 6 }), (stream, places) => {
         expect(scan(stream, cutsOf(places, stream.length))).toMatchObject({ passed: stream, violation: undefined });
       }),
-      { numRuns: 600 },
+      { numRuns: cases(600) },
     );
   });
 
@@ -104,7 +105,7 @@ describe('PacketScanner against mqtt-packet', () => {
           expect(stream.subarray(0, whole.passed.length)).toEqual(whole.passed);
         },
       ),
-      { numRuns: 600 },
+      { numRuns: cases(600) },
     );
   });
 
@@ -120,7 +121,7 @@ describe('PacketScanner against mqtt-packet', () => {
           expect(scanner.bufferedBytes).toBeLessThanOrEqual(limits.packetBytesMax);
         }
       }),
-      { numRuns: 600 },
+      { numRuns: cases(600) },
     );
   });
 });

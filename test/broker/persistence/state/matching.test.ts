@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { SubscriptionIndex } from '../../../../broker/persistence/state/index.ts';
 import { FilterTree } from '../../../../broker/topic-filters/index.ts';
 import { filterMatches, shardOfTopic } from '../../../../core/protocol/index.ts';
+import { cases } from '../../../support/tier.ts';
 
 const topicLevel = fc.constantFrom('a', 'b', 'c', '', '$x');
 const topic = fc.array(topicLevel, { minLength: 1, maxLength: 4 }).map((levels) => levels.join('/'));
@@ -42,7 +43,7 @@ describe('subscriptions by topic', () => {
           [...new Set([...model.values()].map((each) => each.filter))].sort(),
         );
       }),
-      { numRuns: 1_000 },
+      { numRuns: cases(1_000) },
     );
   });
 
@@ -79,7 +80,7 @@ describe('topics by filter', () => {
           [...left].filter((each) => filterMatches(asked, each)).sort(),
         );
       }),
-      { numRuns: 1_000 },
+      { numRuns: cases(1_000) },
     );
   });
 });

@@ -11,6 +11,7 @@ import {
   SnapshotLoader,
   snapshotFrames,
 } from '../../../../broker/persistence/state/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { BOUNDS } from '../../support/store.ts';
 
 const clientId = fc.constantFrom('c1', 'c2', 'c3');
@@ -204,7 +205,7 @@ describe('a checkpoint taken while the state changes', () => {
   );
 
   it('plus the journal since its start gives the same state as the whole journal', () => {
-    fc.assert(sameState, { numRuns: 2_000 });
+    fc.assert(sameState, { numRuns: cases(2_000) });
   });
 
   it.each([

@@ -11,6 +11,7 @@ import { codeOf } from '../../../../core/errors/index.ts';
 import { loadSecrets, RESTORE_FOLDER } from '../../../../core/local-mesh/index.ts';
 import { HUB_KEYS } from '../../../../core/operations/hub.ts';
 import { readSeed } from '../../../../gateway/cluster/bootstrap/seed.ts';
+import { cases } from '../../../support/tier.ts';
 
 const RECORDS: BackupRecord[] = [
   { type: 'file', name: 'settings.yaml', data: 'e30=' },
@@ -61,7 +62,7 @@ it('never returns altered records after a bit flip', async () => {
     );
     expect(['BACKUP_DAMAGED', RECORDS]).toContainEqual(await read());
   });
-  await fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { seed: 1, numRuns: cases(200) });
 });
 
 it('leaves the folder empty when the store rejects points', async () => {

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { combine, parseAclFile, parsePasswordFile } from '../../../../cli/commands/user/mosquitto-files.ts';
 import { grantsSchema, mergeGrants, verifyPassword } from '../../../../core/auth/index.ts';
+import { cases } from '../../../support/tier.ts';
 
 /** Hash of `pässword`, made by the reference `argon2` program with Mosquitto 2.1's parameters. */
 const ARGON2 = `$argon2id$v=19$m=47104,t=1,p=1$${'c3Nz'.repeat(21)}cw$jwnABj2isRagO4hHVYC2EbMLrGLt2606gI3rp+0+LKDHRTak+VAiGYdMyANhJUDp17onWnQjLUNVHNRGJP0g9g`;
@@ -75,5 +76,5 @@ it('parses any ACL text into valid grants or a coded error', () => {
       expect(error).toMatchObject({ code: 'CONFIG_INVALID' });
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 1_000 });
+  fc.assert(property, { seed: 1, numRuns: cases(1_000) });
 });

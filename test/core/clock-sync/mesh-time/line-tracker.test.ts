@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LineTracker, shownAt, TRACKER_DEFAULTS } from '../../../../core/clock-sync/mesh-time/index.ts';
 import { type Random, seededRandom } from '../../../../core/random/index.ts';
+import { cases } from '../../../support/tier.ts';
 
 interface Path {
   /** The remote clock's reading at local time 0, and its drift in ppm. */
@@ -92,7 +93,7 @@ describe('LineTracker', () => {
         expect(Math.abs(shownAt(estimate.line, lookMs) - truthMs)).toBeLessThanOrEqual(heldMs);
         expect(tracker.contradictions).toBe(0);
       }),
-      { numRuns: 200 },
+      { numRuns: cases(200) },
     );
   });
 

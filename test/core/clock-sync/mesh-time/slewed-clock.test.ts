@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Quality, SlewedClock } from '../../../../core/clock-sync/mesh-time/index.ts';
+import { cases } from '../../../support/tier.ts';
 
 const EXACT: Quality = { kind: 'relative', uncertaintyMs: 0, growthPpm: 0, wanderPpmPerS: 0 };
 const START = { monotonicMs: 1_000, wallMs: 1_700_000_000_000 };
@@ -95,7 +96,7 @@ describe('SlewedClock', () => {
           }
         }
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 });

@@ -9,6 +9,7 @@ import {
   stepUpdate,
   type UpdateEvent,
 } from '../../../../core/device/updates/index.ts';
+import { cases } from '../../../support/tier.ts';
 
 /** A release fails from its nth start on: at once, after a delay that outlasts its health check, or by failing that check. */
 interface Release {
@@ -101,6 +102,6 @@ it('ends on a release that runs and takes the next, with a power cut at each ste
       for (let step = simulate(releases, [], []); step >= 0; step--) simulate(releases, [step], []);
       simulate(releases, cuts, outages);
     }),
-    { numRuns: 40, seed: Number(process.env['LATTICE_TEST_SEED'] ?? 1) },
+    { numRuns: cases(40), seed: Number(process.env['LATTICE_TEST_SEED'] ?? 1) },
   );
 });

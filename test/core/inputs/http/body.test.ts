@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { HTTP_KIND_NAMES } from '../../../../core/inputs/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { NOW_MS } from '../support.ts';
 import { upload } from './support.ts';
 
@@ -97,7 +98,7 @@ describe('the kind http', () => {
         for (const [body = '', query] of requests) expect((await upload('http', body, query)).values).toEqual([fields]);
       },
     );
-    await fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: cases(60) });
   });
 });
 
@@ -134,5 +135,5 @@ it('every kind returns messages that decode or throws a coded error, and neither
     );
     expect(result).not.toContain('hunter2');
   });
-  await fc.assert(property, { numRuns: 400 });
+  await fc.assert(property, { numRuns: cases(400) });
 });

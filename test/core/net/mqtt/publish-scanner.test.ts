@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { generate, type IPublishPacket, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { PublishScanner } from '../../../../core/net/mqtt/publish-scanner.ts';
+import { cases } from '../../../support/tier.ts';
 
 const publish: fc.Arbitrary<IPublishPacket> = fc.record({
   cmd: fc.constant('publish' as const),
@@ -39,7 +40,7 @@ describe('PublishScanner', () => {
       const rest = sent.filter((packet) => !isOurs(packet)).map((packet) => generate(packet));
       expect(Buffer.concat(left)).toEqual(Buffer.concat(rest));
     });
-    fc.assert(property, { numRuns: 1_000 });
+    fc.assert(property, { numRuns: cases(1_000) });
   });
 
   it('passes an invalid length through to the downstream reader', () => {

@@ -5,9 +5,10 @@ import { deviceId, fieldName, isFieldName, isMeshName, type NormalReading } from
 import { LooseJson } from '../../../../core/protocol/payload/loose-json.ts';
 import { canonicalReading, normaliseObject } from '../../../../core/protocol/payload/normalise.ts';
 import { parseJsonExactly } from '../../../../core/protocol/payload/values.ts';
+import { cases } from '../../../support/tier.ts';
 import { decode, NOW_MS, pointOf } from './support.ts';
 
-const RUNS = { numRuns: 1_000 };
+const RUNS = { numRuns: cases(1_000) };
 const text = fc.oneof(fc.string({ unit: 'binary' }), fc.string({ maxLength: 120, size: 'max' }));
 const key = fc.oneof(text, {
   weight: 3,
@@ -117,7 +118,7 @@ it('parses valid JSON as the strict parser does', () => {
 });
 
 it('maps different names to different valid names', () => {
-  const names = [...new Set(fc.sample(text, { ...RUNS, numRuns: 5_000 }).map((name) => name.normalize()))];
+  const names = [...new Set(fc.sample(text, { ...RUNS, numRuns: cases(5_000) }).map((name) => name.normalize()))];
   expect(new Set(names.map(fieldName).filter(isFieldName)).size).toBe(names.length);
   expect(new Set(names.map(deviceId).filter(isMeshName)).size).toBe(names.length);
 });

@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { answerQuery, parseQuery } from '../../../../gateway/analytics/queries/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { batchOf } from '../../series/batch-of.ts';
 import { CountingGateway, readingOf } from './gateways.ts';
 
@@ -377,6 +378,6 @@ it('converges on every gateway, regardless of gossip order and repeats', () => {
       expect(answers[0]?.[0]?.[0]?.count ?? 0).toBe(values.length);
       expect(answers[0]?.[0]?.[0]?.value ?? 0).toBe(values.reduce((sum, value) => sum + value, 0));
     }),
-    { numRuns: 60 },
+    { numRuns: cases(60) },
   );
 });

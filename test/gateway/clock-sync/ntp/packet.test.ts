@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { decodePacket, encodePacket, type NtpPacket, PACKET_BYTES } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText, refidText } from '../../../../gateway/clock-sync/ntp/refid.ts';
 import { shortToMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
+import { cases } from '../../../support/tier.ts';
 
 const uint32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
@@ -28,7 +29,7 @@ describe('a packet', () => {
       fc.property(packets, (packet) => {
         expect(decodePacket(encodePacket(packet))).toEqual({ packet });
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 
@@ -80,7 +81,7 @@ describe('a packet', () => {
         expect(bytes.length).toBeGreaterThanOrEqual(PACKET_BYTES);
         expect(encodePacket(decoded.packet)).toEqual(Buffer.from(bytes.subarray(0, PACKET_BYTES)));
       }),
-      { numRuns: 20_000 },
+      { numRuns: cases(20_000) },
     );
   });
 

@@ -4,6 +4,7 @@ import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/
 import { refidOfText, refidText } from '../../../../gateway/clock-sync/ntp/refid.ts';
 import { type MeshReading, Responder } from '../../../../gateway/clock-sync/ntp/responder.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
+import { cases } from '../../../support/tier.ts';
 
 const MESH_MS = 1_790_000_000_000;
 const RELATIVE = (ms: number): MeshReading => ({ kind: 'relative', ms: MESH_MS + ms, uncertaintyMs: 2 });
@@ -135,7 +136,7 @@ describe('a non-request packet', () => {
         expect(requests).toBe(total);
         expect(Object.values(ends).reduce((a, b) => a + b, 0)).toBe(total);
       }),
-      { numRuns: 5_000 },
+      { numRuns: cases(5_000) },
     );
     const { answered, kissedRate, droppedRate } = responder.counters;
     expect(Math.min(answered, kissedRate, droppedRate)).toBeGreaterThan(0);

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { NO_STAMP, shortOfMs, shortToMs, stampOfMs, stampToMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
+import { cases } from '../../../support/tier.ts';
 
 const msFrom = (iso: string): number => Date.parse(iso);
 
@@ -35,7 +36,7 @@ describe('a timestamp', () => {
       fc.property(ms, (it) => {
         expect(stampToMs(stampOfMs(it))).toBe(it);
       }),
-      { numRuns: 5_000 },
+      { numRuns: cases(5_000) },
     );
   });
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LoopLag } from '../../../../gateway/clock-sync/probe/loop-lag.ts';
+import { cases } from '../../../support/tier.ts';
 
 const EPSILON_MS = 1e-6;
 
@@ -53,7 +54,7 @@ describe('the lag of the event loop', () => {
           nowMs += overheadMs;
         }
       }),
-      { numRuns: 1_000 },
+      { numRuns: cases(1_000) },
     );
   });
 });

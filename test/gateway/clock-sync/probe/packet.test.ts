@@ -12,6 +12,7 @@ import {
   SEQUENCE_END,
 } from '../../../../gateway/clock-sync/probe/packet.ts';
 import { transportKey } from '../../../../gateway/cluster/transport/tcp/gateway-tls.ts';
+import { cases } from '../../../support/tier.ts';
 import { KEY, probeOf, replyOf, SITE_KEY } from './packets.ts';
 
 const meshName = fc.stringMatching(/^[A-Za-z0-9._-]{1,64}$/);
@@ -72,7 +73,7 @@ describe('packets of clock probes', () => {
         bytes.writeUInt8(bytes.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
         expect(decodePacket(bytes, KEY)).toHaveProperty('fault');
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 
@@ -85,7 +86,7 @@ describe('packets of clock probes', () => {
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 700 }), framed), (bytes) => {
         expect(decodePacket(Buffer.from(bytes), KEY)).toHaveProperty('fault');
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 
@@ -97,7 +98,7 @@ describe('packets of clock probes', () => {
         const decoded = decodePacket(bytes, KEY);
         if ('packet' in decoded) expect(encode(decoded.packet)).toEqual(bytes);
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 

@@ -5,6 +5,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { decodeDelta, encodeDelta } from '../../../../gateway/cluster/crdt/codec/index.ts';
 import { NO_FLOOR, type StateValue } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { decodeMessage, encodeMessage, type SyncMessage } from '../../../../gateway/cluster/crdt/sync/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { at, copyOf, replicaNamed } from './replicas.ts';
 
 const value: fc.Arbitrary<StateValue> = fc.oneof(
@@ -33,7 +34,7 @@ test('every value round-trips', () => {
         if (written instanceof Uint8Array) expect(read).toEqual(written);
       });
     }),
-    { numRuns: 200 },
+    { numRuns: cases(200) },
   );
 });
 

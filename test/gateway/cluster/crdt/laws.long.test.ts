@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeDelta, encodeDelta } from '../../../../gateway/cluster/crdt/codec/index.ts';
 import { DIGEST_FANOUT, type State, SUM_BYTES } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { AwMap, DocRef } from '../../../../gateway/cluster/crdt/types/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { bytesOf, copyOf, joined, replicaNamed } from './replicas.ts';
 
 /** Operations on each CRDT type. They use few names, so that replicas conflict. */
@@ -73,7 +74,7 @@ function repair(state: State, by: State): void {
   state.joinBuckets({ from: known, to: known, floor: by.floor, buckets: by.buckets(wanted), news: [] });
 }
 
-const options = { numRuns: 60 };
+const options = { numRuns: cases(60) };
 
 describe.each([
   ...Object.keys(DOINGS).map((type) => [type, [type]] as const),

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { covers, keepsSiblings, type State, type VersionVector } from '../../../../gateway/cluster/crdt/core/index.ts';
+import { cases } from '../../../support/tier.ts';
 import { at, replicaNamed, valuesAt } from './replicas.ts';
 
 /*
@@ -59,6 +60,6 @@ test('the value of a leaf follows from the known writes', () => {
         for (const each of LEAVES) expect(valuesAt(state, at(each))).toEqual(expected(writes, each, state.vector()));
       }
     }),
-    { numRuns: 300 },
+    { numRuns: cases(300) },
   );
 });

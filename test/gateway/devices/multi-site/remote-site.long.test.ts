@@ -9,6 +9,7 @@ import { Rpc } from '../../../../gateway/cluster/transport/rpc/index.ts';
 import { RemoteSite } from '../../../../gateway/devices/multi-site/remote-site.ts';
 import { eventually } from '../../../support/eventually.ts';
 import type { SiteMember } from '../../../support/raft-site.ts';
+import { cases } from '../../../support/tier.ts';
 import { linkKeyOf, MeshOfSites } from './mesh-of-sites.ts';
 
 const KEY = 'lattice/fleet/desired/b/pump';
@@ -104,7 +105,7 @@ describe('a call to another site', () => {
           expect(await versionAt(at)).toBe(done);
         },
       ),
-      { numRuns: 15 },
+      { numRuns: cases(15) },
     );
   });
 

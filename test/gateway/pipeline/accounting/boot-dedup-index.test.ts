@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BootDedupIndex } from '../../../../gateway/pipeline/accounting/boot-dedup-index.ts';
+import { cases } from '../../../support/tier.ts';
 
 describe('BootDedupIndex', () => {
   it('stays bounded when a device skips numbers, and its counts stay right', () => {
@@ -73,7 +74,7 @@ describe('BootDedupIndex', () => {
           expect(Math.min(taken, dropped, missing, stored, rejected, buffered)).toBeGreaterThanOrEqual(0);
         }
       }),
-      { numRuns: 60 },
+      { numRuns: cases(60) },
     );
   });
 });

@@ -12,6 +12,7 @@ import {
   type Slice,
 } from '../../../../gateway/pipeline/buffer/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
+import { cases } from '../../../support/tier.ts';
 import { batchOf } from '../../series/batch-of.ts';
 
 const SYNC_MS = 2_000;
@@ -76,7 +77,7 @@ it('encodes a batch as records that decode to its readings', () => {
     const records = [...readings.map((one): Readable => ({ type: 'reading', reading: one })), gapOf(1)];
     expect(records.map((_, at) => decodeRecord(bytes.subarray(offsets[at], offsets[at + 1])))).toEqual(records);
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  fc.assert(property, { seed: 1, numRuns: cases(200) });
 });
 
 it('serves lazy appends at once, and writes them in one sync later', async () => {

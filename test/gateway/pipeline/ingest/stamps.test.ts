@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Stamps, stampOf } from '../../../../gateway/pipeline/ingest/stamps.ts';
+import { cases } from '../../../support/tier.ts';
 
 test('never takes a new stamp for a known one, and knows all above its horizon', () => {
   fc.assert(
@@ -13,7 +14,7 @@ test('never takes a new stamp for a known one, and knows all above its horizon',
         return isRight;
       });
     }),
-    { seed: 1, numRuns: 20 },
+    { seed: 1, numRuns: cases(20) },
   );
 });
 

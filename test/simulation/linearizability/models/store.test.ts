@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { cases } from '../../../support/tier.ts';
 import { isLinearizableByDefinition } from '../brute-force.ts';
 import { checkHistory, type Operation, type StoreInput, type StoreOutput, storeModel } from '../index.ts';
 
@@ -116,7 +117,7 @@ describe('the model of a store with revisions', () => {
         if (expected) linearizable += 1;
         return checkHistory(storeModel, operations) === (expected ? 'linearizable' : 'not-linearizable');
       }),
-      { numRuns: 3_000 },
+      { numRuns: cases(3_000) },
     );
     expect(linearizable).toBeGreaterThan(100);
   });

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RollupState } from '../../../../store/engine/rollup-state.ts';
 import { DeviceRollups } from '../../../../store/engine/rollups/device-rollups.ts';
 import { RollupChecker } from '../../../../store/rollups/checker.ts';
+import { cases } from '../../../support/tier.ts';
 import { chunkFiles, spoilFirstChunk } from '../../damage-support.ts';
 import { course, DAY, expectedRollups, HOUR, keyOf, MINUTE, type Reading, SiteStore, START_MS } from './site-store.ts';
 
@@ -298,6 +299,6 @@ describe('rollups', () => {
         await site.close();
       }
     });
-    await fc.assert(property, { numRuns: 25 });
+    await fc.assert(property, { numRuns: cases(25) });
   });
 });

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { cases } from '../../../../support/tier.ts';
 import { START_MS, VirtualServers } from './virtual-servers.ts';
 
 const S = 1_000;
@@ -58,7 +59,7 @@ describe('TimeFollower', () => {
         run.run(200 * S, look);
         expect(run.follower.clock.steps).toBeLessThanOrEqual(1);
       }),
-      { numRuns: 150 },
+      { numRuns: cases(150) },
     );
   });
 

@@ -7,6 +7,7 @@ import {
   withCurrentBoot,
   withLine,
 } from '../../../../../core/device/uplink/time/time-lines.ts';
+import { cases } from '../../../../support/tier.ts';
 
 const T = 1_763_800_000_000;
 const lineAt = (atMs: number, shownMs: number, changes: Partial<TimeLine> = {}): TimeLine => ({
@@ -137,6 +138,6 @@ it('keeps timestamps ordered, within their boot and stable, over any number of b
         bootMs = nextBootMs;
       });
     }),
-    { numRuns: 150 },
+    { numRuns: cases(150) },
   );
 });

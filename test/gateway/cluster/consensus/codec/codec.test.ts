@@ -10,6 +10,7 @@ import {
   encodeSnapshotMetadata,
 } from '../../../../../gateway/cluster/consensus/codec/index.ts';
 import type { Message } from '../../../../../gateway/cluster/consensus/raft/types.ts';
+import { cases } from '../../../../support/tier.ts';
 import { entry, message, snapshotMetadata } from './arbitraries.ts';
 
 const HEARTBEAT: Message = {
@@ -69,7 +70,7 @@ describe.each(CODECS)('$name', ({ values, encode, decode }) => {
         }
         expect(faultOf(decode, Buffer.concat([bytes, Buffer.of(0)]))).toBe('PEER_FRAME_INVALID');
       }),
-      { numRuns: 50 },
+      { numRuns: cases(50) },
     );
   });
 
@@ -85,7 +86,7 @@ describe.each(CODECS)('$name', ({ values, encode, decode }) => {
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 400 }), changed), (bytes) => {
         expect([undefined, 'PEER_FRAME_INVALID']).toContain(faultOf(decode, bytes));
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 });

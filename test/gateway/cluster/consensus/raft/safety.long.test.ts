@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import type { Entry, Message, NodeId } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { RaftError } from '../../../../../gateway/cluster/consensus/raft/index.ts';
+import { cases } from '../../../../support/tier.ts';
 import { Member, type MemberOptions } from './member.ts';
 
 const IDS = [1, 2, 3];
@@ -73,7 +74,7 @@ it.each<[string, MemberOptions]>([
     fc.property(fc.nat(), (seed) => {
       committed += run(seed, options);
     }),
-    { numRuns: 150 },
+    { numRuns: cases(150) },
   );
   // Check progress, since an idle group is trivially safe.
   expect(committed).toBeGreaterThan(150);

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeyIndex } from '../../../../../gateway/cluster/coordination/state/key-index.ts';
 import { compareKeys, rangeIncludes } from '../../../../../gateway/cluster/coordination/state/keys.ts';
+import { cases } from '../../../../support/tier.ts';
 
 const text = fc.string({ unit: fc.constantFrom('a', 'b', '\u{e9}', '\u{d7ff}', '\u{e000}', '\u{ffff}', '\u{10000}') });
 
@@ -46,7 +47,7 @@ describe('KeyIndex', () => {
         expect([...index.from(from)].map((item) => item.key)).toEqual(expected);
         for (const one of [...added, ...deleted]) expect(index.get(one)?.key).toBe(model.has(one) ? one : undefined);
       }),
-      { numRuns: 30 },
+      { numRuns: cases(30) },
     );
   });
 

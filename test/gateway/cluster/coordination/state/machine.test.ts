@@ -6,6 +6,7 @@ import {
   encodeRequest,
 } from '../../../../../gateway/cluster/coordination/state/index.ts';
 import type { WatchEvent } from '../../../../../gateway/cluster/coordination/types.ts';
+import { cases } from '../../../../support/tier.ts';
 import { command, KEYS, range } from './arbitraries.ts';
 import { NaiveStore } from './naive-store.ts';
 
@@ -52,7 +53,7 @@ describe('CoordinationMachine', () => {
         expect(machine.keys).toBe(naive.keys().size);
         expect([...machine.leases()].map(({ id, ttlMs }) => [id, ttlMs])).toEqual([...naive.leases]);
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
   });
 
@@ -100,7 +101,7 @@ describe('CoordinationMachine', () => {
         expect(Buffer.from(restored.snapshot())).toEqual(Buffer.from(straight.snapshot()));
         expect(restored.bytes).toBe(straight.bytes);
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 

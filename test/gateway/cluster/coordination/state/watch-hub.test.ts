@@ -8,6 +8,7 @@ import {
   WatchHub,
 } from '../../../../../gateway/cluster/coordination/state/index.ts';
 import type { KeyRange, WatchBatch, WatchEvent } from '../../../../../gateway/cluster/coordination/types.ts';
+import { cases } from '../../../../support/tier.ts';
 import { command, range } from './arbitraries.ts';
 
 function makeHub() {
@@ -160,7 +161,7 @@ describe('WatchHub', () => {
           );
         });
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 });

@@ -11,6 +11,7 @@ import {
   onHello,
   onHelloReply,
 } from '../../../../../gateway/cluster/transport/wire/index.ts';
+import { cases } from '../../../../support/tier.ts';
 
 const A = { site: 'home', name: 'a' };
 const B = { site: 'home', name: 'b' };
@@ -65,7 +66,7 @@ describe('frames', () => {
         const content = Buffer.concat([encodeHead(one), ...('body' in one ? [one.body] : [])]);
         expect(decodeFrame(content)).toEqual(one);
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 
@@ -78,7 +79,7 @@ describe('frames', () => {
           expect(codeOf(error)).toBe('PEER_FRAME_INVALID');
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: cases(2_000) },
     );
   });
 });

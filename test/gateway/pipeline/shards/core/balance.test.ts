@@ -9,6 +9,7 @@ import {
   nextMap,
   updateBalances,
 } from '../../../../../gateway/pipeline/shards/core/index.ts';
+import { cases } from '../../../../support/tier.ts';
 
 const calm: LoadReport = { readingsPerS: 100, bufferBytes: 0, bufferBytesMax: 1000, loopLagMs: 2 };
 const busy: LoadReport = { ...calm, loopLagMs: 500 };
@@ -96,7 +97,7 @@ describe('weights that follow the load', () => {
           before = after;
         }
       }),
-      { numRuns: 50 },
+      { numRuns: cases(50) },
     );
   });
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SHARD_COUNT, type ShardEntry, shardPreference } from '../../../../../core/protocol/index.ts';
 import { type PlanInput, planShards } from '../../../../../gateway/pipeline/shards/core/index.ts';
+import { cases } from '../../../../support/tier.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'];
 const nobody: ReadonlySet<string> = new Set();
@@ -56,7 +57,7 @@ function run(
 }
 
 const steps = fc.array(step, { minLength: 1, maxLength: 8 });
-const RUNS = { numRuns: 30 };
+const RUNS = { numRuns: cases(30) };
 
 describe('the shard plan, for any events', () => {
   it('gives a shard a dead owner only when none is alive, and never its owner as standby', () => {

@@ -8,6 +8,7 @@ import {
   ProgressTracker,
 } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
 import type { ConfChangeSingle, ConfChangeType } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
+import { cases } from '../../../../../support/tier.ts';
 import { parseConfChanges } from './notation.ts';
 
 const LAST_INDEX = 4;
@@ -34,7 +35,7 @@ describe('Changer', () => {
         for (const single of then) other.setMembers(new Changer(other, LAST_INDEX).simple([single]));
         expect(textOf(one)).toBe(textOf(other));
       }),
-      { numRuns: 1000 },
+      { numRuns: cases(1000) },
     );
   });
 

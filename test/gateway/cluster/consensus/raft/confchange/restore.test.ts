@@ -7,6 +7,7 @@ import type {
   ConfChangeType,
   ConfState,
 } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
+import { cases } from '../../../../../support/tier.ts';
 import { formatConfChanges, parseConfChanges } from './notation.ts';
 
 const change = fc.record<ConfChangeSingle>({
@@ -32,7 +33,7 @@ describe('restore', () => {
           expectRestored(tracker.confState());
         },
       ),
-      { numRuns: 1000 },
+      { numRuns: cases(1000) },
     );
   });
 

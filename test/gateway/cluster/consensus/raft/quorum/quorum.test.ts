@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JointConfig, MajorityConfig } from '../../../../../../gateway/cluster/consensus/raft/quorum/index.ts';
 import type { NodeId } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
+import { cases } from '../../../../../support/tier.ts';
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 });
 const acks = fc.dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.integer({ min: 0, max: 6 })).map(byId);
@@ -14,7 +15,7 @@ describe('MajorityConfig', () => {
         const committed = new MajorityConfig(voters).committedIndex((id) => acked.get(id));
         expect(committed).toBe(highestByCounting(voters, acked));
       }),
-      { numRuns: 2000 },
+      { numRuns: cases(2000) },
     );
   });
 
@@ -25,7 +26,7 @@ describe('MajorityConfig', () => {
         const expected = outcomes.size === 2 ? 'VotePending' : outcomes.has(true) ? 'VoteWon' : 'VoteLost';
         expect(new MajorityConfig(voters).voteResult(cast)).toBe(expected);
       }),
-      { numRuns: 2000 },
+      { numRuns: cases(2000) },
     );
   });
 });
@@ -39,7 +40,7 @@ describe('JointConfig', () => {
         expect(committed).toBe(Math.min(highestByCounting(incoming, acked), highestByCounting(outgoing, acked)));
         expect(new JointConfig(outgoing, incoming).committedIndex(ackedIndex)).toBe(committed);
       }),
-      { numRuns: 2000 },
+      { numRuns: cases(2000) },
     );
   });
 
@@ -51,7 +52,7 @@ describe('JointConfig', () => {
         expect(result === 'VoteWon').toBe(halves.every((half) => half === 'VoteWon'));
         expect(result === 'VoteLost').toBe(halves.includes('VoteLost'));
       }),
-      { numRuns: 2000 },
+      { numRuns: cases(2000) },
     );
   });
 

@@ -1,0 +1,129 @@
+import os from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type CommandIo, io, withIo } from '../../../core/command/io.ts';
+import { type Clock, systemClock, type Timer } from '../../../core/time/index.ts';
+import { Activity } from './activity.ts';
+import { Patches } from './patches.ts';
+
+/** Between calls of `advance`, the clock moves this far after each real pause of the same length. */
+const PACE_MS = 10;
+/** A shorter timer belongs to work in progress, such as a group commit, so `stepMs` never delays it. */
+const SHORT_MS = 250;
+
+interface Pending {
+  dueMs: number;
+  delayMs: number;
+  isPeriodic: boolean;
+  callback: () => void;
+  owner: CommandIo & { hasEnded?: boolean };
+}
+
+/** Periodic timers come first, slowest first, so that after a long step each heartbeat precedes the check or timeout that awaits it. */
+function firingOrder(a: Pending, b: Pending): number {
+  const periodMs = ({ isPeriodic, delayMs }: Pending): number => (isPeriodic ? delayMs : 0);
+  return periodMs(b) - periodMs(a) || a.dueMs - b.dueMs;
+}
+
+/**
+ * The time of this whole process: `systemClock`, `Date`, `AbortSignal.timeout` and the uptime, but not `setTimeout`. It moves only
+ * while the process is idle, so a busy machine expires no lease and starts no election. Left alone, it runs no faster than real
+ * time, so that a test can simply await a command or a PUBACK.
+ */
+export class TestClock implements Clock {
+  static current: TestClock | undefined;
+  readonly #pending = new Set<Pending>();
+  readonly #activity = new Activity();
+  readonly #patches = new Patches();
+  #nowMs = Math.ceil(systemClock.monotonicMs());
+  #wallOffsetMs: number;
+  #advancing: Promise<unknown> = Promise.resolve();
+
+  /** Call it before starting any node, and `uninstall` after the last has stopped. */
+  static install(start: string | number = Date.now()): TestClock {
+    if (TestClock.current) throw new Error('A TestClock is already installed.');
+    TestClock.current = new TestClock(new Date(start).getTime());
+    return TestClock.current;
+  }
+
+  private constructor(wallMs: number) {
+    this.#wallOffsetMs = wallMs - this.#nowMs;
+    const now = (): number => this.wallMs();
+    const construct = (target: DateConstructor, args: unknown[]): Date =>
+      Reflect.construct(target, args.length > 0 ? args : [now()]);
+    this.#patches.assign(systemClock, {
+      monotonicMs: () => this.#nowMs,
+      wallMs: now,
+      setTimer: this.setTimer.bind(this),
+    });
+    this.#patches.assign(Date, { now });
+    this.#patches.assign(globalThis, { Date: new Proxy(Date, { construct }) });
+    this.#patches.assign(AbortSignal, { timeout: (delayMs) => this.#timeout(delayMs) });
+    this.#patches.assign(os, { uptime: () => this.#nowMs / 1_000 });
+    void this.#keepPace();
+  }
+
+  uninstall(): void {
+    TestClock.current = undefined;
+    this.#activity.stop();
+    this.#patches.undo();
+  }
+
+  monotonicMs(): number {
+    return this.#nowMs;
+  }
+
+  wallMs(): number {
+    return this.#nowMs + this.#wallOffsetMs;
+  }
+
+  /** Sets only the wall clock, as an operator or NTP would. */
+  setWallMs(wallMs: number): void {
+    this.#wallOffsetMs = wallMs - this.#nowMs;
+  }
+
+  setTimer(delayMs: number, callback: () => void, precision?: 'coarse'): Timer {
+    // As in Node.js, a timer takes at least 1 ms.
+    const dueMs = this.#nowMs + (delayMs > 1 ? Math.ceil(delayMs) : 1);
+    const pending = { dueMs, delayMs, isPeriodic: precision === 'coarse', callback, owner: io() };
+    this.#pending.add(pending);
+    return { cancel: () => void this.#pending.delete(pending) };
+  }
+
+  /**
+   * Lets time pass as fast as the CPU allows. Timers fire in order, and the I/O of each ends before the next fires.
+   * With `stepMs`, timers are delayed to the next multiple of it, so a loop that polls each second runs once in a step.
+   */
+  advance(durationMs: number, { stepMs = 1 } = {}): Promise<void> {
+    const done = this.#advancing.then(() => this.#runUntil(this.#nowMs + durationMs, stepMs));
+    this.#advancing = done.catch(() => {});
+    return done;
+  }
+
+  async #runUntil(endMs: number, stepMs: number): Promise<void> {
+    await this.#activity.idle();
+    while (this.#nowMs < endMs && TestClock.current === this) {
+      let wakeMs = endMs;
+      for (const { dueMs, delayMs } of this.#pending)
+        if (dueMs < wakeMs) wakeMs = Math.min(wakeMs, delayMs < SHORT_MS ? dueMs : dueMs + ((endMs - dueMs) % stepMs));
+      this.#nowMs = wakeMs;
+      for (const timer of [...this.#pending].filter(({ dueMs }) => dueMs <= wakeMs).sort(firingOrder)) {
+        // The timers of a command end with it, as those of a process do.
+        if (!this.#pending.delete(timer) || timer.owner.hasEnded) continue;
+        withIo(timer.owner, timer.callback);
+        await this.#activity.idle();
+      }
+    }
+  }
+
+  async #keepPace(): Promise<void> {
+    for (await sleep(PACE_MS); TestClock.current === this; await sleep(PACE_MS)) await this.advance(PACE_MS);
+  }
+
+  #timeout(delayMs: number): AbortSignal {
+    const controller = new AbortController();
+    this.setTimer(delayMs, () =>
+      controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError')),
+    );
+    return controller.signal;
+  }
+}

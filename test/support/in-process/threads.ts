@@ -1,0 +1,51 @@
+import { EventEmitter, once } from 'node:events';
+import { syncBuiltinESMExports } from 'node:module';
+import threads, { MessageChannel, MessagePort, type WorkerOptions } from 'node:worker_threads';
+import { io, withIo } from '../../../core/command/io.ts';
+
+/** The modules that export `runThread`. */
+const INLINE = /\/(store-thread|certificate-thread|maintenance\/thread|probe\/socket\/worker)\.ts$/;
+
+/** Stands in for a worker thread, on the test's thread. It shares the test's clock and disk, and the code that is already loaded. */
+class InlineWorker extends EventEmitter {
+  readonly #port: MessagePort;
+  readonly #exited: Promise<unknown>;
+
+  constructor(url: URL, { workerData, transferList = [] }: WorkerOptions = {}) {
+    super();
+    const { port1, port2 } = new MessageChannel();
+    const own = Object.create(io());
+    let exitCode = 0;
+    this.#port = port1.on('message', (message) => this.emit('message', message));
+    this.#exited = Promise.all([once(port1, 'close'), once(port2, 'close')]).then(() => {
+      own.hasEnded = true;
+      for (const each of transferList) if (each instanceof MessagePort) each.close();
+      this.emit('exit', exitCode);
+    });
+    void withIo(own, async () => (await import(url.href)).runThread(port2, workerData))
+      .catch((error) => this.emit('error', error) && 1)
+      .then((code) => {
+        if (code === undefined) return;
+        exitCode = code;
+        port2.close();
+      });
+  }
+
+  postMessage(message: unknown): void {
+    this.#port.postMessage(message);
+  }
+
+  async terminate(): Promise<void> {
+    this.#port.close();
+    await this.#exited;
+  }
+}
+
+/** The nodes that run in this process. Without one, threads are real. */
+export const runningNodes = new Set<object>();
+
+threads.Worker = new Proxy(threads.Worker, {
+  construct: (Worker, [url, options]) =>
+    runningNodes.size > 0 && INLINE.test(String(url)) ? new InlineWorker(url, options) : new Worker(url, options),
+});
+syncBuiltinESMExports();

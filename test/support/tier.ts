@@ -1,0 +1,12 @@
+/** Set by `npm run test:full`. */
+export const IS_FULL: boolean = process.env['LATTICE_TEST_FULL'] === '1';
+
+/** Seeds, sizes or variants: `few` in `npm test` and `.ci/run`, and `all` in `npm run test:full`. */
+export function sweep<T>(few: T, all: T): T {
+  return IS_FULL ? all : few;
+}
+
+/** The number of a property's random cases: `all` in `npm run test:full`, and otherwise a fifth, between 10 and 200. */
+export function cases(all: number): number {
+  return sweep(Math.min(all, 200, Math.max(10, Math.ceil(all / 5))), all);
+}
