@@ -31,12 +31,14 @@ export class Activity {
 
   async idle(): Promise<void> {
     const endMs = performance.now() + BUSY_MS_MAX;
-    do {
+    // The first turn may begin after the loop has polled its sockets.
+    for (let quietTurns = 0; performance.now() < endMs; ) {
       if (this.#pending.size > 0) await this.#drained();
       const before = this.#callbacks;
       await new Promise(setImmediate);
-      if (this.#callbacks === before + 1 && this.#pending.size === 0) return;
-    } while (performance.now() < endMs);
+      quietTurns = this.#callbacks === before + 1 && this.#pending.size === 0 ? quietTurns + 1 : 0;
+      if (quietTurns === 2) return;
+    }
     this.#pending.clear();
   }
 

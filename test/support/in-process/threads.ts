@@ -3,8 +3,9 @@ import { syncBuiltinESMExports } from 'node:module';
 import threads, { MessageChannel, MessagePort, type WorkerOptions } from 'node:worker_threads';
 import { io, withIo } from '../../../core/command/io.ts';
 
-/** The modules that export `runThread`. */
-const INLINE = /\/(store-thread|certificate-thread|maintenance\/thread|probe\/socket\/worker)\.ts$/;
+/** These modules export `runThread`. Loading the X.509 library again for each certificate would cost a second. */
+const ALWAYS = /\/certificate-thread\.ts$/;
+const OF_NODES = /\/(store-thread|maintenance\/thread|probe\/socket\/worker)\.ts$/;
 
 /** Stands in for a worker thread, on the test's thread. It shares the test's clock and disk, and the code that is already loaded. */
 class InlineWorker extends EventEmitter {
@@ -41,11 +42,11 @@ class InlineWorker extends EventEmitter {
   }
 }
 
-/** The nodes that run in this process. Without one, threads are real. */
+/** The nodes that run in this process. Without one, the store's and the clock's threads are real. */
 export const runningNodes = new Set<object>();
 
 threads.Worker = new Proxy(threads.Worker, {
   construct: (Worker, [url, options]) =>
-    runningNodes.size > 0 && INLINE.test(String(url)) ? new InlineWorker(url, options) : new Worker(url, options),
+    ALWAYS.test(url) || (runningNodes.size > 0 && OF_NODES.test(url)) ? new InlineWorker(url, options) : new Worker(url, options),
 });
 syncBuiltinESMExports();
