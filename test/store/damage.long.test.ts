@@ -4,11 +4,12 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { lattice } from '../support/mesh.ts';
 import { chunkFiles, flipBit, spoilFirstChunk } from './damage-support.ts';
 import { expectBalanced, publishReadings, READINGS, select, storeFolder } from './served-readings.ts';
+import { TestNode } from '../support/in-process/index.ts';
 
-let node: TestMesh;
+let node: TestNode;
 let left: number;
 
 const command = (...args: string[]): ReturnType<typeof lattice> => lattice(...args, '--data', node.dataDir);
@@ -27,8 +28,7 @@ async function consoleText(path: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  node = Object.assign(await TestMesh.prepare(), { command: 'serve' });
-  await node.up();
+  node = await TestNode.start();
   await publishReadings(node);
   await expectBalanced(node);
   expect((await command('store', 'check')).code).toBe(0);

@@ -18,7 +18,7 @@ export default class PlainSummary implements Reporter {
     const lines = this.#vitest.config.testNamePattern ? [] : skippedLines(skipped);
     if (!this.#vitest.projects.some(({ name }) => name.startsWith('long'))) {
       lines.push(
-        'Not run: the slow tests (*.long.test.ts) and the repeated broker tests. Run them with npm run test:long.',
+        'Not run: the slow tests (npm run test:long) and the sweeps (npm run test:full).',
       );
     }
     lines.push(`${passed.length} passed, ${failed.length + broken.length} failed, ${skipped.length} skipped`);

@@ -9,8 +9,9 @@ import { SEED } from '../../support/seed.ts';
 import { connect, SITE_KEY, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 import { federate, newBench, portOf, QUICK } from './mesh.ts';
+import { sweep } from '../../support/tier.ts';
 
-const SEQUENCES = 50;
+const SEQUENCES = sweep(10, 50);
 const STEPS = 10;
 const CLIENTS = ['c0', 'c1', 'c2', 'c3'];
 const PLAIN = ['x', 'x/y', 'x/+', 'x/#', '+/y', '+/+', '#', 'x/y/z', '+/y/#'].map(inMesh);

@@ -3,9 +3,10 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SEED } from '../../support/seed.ts';
 import { Mesh, newBench } from './mesh.ts';
+import { sweep } from '../../support/tier.ts';
 
 const bench = newBench();
-const ROUNDS = 500;
+const ROUNDS = sweep(100, 500);
 
 describe('interestSettled', () => {
   it(`says true only when every broker routes by the subscription: ${ROUNDS} messages right after it, none missed`, async () => {

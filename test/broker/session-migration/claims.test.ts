@@ -5,6 +5,7 @@ import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { HlcClock, VirtualClock } from '../../../core/time/index.ts';
 import { ShiftedClock } from '../../support/shifted-clock.ts';
 import { FakeNetwork } from './fake-network.ts';
+import { cases } from '../../support/tier.ts';
 
 const TIMEOUT_MS = 500;
 
@@ -249,7 +250,7 @@ describe('claims', () => {
     });
 
     it('and those of another broker leave exactly one of simultaneous connects: 300 seeds', async () => {
-      for (let seed = 0; seed < 300; seed++) {
+      for (let seed = 0; seed < cases(300); seed++) {
         const mesh = createMesh(seed, ['a', 'b'], { a: HOUR_MS });
         const { clock, network, random, connect, survivors, outcomes } = mesh;
         network.faults = { delayMsMax: 1 + random.below(400), loss: random.next() * 0.5, duplication: 0.2 };
@@ -267,7 +268,7 @@ describe('claims', () => {
 
     it('never leave two in a mesh of four, and an evicted client reconnects: 300 seeds', async () => {
       const ids = ['a', 'b', 'c', 'd'];
-      for (let seed = 0; seed < 300; seed++) {
+      for (let seed = 0; seed < cases(300); seed++) {
         const { clock, network, random, connect, survivors, outcomes } = createMesh(seed, ids, { a: HOUR_MS });
         network.faults = { delayMsMax: 1 + random.below(400), loss: random.next() * 0.5, duplication: 0.2 };
         for (let each = 0; each < 4; each++) {
@@ -285,9 +286,9 @@ describe('claims', () => {
     });
   });
 
-  it('leaves exactly one of simultaneous connects alive: 1,000 seeds of delay, loss, reorder and partitions', async () => {
+  it('leaves exactly one of simultaneous connects alive: seeded delay, loss, reorder and partitions', async () => {
     const ids = ['a', 'b', 'c', 'd'];
-    for (let seed = 0; seed < 1_000; seed++) {
+    for (let seed = 0; seed < cases(1_000); seed++) {
       const { clock, network, random, connect, survivors, outcomes } = createMesh(seed, ids);
       network.faults = {
         delayMsMax: 1 + random.below(400),

@@ -9,6 +9,7 @@ import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { delay, VirtualClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { type FakeCluster, FakeNetwork } from './fake-network.ts';
+import { cases } from '../../support/tier.ts';
 
 const ID = 'x';
 
@@ -303,8 +304,8 @@ describe('a session that moves', () => {
     });
   });
 
-  it('is intact on at least one side after any loss or crash: 100 seeds', async () => {
-    for (let seed = 0; seed < 100; seed++) {
+  it('is intact on at least one side after any loss or crash', async () => {
+    for (let seed = 0; seed < cases(100); seed++) {
       const { random, clock, network, start, models } = createPair(seed);
       network.faults = {
         delayMsMax: 1 + random.below(60),
@@ -338,8 +339,8 @@ describe('a session that moves', () => {
     }
   });
 
-  it('loses no new messages to late duplicate requests: 300 seeds', async () => {
-    for (let seed = 0; seed < 300; seed++) {
+  it('loses no new messages to late duplicate requests', async () => {
+    for (let seed = 0; seed < cases(300); seed++) {
       const { random, clock, network, start, models } = createPair(`late ${seed}`);
       network.faults = { delayMsMax: 100 + random.below(1_500), loss: 0, duplication: random.next() };
       models.a.begin();

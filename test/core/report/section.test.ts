@@ -5,6 +5,7 @@ import { type Report, reportHtml, sectionOf } from '../../../core/report/index.t
 import { displayUnit, type UnitSystem } from '../../../core/units/index.ts';
 import { collect } from '../history/collect.ts';
 import { memorySeries, type Reading, type Storage, steady } from '../history/means/memory-series.ts';
+import { sweep } from '../../support/tier.ts';
 
 const [STEP_MS, HOUR_MS, DAY_MS] = [600_000, 3_600_000, 86_400_000];
 const month = (timeZone: string, from: string, to: string) => ({
@@ -62,7 +63,7 @@ function runs(slots: Reading[], holds: (value: number) => boolean) {
   return found;
 }
 
-test.each(Array.from({ length: 12 }, (_, seed) => seed))(
+test.each(Array.from({ length: sweep(4, 12) }, (_, seed) => seed))(
   'agrees with a model and with the export, seed %i',
   async (seed) => {
     const [random, range] = [seededRandom(seed), MONTHS[seed % 3]!];

@@ -5,6 +5,7 @@ import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
 import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
 import { endOfFrames, payloadOf, readAll } from './support.ts';
+import { sweep } from '../../support/tier.ts';
 
 /*
  * Truncates a megabyte of log at any byte. Opening reads every segment, so small segments keep a million opens affordable.
@@ -13,7 +14,7 @@ import { endOfFrames, payloadOf, readAll } from './support.ts';
  */
 const MEGABYTE = 1024 * 1024;
 const SEGMENT_BYTES = 4_096;
-const STRIDE = Number(process.env['LATTICE_CUT_STRIDE'] ?? 211);
+const STRIDE = Number(process.env['LATTICE_CUT_STRIDE'] ?? sweep(4001, 211));
 const FRAME_HEADER_BYTES = 20;
 
 const open = (fs: PowerCutFs): Promise<SegmentedLog> =>

@@ -8,6 +8,7 @@ import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
 import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
 import { endOfFrames, payloadOf, positionsOf, readAll } from './support.ts';
+import { sweep } from '../../support/tier.ts';
 
 const SEGMENT_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 20;
@@ -50,7 +51,7 @@ function framesOf(fs: PowerCutFs): { path: string; start: number; end: number; p
 const textOf = (position: number) => payloadOf(position, 10 + (position % 7) * 9).toString();
 
 /** For a longer run, set LATTICE_BIT_FLIPS=10000. */
-const FLIPS = Number(process.env['LATTICE_BIT_FLIPS'] ?? 1500);
+const FLIPS = Number(process.env['LATTICE_BIT_FLIPS'] ?? sweep(150, 1500));
 const MS_PER_FLIP_MAX = 50;
 
 describe.each(KEYS)('recovery, $mode', ({ key }) => {
@@ -62,7 +63,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     expect(frames.length).toBe(RECORDS);
     const zeros = Buffer.alloc(content.length);
     // expect() is too slow for a loop over every byte.
-    for (let cut = 0; cut <= content.length; cut++) {
+    for (let cut = 0; cut <= content.length; cut += sweep(7, 1)) {
       const fs = original.clone();
       fs.setContent(path, content.subarray(0, cut));
       const log = await open(fs, 1500);
@@ -134,7 +135,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
         expect(await readAll(again), about).toEqual(found.set(next, payloadOf(7777).toString()));
         await again.close();
       }
-      expect(gapsSeen).toBeGreaterThan(300);
+      expect(gapsSeen).toBeGreaterThan(FLIPS / 5);
     },
     30_000 + FLIPS * MS_PER_FLIP_MAX,
   );

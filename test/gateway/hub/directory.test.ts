@@ -2,11 +2,12 @@ import { expect, it } from 'vitest';
 import { StateSender } from '../../../core/hub/state-sender.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { ABOUT, TestHub } from './directory-fixture.ts';
+import { sweep } from '../../support/tier.ts';
 
 const DEVICE = { state: 'online', staleAfterMs: 240_000, types: { temperature: 'number' } };
 const ALERT = { rule: 'warm', device: 'cold', sinceMs: 1, isSilenced: false, severity: 'critical', text: 'Too warm' };
 
-it.each([1, 2, 3, 4, 5])('converges through lost requests, restarts and a restored hub (seed %i)', (seed) => {
+it.each(sweep([1, 2], [1, 2, 3, 4, 5]))('converges through lost requests, restarts and a restored hub (seed %i)', (seed) => {
   const random = seededRandom(`state-${seed}`);
   const items = new Map([['about', JSON.stringify(ABOUT)]]);
   let [hub, sender] = [new TestHub(), new StateSender()];

@@ -3,8 +3,9 @@ import { SlewedClock } from '../../../core/clock-sync/mesh-time/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { Master } from '../../../gateway/clock-sync/core/master.ts';
 import { SCENARIOS, scenarioOf, simulateClock } from './index.ts';
+import { sweep } from '../../support/tier.ts';
 
-const SEEDS = 4;
+const SEEDS = sweep(1, 4);
 
 describe.each(SCENARIOS)('gateways that agree on time: %s', (scenario) => {
   it(`keep to the goal, say how far they may be off, and never go back (${SEEDS} seeds)`, () => {
@@ -24,7 +25,7 @@ describe.each(SCENARIOS)('gateways that agree on time: %s', (scenario) => {
   });
 });
 
-it.each([1, 2, 3, 4])('keeps all clocks within 1 ms of each other during master failovers (seed %i)', (seed) => {
+it.each(sweep([1], [1, 2, 3, 4]))('keeps all clocks within 1 ms of each other during master failovers (seed %i)', (seed) => {
   const { counts } = simulateClock({ seed, scenario: 'masterKilled' });
   expect(counts['masters']).toBeGreaterThan(20);
   expect(counts['looks']).toBeGreaterThan(50);

@@ -3,9 +3,10 @@ import { seededRandom } from '../../../core/random/index.ts';
 import type { Fault } from '../world/faults/index.ts';
 import { simulate } from './index.ts';
 import type { Scenario } from './scenario.ts';
+import { sweep } from '../../support/tier.ts';
 
 /** Hours of virtual time, each with its own seed. */
-const HOURS = Number(process.env['LATTICE_SIM_HOURS'] ?? 2);
+const HOURS = Number(process.env['LATTICE_SIM_HOURS'] ?? sweep(1, 2));
 const HOUR_MS = 3_600_000;
 const MEMBERS = [1, 2, 3];
 const BLOCKED_MS = { min: 10, max: 200 };

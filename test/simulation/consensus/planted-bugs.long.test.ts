@@ -2,6 +2,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { simulate } from './index.ts';
 import { PLANTED_BUGS } from './planted-bugs/index.ts';
+import { sweep } from '../../support/tier.ts';
 
 const SEEDS_MAX = Number(process.env['LATTICE_SIM_SEEDS'] ?? 60);
 const TIMEOUT_MS = 120_000;
@@ -34,7 +35,7 @@ describe('a planted bug', () => {
     'is what fails, not the schedule that is aimed at it: $name',
     { timeout: TIMEOUT_MS },
     ({ name, faults, profile = 'everything', scenario = {} }) => {
-      for (let seed = 1; seed <= 3; seed++) {
+      for (let seed = 1; seed <= sweep(1, 3); seed++) {
         const aimed = { faults: faults?.(seededRandom(`${name} ${seed}`)) ?? [] };
         expect(simulate({ seed, profile, scenario, ...aimed }).violation).toBeUndefined();
       }

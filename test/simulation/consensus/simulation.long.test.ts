@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { profileOf } from '../parts.ts';
 import { simulate } from './index.ts';
 import { RESTLESS } from './scenario.ts';
+import { sweep } from '../../support/tier.ts';
 
 /** `npm run simulate` runs more seeds. */
-const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? 150);
+const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(30, 150));
 
 describe('a simulated group of gateways', () => {
   it(`keeps what it promises under ${SEEDS} schedules of faults`, { timeout: 600_000 }, () => {

@@ -3,13 +3,15 @@ import { type Delta, NO_FLOOR, State } from '../../../gateway/cluster/crdt/core/
 import { Stability } from '../../../gateway/cluster/crdt/sync/stability.ts';
 import { profileOf } from '../parts.ts';
 import { type StateRunOptions, simulateState } from './simulation.ts';
+import { sweep } from '../../support/tier.ts';
 
-const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? 30);
+const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(8, 30));
 const FAILED_ONCE: [seed: number, why: string][] = [
   [340, 'a removal that was dropped here and not there won against a later write'],
   [361, 'a new gateway, whose clock was behind, wrote where a removal had been dropped'],
   [431, 'a removal was dropped that stood above others by its epoch'],
   [3430, 'a peer that knew as much seemed to differ in the middle of a join'],
+  [20003704, 'a gateway wrote nothing under its new name, so no peer took over its earlier writes'],
   [20012022, 'a new gateway kept a value that had lost against a removal which most others had dropped'],
   [20069419, 'a value came from a third while two compared their sums, of which one had removed it'],
 ];

@@ -15,8 +15,9 @@ import { PowerCutFs } from '../../support/power-cut-fs.ts';
 import { SEED } from '../../support/seed.ts';
 import { tempFolder } from '../servers.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
+import { sweep } from '../../support/tier.ts';
 
-const FLIPS = Number(process.env['LATTICE_FLIPS'] ?? 150);
+const FLIPS = Number(process.env['LATTICE_FLIPS'] ?? sweep(20, 150));
 const MS_PER_FLIP_MAX = 500;
 const CUTS = 60;
 

@@ -4,6 +4,7 @@ import { afterEach, expect, test } from 'vitest';
 import type { Engine, FieldValue } from '../../../store/engine/index.ts';
 import { tempFolder } from '../servers.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
+import { sweep } from '../../support/tier.ts';
 
 /*
  * Checks the engine against a map of points under random operations: writes, rewrites, late points, deletions, drops, flushes,
@@ -192,6 +193,6 @@ test('matches a reference map of points', async () => {
       expect(sorted(contentsOf(engine, true, 7))).toEqual(sorted(model));
       await engine.close();
     }),
-    { numRuns: Number(process.env['LATTICE_RUNS'] ?? 150), examples: [[ID_GIVEN_TWICE]] },
+    { numRuns: Number(process.env['LATTICE_RUNS'] ?? sweep(20, 150)), examples: [[ID_GIVEN_TWICE]] },
   );
 });

@@ -6,12 +6,13 @@ import { generatePoints } from '../oracle/points.ts';
 import { ORACLE_LINES, STATEMENTS } from '../oracle/statements.ts';
 import { ask, sendLines, startEmbedded, type TestServer } from '../servers.ts';
 import { startGroup, type TestGroup } from './stores.ts';
+import { sweep } from '../../support/tier.ts';
 
 const SEED = process.env['LATTICE_TEST_SEED'] ?? '1';
-const STATEMENT_COUNT = Number(process.env['LATTICE_GROUP_STATEMENTS'] ?? 200);
+const STATEMENT_COUNT = Number(process.env['LATTICE_GROUP_STATEMENTS'] ?? sweep(60, 200));
 
 /* Runs the influxd oracle's statements: a group of three stores must answer like a single store. */
-describe.each(['host', 'region'])(`three stores, placed by %s, LATTICE_TEST_SEED=${SEED}`, (placedBy) => {
+describe.each(sweep(['host'], ['host', 'region']))(`three stores, placed by %s, LATTICE_TEST_SEED=${SEED}`, (placedBy) => {
   let one: TestServer;
   let group: TestGroup;
 

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { ask, sendLines, startEmbedded, type TestServer } from '../servers.ts';
+import { cases } from '../../support/tier.ts';
 
 /** Berlin changes its offset on the third day. */
 const START_MS = Date.parse('2026-03-27');
@@ -23,7 +24,7 @@ afterAll(() => store.stop());
 const textOf = async (q: string): Promise<string> => (await ask(store.url, { q, db: 'lattice' })).text;
 
 test(`charts have the same rows on the general path, which LIMIT forces (seed ${SEED})`, async () => {
-  for (let round = 0; round < 200; round++) {
+  for (let round = 0; round < cases(200); round++) {
     const by = `GROUP BY time(${pick('6h', '1d', '1d, 5h')})${pick('', ', d', ', d, e')}`;
     const zone = pick('', "tz('Europe/Berlin')", "tz('Asia/Kathmandu')");
     const call = (...names: string[]): string => `${pick('count', 'sum', 'mean', 'min', 'max')}(${pick(...names)})`;

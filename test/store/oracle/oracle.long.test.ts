@@ -10,10 +10,11 @@ import { LINES } from './lines.ts';
 import { generatePoints } from './points.ts';
 import { ORACLE_LINES, STATEMENTS } from './statements.ts';
 import { groupLines, hasDoubleBackslashInName, hasTextBehindQuote, readLines, writeLines } from './written-lines.ts';
+import { sweep } from '../../support/tier.ts';
 
 const SEED = process.env['LATTICE_TEST_SEED'] ?? '1';
-const STATEMENT_COUNT = Number(process.env['LATTICE_ORACLE_STATEMENTS'] ?? 1_000);
-const LINE_COUNT = Number(process.env['LATTICE_ORACLE_LINES'] ?? 5_000);
+const STATEMENT_COUNT = Number(process.env['LATTICE_ORACLE_STATEMENTS'] ?? sweep(300, 1_000));
+const LINE_COUNT = Number(process.env['LATTICE_ORACLE_LINES'] ?? sweep(1_000, 5_000));
 /** Keep databases small: a wildcard expands to every name in one, so the cost grows faster than the line count. */
 const LINES_PER_DATABASE = 100;
 const TIMEOUT_MS = 120_000 + 60 * STATEMENT_COUNT + 20 * LINE_COUNT;

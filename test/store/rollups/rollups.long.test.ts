@@ -8,6 +8,7 @@ import { executeStatement, parseQuery, RunningQueries } from '../../../store/inf
 import { RollupChecker } from '../../../store/rollups/checker.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
+import { sweep } from '../../support/tier.ts';
 
 /* After any sequence of writes, rewrites, deletions and rollups, queries must return what the raw readings give. */
 const MINUTE_MS = 60_000;
@@ -164,7 +165,7 @@ test('queries served from rollups match those over raw readings', async () => {
       }
       await store.close();
     }),
-    { numRuns: Number(process.env['LATTICE_RUNS'] ?? 25), examples: [[ALL_ROLLED_UP], [NEW_DEFAULT]] },
+    { numRuns: Number(process.env['LATTICE_RUNS'] ?? sweep(6, 25)), examples: [[ALL_ROLLED_UP], [NEW_DEFAULT]] },
   );
   expect(rowsRead['1m']).toBeGreaterThan(400);
   expect(rowsRead['1h']).toBeGreaterThan(10);

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { SimMesh } from './sim-mesh.ts';
+import { sweep } from '../../../support/tier.ts';
 
 /** Set this to replay a failed seed. */
 const GIVEN_SEED = process.env['LATTICE_SIM_SEED'];
-const SEEDS = GIVEN_SEED === undefined ? Number(process.env['LATTICE_SIM_SEEDS'] ?? 60) : 1;
+const SEEDS = GIVEN_SEED === undefined ? Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(4, 60)) : 1;
 
 const TOPOLOGIES: Record<string, [string, string][]> = {
   ring: [

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { SimReplication } from './sim-replication.ts';
+import { sweep } from '../../../support/tier.ts';
 
 /** Set this to replay a failed seed. */
 const GIVEN_SEED = process.env['LATTICE_SIM_SEED'];
-const SEEDS = GIVEN_SEED === undefined ? Number(process.env['LATTICE_SIM_SEEDS'] ?? 10) : 1;
+const SEEDS = GIVEN_SEED === undefined ? Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(2, 10)) : 1;
 
 async function until(site: SimReplication, condition: () => boolean, withinMs: number): Promise<void> {
   for (let waitedMs = 0; !condition(); waitedMs += 100) {

@@ -4,6 +4,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { startBroker } from '../../support/harness.ts';
 import { connectPacket, PacketClient, publishPacket } from '../../support/packet-client.ts';
 import { field, packet } from '../validation/bytes.ts';
+import { sweep } from '../../../support/tier.ts';
 
 const publish = (...properties: number[]): Buffer => packet(0x30, field('t'), properties.length, properties);
 const subscribe = (filter: string, options: number, ...properties: number[]): Buffer =>
@@ -92,7 +93,7 @@ describe('invalid MQTT 5 packets', () => {
         { cmd: 'disconnect', reasonCode: 4, properties: { sessionExpiryInterval: 0 } },
       ];
       const valid = Buffer.concat(packets.map((each) => generate(each, { protocolVersion })));
-      for (let run = 0; run < Number(process.env['LATTICE_MUTATIONS'] ?? 300); run++) {
+      for (let run = 0; run < Number(process.env['LATTICE_MUTATIONS'] ?? sweep(60, 300)); run++) {
         const bytes = Buffer.from(valid);
         for (let left = random.below(3); left >= 0; left--)
           bytes[random.below(bytes.length)] = random.below(random.below(2) === 0 ? 44 : 256);

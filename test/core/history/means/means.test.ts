@@ -5,6 +5,7 @@ import { type Random, seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 import { collect } from '../collect.ts';
 import { dayWithBurst, memorySeries, type Reading, steady } from './memory-series.ts';
+import { sweep } from '../../../support/tier.ts';
 
 const [SECOND, MINUTE, HOUR, DAY] = [1_000, 60_000, 3_600_000, 86_400_000];
 const START = Date.UTC(2026, 0, 5);
@@ -134,7 +135,7 @@ function simulate(random: Random): { readings: Reading[]; truth: number[] } {
   return { readings, truth };
 }
 
-it.each(Array.from({ length: 25 }, (_, n) => `${SEED}-${n}`))(
+it.each(Array.from({ length: sweep(8, 25) }, (_, n) => `${SEED}-${n}`))(
   'finds the true mean and coverage, seed %s',
   async (seed) => {
     const random = seededRandom(seed);

@@ -9,6 +9,7 @@ import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/i
 import { PLAN_LIMITS } from '../../../../gateway/pipeline/ingest/plans/index.ts';
 import { type ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
 import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
+import { sweep } from '../../../support/tier.ts';
 
 const NOW_MS = Date.UTC(2026, 2, 8, 6, 59);
 const STATE = 'mesh/v1/home/d1/state';
@@ -215,7 +216,7 @@ function generator(seed: number, oddRate: number) {
 }
 
 describe('plans', () => {
-  it.each([1, 2, 3])('give the same results as the general decoder (seed %i)', (seed) => {
+  it.each(sweep([1], [1, 2, 3]))('give the same results as the general decoder (seed %i)', (seed) => {
     const { message, pick, below } = generator(seed, 0.04);
     const [planned, general] = [gateway(), gateway({ isTracing: true })];
     for (let round = 0; round < 120; round++) {

@@ -33,7 +33,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a leader commits an entry of an older term by its copies',
-    firstSeed: 1_540,
+    firstSeed: 1_545,
     scenario: { ...PLAIN, isHaunted: true, faultsEndMs: 4_000 },
     faults: () => [1, 2].map((process) => ({ kind: 'slowDisk', atMs: 0, process, factor: 15, forMs: 4_000 })),
     plant: () =>

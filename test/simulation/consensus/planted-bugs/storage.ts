@@ -35,7 +35,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     name: 'replay believes the last record about what was agreed on',
     profile: 'disks',
     scenario: RESTLESS,
-    firstSeed: 2_000,
+    firstSeed: 2_014,
     plant: () => {
       const lastCommit = new WeakMap<Replay, number>();
       const takeOut = replace(

@@ -8,8 +8,9 @@ import {
 import type { Outcome } from '../../../../../gateway/cluster/transactions/core/records.ts';
 import type { Ask } from '../../../../../gateway/cluster/transactions/core/requests.ts';
 import { MemorySite } from '../../../../support/memory-site.ts';
+import { sweep } from '../../../../support/tier.ts';
 
-const RUNS = 3_000;
+const RUNS = sweep(300, 3_000);
 
 /** Runs competing proposers whose requests are reordered, lost and duplicated. */
 function duel(seed: number, alter = (ask: Ask): Ask => ask): { decisions: Outcome[]; proposals: Outcome[] } {

@@ -1,0 +1,25 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { Argument, program } from 'commander';
+
+/* `npm run test:full`: every test with all of its seeds, sizes and variants, in parts that each take under 20 minutes. */
+const OWN_PART = ['broker', 'gateway', 'store', 'dashboards', 'integration', 'simulation'];
+const others = readdirSync(import.meta.dirname).filter((name) => !OWN_PART.includes(name) && !name.includes('.'));
+const vitest = (...folders: string[]): string[] => ['vitest', 'run', ...folders.map((folder) => `test/${folder}/`)];
+const PARTS: Record<string, string[]> = {
+  ...Object.fromEntries(OWN_PART.map((folder) => [folder, vitest(folder)])),
+  consensus: ['test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
+  other: vitest(...others),
+};
+const names = Object.keys(PARTS);
+
+program
+  .name('npm run test:full --')
+  .addArgument(new Argument('[parts...]', 'the parts to run').choices(names).default(names, 'all'))
+  .addHelpText('after', '\nExample:\n  $ npm run test:full -- gateway consensus')
+  .action((parts: string[]) => {
+    const options = { stdio: 'inherit', env: { ...process.env, LATTICE_TEST_FULL: '1' } } as const;
+    const failed = parts.filter((part) => spawnSync(process.execPath, ['bin/run.js', ...PARTS[part]!], options).status !== 0);
+    if (failed.length > 0) program.error(`Failed parts: ${failed.join(', ')}`);
+  })
+  .parse();
