@@ -13,33 +13,26 @@ import { syncSchema } from '../../server/messages.ts';
 import { Peers } from '../../server/peers.ts';
 import { apiAddress, type NodeRecord, portsOf } from '../../server/roster.ts';
 import { Gateways } from '../gateway/cluster/transport/gateways.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { eventually } from '../support/eventually.ts';
+import { TestSite } from '../support/in-process/index.ts';
+import type { TestMesh } from '../support/mesh.ts';
 import { nodeCertificate } from '../support/node-certificates.ts';
-import { patiently } from '../support/patiently.ts';
 
 /* The test takes the place of node-3, with everything on that node's disk, and connects to node-1. */
 describe('a removed node', () => {
   const gateways = new Gateways();
-  const meshes: TestMesh[] = [];
+  let site: TestSite;
   let third: TestMesh;
   let state: NodeState;
   let target: NodeRecord;
   let siteKey: string;
   let own: TlsFiles;
 
-  async function command(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await lattice(...args, '--data', meshes[0]?.dataDir ?? '');
-    expect(code, stderr).toBe(0);
-    return stdout;
-  }
-
   beforeAll(async () => {
-    for (let count = 0; count < 3; count++) {
-      const join = count === 0 ? [] : ['--join', JSON.parse(await command('token', 'create', '--json')).token];
-      third = Object.assign(await TestMesh.prepare(), { command: 'serve' });
-      meshes.push(third);
-      await third.up('--roles', 'broker,gateway', ...join);
-    }
+    const args = ['--roles', 'broker,gateway'];
+    site = await TestSite.start({ args });
+    await site.addNode(...args);
+    third = await site.addNode(...args);
     await third.interrupt();
     const file = credentialFile.bind(undefined, third.dataDir);
     own = { certFile: file('cert'), keyFile: file('key'), caFile: file('ca') };
@@ -47,7 +40,7 @@ describe('a removed node', () => {
     target = state.nodes[0] as NodeRecord;
     ({ siteKey } = await loadSecrets(third.dataDir));
   });
-  afterAll(() => Promise.all([gateways.close(), ...meshes.map((mesh) => mesh.destroy())]));
+  afterAll(() => gateways.close().finally(() => site?.destroy()));
 
   async function asGateway(name: string, files?: TlsFiles) {
     const certificates = files && { ...readTlsFiles(files), keyPins: { 'gateway-1': target.keyPin } };
@@ -94,7 +87,7 @@ describe('a removed node', () => {
     await expect.poll(gateway).toBe('accepted');
     await expect.poll(() => asBroker('broker-3', own, Buffer.alloc(32))).toBe('accepted');
     expect((await sync(own, [])).nodes).toHaveLength(3);
-    await patiently(() => command('node', 'remove', 'node-3', '--force'));
+    await eventually(() => site.node.cli('node remove node-3 --force'), 60_000, 500);
     await expect.poll(gateway).toMatch(/not accepted|not a peer/);
     expect(await asBroker('broker-3', own, Buffer.alloc(32))).toContain('not a peer');
   });
@@ -114,7 +107,7 @@ describe('a removed node', () => {
       state.nodes.map((node) => ({ ...node, isRemoved: true })),
     );
     expect(nodes).toMatchObject([{ number: 3, isRemoved: true }]);
-    expect((await readState(meshes[0]?.dataDir ?? ''))?.nodes.filter(({ isRemoved }) => isRemoved)).toHaveLength(1);
+    expect((await readState(site.node.dataDir))?.nodes.filter(({ isRemoved }) => isRemoved)).toHaveLength(1);
     await expect(third.up()).rejects.toThrow(/code 4.*NODE_REMOVED/);
   });
 

@@ -1,11 +1,13 @@
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { gatewayShards, gatewayStatus } from '../../cli/clients/gateway-api.ts';
+import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import type { ShardsView } from '../../core/protocol/index.ts';
-import { cutOff, cuttable } from '../support/cut-off.ts';
+import { cutOff } from '../support/cut-off.ts';
 import { eventually } from '../support/eventually.ts';
 import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account.ts';
-import { TestMesh } from '../support/mesh.ts';
+import { TestSite } from '../support/in-process/index.ts';
+import type { TestMesh } from '../support/mesh.ts';
+import { assertShardsBalanced } from '../support/mesh-faults.ts';
 
 /*
  * Cuts one gateway off from the other two, while all still reach the brokers and the store. It still believes that it owns its
@@ -13,25 +15,26 @@ import { TestMesh } from '../support/mesh.ts';
  */
 const CUT_OFF = 'gateway-2';
 let mesh: TestMesh;
-let cutFile: string;
+let site: TestSite;
 
-const soon = (check: () => Promise<void>): Promise<void> => eventually(check, 60_000, 150);
+const soon = (check: () => Promise<void>): Promise<void> => eventually(check, 60_000, 500);
 
 beforeAll(async () => {
-  mesh = await TestMesh.prepare();
-  cutFile = join(mesh.dataDir, 'cut.json');
-  mesh.env = cuttable(cutFile);
-  await mesh.up('--no-demo');
+  site = await TestSite.start({ nodes: 3 });
+  mesh = site.node;
 });
 
-afterAll(() => mesh?.destroy());
+afterAll(() => site?.destroy());
 
 it('a partition of one gateway against two costs no reading and stores none twice, and afterwards all have the same state', async () => {
-  const fleet = runFleet(mesh, 'parted', 14);
+  mesh.endpoints = loadEndpoints(mesh.dataDir);
+  await soon(() => assertShardsBalanced(mesh));
+  const stopFleet = runFleet(mesh, 'parted');
+  onTestFinished(async () => void (await stopFleet()));
   await soon(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(200));
   const ownedBefore = ownedIn(await view('gateway-1'));
   expect(ownedBefore.length).toBeGreaterThan(5);
-  const mend = cutOff(mesh, cutFile, CUT_OFF);
+  const mend = cutOff(site.nodes[1]!, site.nodes);
   await soon(async () => expect(ownedIn(await view('gateway-1'))).toEqual([]));
   const [before, storedBefore] = [await statusOf(CUT_OFF), await countOf(mesh, 'parted')];
   await soon(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(storedBefore + 100));
@@ -44,7 +47,7 @@ it('a partition of one gateway against two costs no reading and stores none twic
   expect(ownedIn(await view(CUT_OFF))).toEqual(ownedBefore);
   mend();
   await soon(async () => expect(ownedIn(await view('gateway-1'))).toEqual(ownedBefore));
-  await expectClosedAccount(mesh, 'parted', await fleet);
+  await expectClosedAccount(mesh, 'parted', await stopFleet());
   await soon(async () => {
     const [first, ...others] = await Promise.all(mesh.endpoints.gateways.map(({ id }) => sharedBy(id)));
     for (const other of others) expect(other).toEqual(first);

@@ -5,7 +5,9 @@ import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { deviceId, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
 import type { DeviceList } from '../../dashboards/console/model/types.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { TestSite } from '../support/in-process/index.ts';
+import { lattice, type TestMesh } from '../support/mesh.ts';
+import { assertShardsBalanced } from '../support/mesh-faults.ts';
 import { ExpectedCounts, settled } from './delivery.ts';
 
 interface Case {
@@ -19,10 +21,9 @@ type Message = readonly [topic: string, payload: string | object];
 type Row = Record<string, unknown>;
 
 const CASES: Case[] = JSON.parse(readFileSync(new URL('payloads.json', import.meta.url), 'utf8'));
-/** Use two gateways, since a decoded device and its topic may hash to shards with different owners. */
-const LAYOUT = ['--no-demo', '--brokers', '1', '--gateways', '2'];
 const ROOMS = ['a', 'b', 'c', 'd', 'e', 'f'];
 const expected = new ExpectedCounts();
+let site: TestSite;
 let mesh: TestMesh;
 
 const state = (device: string): string => `mesh/v1/home/${device}/state`;
@@ -30,11 +31,14 @@ const cli = async (...args: string[]): Promise<string> => (await lattice(...args
 const json = async (...args: string[]) => JSON.parse(await cli(...args, '--json'));
 
 beforeAll(async () => {
-  mesh = await TestMesh.prepare();
-  await mesh.up(...LAYOUT);
+  site = await TestSite.start();
+  mesh = site.node;
+  // Use two gateways, since a decoded device and its topic may hash to shards with different owners.
+  const second = await site.addNode('--roles', 'gateway');
+  await settled(() => assertShardsBalanced(second));
 });
 
-afterAll(() => mesh?.destroy());
+afterAll(() => site?.destroy());
 
 it('stores every sample payload with default settings', async () => {
   const s = Math.floor(Date.now() / 1_000) - 60;
@@ -127,8 +131,8 @@ it('limits devices with ever-new names across a restart, at no cost to other dev
   await publish(flood(0));
   expected.add({ stored: 9 });
   await expected.expectStatus(mesh);
-  await mesh.interrupt();
-  await mesh.up(...LAYOUT);
+  for (const node of site.nodes.toReversed()) await node.interrupt();
+  await Promise.all(site.nodes.map((node) => node.up()));
   await publish(flood(1));
   expected.add({ stored: 9 });
   await expected.expectStatus(mesh, 1);

@@ -1,47 +1,44 @@
-import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { gatewayShards, gatewayStatus } from '../../cli/clients/gateway-api.ts';
 import { derivedPassword } from '../../core/auth/index.ts';
 import type { GatewayStatus, ShardsView } from '../../core/protocol/index.ts';
 import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account.ts';
 import { freeze } from '../support/freeze.ts';
-import { ENTRY, lattice, type TestMesh } from '../support/mesh.ts';
+import { lattice } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
-import { processOf } from '../support/process-of.ts';
-import { prepareWithoutFarm } from './without-farm.ts';
+import { SeparateParts } from './separate-parts.ts';
 
 /*
- * Moves shards between real processes while readings flow: one owner dies, one stalls until it is declared dead, and one gateway
+ * Moves shards between gateways while readings flow: one owner dies, one stalls until it is declared dead, and one gateway
  * joins and leaves. The store must then hold exactly the readings acknowledged to the test's fleet, and the delivery accounting
  * must balance.
  */
 const SHARDS = [...Array(64).keys()];
-let mesh: TestMesh;
+let mesh: SeparateParts;
 
 beforeAll(async () => {
-  mesh = await prepareWithoutFarm();
-  await mesh.up('--devices', '5');
+  mesh = await SeparateParts.prepare();
+  await mesh.startAll({ brokers: 2, gateways: 3, stores: 1 }, { asProcess: 'gateway-3' });
 });
 
 afterAll(() => mesh?.destroy());
 
 describe('shards that move', () => {
   it('do so while readings flow, and each is stored once, whatever happens to the gateways', async () => {
-    const fleet = runFleet(mesh, 'moved', 26);
+    const stopFleet = runFleet(mesh, 'moved');
+    onTestFinished(async () => void (await stopFleet()));
     await patiently(async () => expect(await countOf(mesh, 'moved')).toBeGreaterThan(200));
     await ownerDies();
-    const joiner = await join4();
-    try {
-      await ownerIsBackAndOneHasJoined();
-      await oneLeaves();
-      await ownerStandsStill();
-      await expectClosedAccount(mesh, 'moved', await fleet);
-    } finally {
-      joiner.kill('SIGKILL');
-    }
+    await Promise.all([mesh.spawn('gateway-3'), join4()]);
+    await ownerIsBackAndOneHasJoined();
+    await oneLeaves();
+    await ownerStandsStill();
+    await viewThat(({ shards }) => expect(shards.map(({ owner }) => owner)).toContain('gateway-3'));
+    await expectClosedAccount(mesh, 'moved', await stopFleet());
+    await mesh.end('gateway-4');
   });
 
   it('are shown by `lattice shards`, and weighed by it', async () => {
@@ -60,28 +57,22 @@ describe('shards that move', () => {
   });
 });
 
-/** After SIGKILL the standbys take over at once, including the owner's unstored readings. The owner may then restart. */
+/** After SIGKILL the standbys take over at once, including the owner's unstored readings. */
 async function ownerDies(): Promise<void> {
   const owned = (await view(0)).shards.filter(({ owner }) => owner === 'gateway-3');
   expect(owned.length).toBeGreaterThan(5);
   // Count earlier takeovers first: a gateway may have been falsely declared dead during the CPU-heavy startup.
   const before = takenOver((await statuses()).filter(({ id }) => id !== 'gateway-3'));
-  // Pause the supervisor, so that it does not restart the gateway yet.
-  await freeze(mesh.pid);
-  try {
-    const killedMs = performance.now();
-    process.kill(await processOf(mesh, 'gateway-3'), 'SIGKILL');
-    const after = await viewThat(({ shards }) => expect(shards.map(({ owner }) => owner)).not.toContain('gateway-3'));
-    console.log(`killed: ${owned.length} shards had another owner ${since(killedMs)}`);
-    for (const { shard, standBy } of owned) expect(after.shards[shard]?.owner).toBe(standBy);
-    await patiently(async () => expect(takenOver(await statuses()) - before).toBe(owned.length));
-    const readings = (await statuses()).map(({ sharding }) => sharding?.takeovers.readings);
-    console.log(
-      `killed: the stand-bys had ${readings.join(' and ')} messages that were not stored, in the buffer ${since(killedMs)}`,
-    );
-  } finally {
-    process.kill(mesh.pid, 'SIGCONT');
-  }
+  const killedMs = performance.now();
+  await mesh.end('gateway-3');
+  const after = await viewThat(({ shards }) => expect(shards.map(({ owner }) => owner)).not.toContain('gateway-3'));
+  console.log(`killed: ${owned.length} shards had another owner ${since(killedMs)}`);
+  for (const { shard, standBy } of owned) expect(after.shards[shard]?.owner).toBe(standBy);
+  await patiently(async () => expect(takenOver(await statuses()) - before).toBe(owned.length));
+  const readings = (await statuses()).map(({ sharding }) => sharding?.takeovers.readings);
+  console.log(
+    `killed: the stand-bys had ${readings.join(' and ')} messages that were not stored, in the buffer ${since(killedMs)}`,
+  );
 }
 
 async function ownerIsBackAndOneHasJoined(): Promise<void> {
@@ -102,11 +93,11 @@ async function oneLeaves(): Promise<void> {
 
 /** Pauses an owner until it is declared dead. It then resumes unaware, and writes its buffered readings. */
 async function ownerStandsStill(): Promise<void> {
-  const pid = await processOf(mesh, 'gateway-2');
+  const pid = mesh.pidOf('gateway-3');
   const stoppedMs = performance.now();
   await freeze(pid);
   try {
-    await viewThat(({ shards }) => expect(shards.map(({ owner }) => owner)).not.toContain('gateway-2'));
+    await viewThat(({ shards }) => expect(shards.map(({ owner }) => owner)).not.toContain('gateway-3'));
     console.log(`stopped: its shards had other owners ${since(stoppedMs)}`);
   } finally {
     process.kill(pid, 'SIGCONT');
@@ -134,7 +125,7 @@ function takenOver(all: readonly GatewayStatus[]): number {
 }
 
 /** Adds a fourth gateway as an operator would. */
-async function join4(): Promise<ChildProcess> {
+async function join4(): Promise<void> {
   const config = parse(readFileSync(join(mesh.dataDir, 'config', 'gateway-3.yaml'), 'utf8'));
   const port = mesh.portBase + 40;
   const peerPort = port + 1;
@@ -154,7 +145,7 @@ async function join4(): Promise<ChildProcess> {
     ...['gateway', 'add', 'gateway-4', `127.0.0.1:${peerPort}`, '--learner', '--data', mesh.dataDir],
   );
   expect(added).toMatchObject({ code: 0 });
-  return spawn(process.execPath, [ENTRY, 'gateway', '--config', file], { stdio: 'ignore' });
+  await mesh.start('gateway-4');
 }
 
 const since = (startMs: number): string => `after ${Math.round(performance.now() - startMs)} ms`;

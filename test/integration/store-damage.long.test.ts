@@ -2,25 +2,24 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { chunkFiles, spoilFirstChunk } from '../store/damage-support.ts';
 import { expectBalanced, publishReadings, READINGS, select, storeFolder } from '../store/served-readings.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
-import { patiently } from '../support/patiently.ts';
+import { eventually } from '../support/eventually.ts';
+import { TestSite } from '../support/in-process/index.ts';
+import { lattice, type TestMesh } from '../support/mesh.ts';
 
-const nodes: TestMesh[] = [];
+let site: TestSite;
+let nodes: TestMesh[];
 const node = (at: number): TestMesh => nodes[at] as TestMesh;
 const check = (): ReturnType<typeof lattice> => lattice('store', 'check', '--data', node(0).dataDir);
 
 beforeAll(async () => {
-  for (let at = 0; at < 3; at++) {
-    nodes.push(Object.assign(await TestMesh.prepare(), { command: 'serve' }));
-    const created = at === 0 ? undefined : await lattice('token', 'create', '--json', '--data', node(0).dataDir);
-    await node(at).up(...(created === undefined ? [] : ['--join', JSON.parse(created.stdout).token]));
-  }
+  site = await TestSite.start({ nodes: 3 });
+  ({ nodes } = site);
   await expectBalanced(node(0));
   await publishReadings(node(0));
-  for (const each of nodes) await patiently(async () => expect((await select(each, '', true)).rows).toBe(READINGS));
+  for (const each of nodes) await eventually(async () => expect((await select(each, '', true)).rows).toBe(READINGS));
   expect((await check()).code).toBe(0);
 }, 240_000);
-afterAll(() => Promise.all(nodes.map((each) => each.destroy())));
+afterAll(() => site?.destroy());
 
 it('reports the damage of one node on another, and heals it without an operator once a copy is online', async () => {
   await Promise.all(nodes.map((each) => each.interrupt()));
@@ -33,10 +32,10 @@ it('reports the damage of one node on another, and heals it without an operator 
     const { rows, warnings } = await select(each);
     expect(rows === READINGS || warnings.length > 0).toBe(true);
   }
-  await patiently(
+  await eventually(
     async () => expect(await select(node(2), '', true)).toEqual({ rows: READINGS, warnings: [] }),
     90_000,
-    250,
+    1_000,
   );
   expect((await check()).code).toBe(0);
   await expectBalanced(node(0));

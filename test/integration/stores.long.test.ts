@@ -4,11 +4,11 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
+import { runFleet } from '../support/fleet-account.ts';
 import { freeze } from '../support/freeze.ts';
-import { lattice, type TestMesh } from '../support/mesh.ts';
+import { lattice } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
-import { processOf } from '../support/process-of.ts';
-import { prepareWithoutFarm } from './without-farm.ts';
+import { SeparateParts } from './separate-parts.ts';
 
 /*
  * Three stores share a mesh's data, and one loses its disk while readings flow. Queries must be unaffected, and the store must
@@ -16,14 +16,18 @@ import { prepareWithoutFarm } from './without-farm.ts';
  */
 const DAY_S = 86_400;
 const HISTORY = 2_000;
-let mesh: TestMesh;
+let mesh: SeparateParts;
+let stopFleet: () => Promise<number>;
 
 beforeAll(async () => {
-  // The farm's history would make the repair's size depend on the date.
-  mesh = await prepareWithoutFarm();
-  await mesh.up('--stores', '3', '--brokers', '1', '--gateways', '1', '--devices', '10');
+  mesh = await SeparateParts.prepare();
+  await mesh.startAll({ brokers: 1, gateways: 1, stores: 3 }, { asProcess: 'store-2' });
+  stopFleet = runFleet(mesh, 'fleet');
 });
-afterAll(() => mesh?.destroy());
+afterAll(async () => {
+  await stopFleet?.();
+  await mesh?.destroy();
+});
 
 const authorization = (): string => basicAuthHeader(mesh.endpoints.username, mesh.endpoints.password);
 const storeUrl = (at: number): string => mesh.endpoints.stores?.[at]?.url as string;
@@ -54,11 +58,11 @@ it('readings are distributed, as is history written to any store', async () => {
 
 it('one loses its disk: query results are complete, and it is repaired from the others', async () => {
   const before = await countOf('history', 1);
-  const pid = await processOf(mesh, 'store-2');
-  await freeze(pid);
+  await freeze(mesh.pidOf('store-2'));
   expect(await countOf('history')).toBe(HISTORY);
   rmSync(join(mesh.dataDir, 'store-2'), { recursive: true });
-  process.kill(pid, 'SIGKILL');
+  await mesh.end('store-2');
+  await mesh.start('store-2');
   await eventually(async () => expect(await countOf('history', 1)).toBe(0));
   await patiently(async () => {
     // Ignore the exit code: the command is refused while a scheduled run is in progress, which repairs the store just as well.

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import mqtt from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gatewayShards } from '../../cli/clients/gateway-api.ts';
@@ -9,16 +10,17 @@ import { planMesh } from '../../core/local-mesh/index.ts';
 import { type DeviceRejections, shardOf, type TracedMessage } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { FaultProxy } from '../support/fault-proxy.ts';
+import { TestClock, TestCommand } from '../support/in-process/index.ts';
 import { Laptop } from '../support/laptop.ts';
-import { TestMesh } from '../support/mesh.ts';
-import { whileDown } from '../support/mesh-faults.ts';
+import { SeparateParts } from './separate-parts.ts';
 
 type Event = TracedMessage & { type: string };
 type Login = { username: string; password: string };
 
-const laptop = new Laptop();
+const laptop = new Laptop({ inProcess: true });
 const logins: Record<string, Login> = {};
-let mesh: TestMesh;
+let clock: TestClock;
+let mesh: SeparateParts;
 let links: FaultProxy[] = [];
 /** The HTTP status with which a fake second store answers writes: 204 accepts, 400 rejects, and 503 means down. */
 let copyStatus: 204 | 400 | 503 = 204;
@@ -42,10 +44,11 @@ async function publish(broker: number, login: Login, topic: string, payloads: st
 
 /** Starts a trace. Returns a function that lists its events of one type so far. */
 async function startTrace(args: string): Promise<(type: string) => Event[]> {
-  const running = await laptop.start(`trace ${args} --json`, /"start"/);
+  const context = join(laptop.folder, 'config/lattice/contexts/home');
+  const running = new TestCommand(['trace', ...args.split(' '), '--json', '--data', context]);
+  await running.prints(/"start"/);
   return (type) =>
-    running
-      .output()
+    running.printed.stdout
       .split('\n')
       .slice(0, -1)
       .map((line) => JSON.parse(line) as Event)
@@ -54,7 +57,6 @@ async function startTrace(args: string): Promise<(type: string) => Event[]> {
 
 const pathOf = ({ hops }: Event): string[] => hops.map(({ hop, state, code }) => `${hop} ${code ?? state}`);
 const STORED = ['gateway passed', 'decoder passed', 'buffer passed', 'store passed', 'store passed'];
-const WAIT = { timeout: 60_000 };
 
 /** The index of the gateway that owns a device's shard, which is also the index of its broker. */
 async function ownerOf(device: string): Promise<number> {
@@ -66,7 +68,8 @@ async function ownerOf(device: string): Promise<number> {
 
 beforeAll(async () => {
   await once(copy.listen(0, '127.0.0.1'), 'listening');
-  mesh = await TestMesh.prepare();
+  clock = TestClock.install();
+  mesh = await SeparateParts.prepare();
   const { brokers } = planMesh({ brokers: 2, gateways: 2, devices: 0, demo: false, portBase: mesh.portBase });
   links = await Promise.all(brokers.map(({ linkPort }) => FaultProxy.open(linkPort)));
   const peer = (index: number) => ({ id: brokers[index]?.id, host: '127.0.0.1', port: links[index]?.port });
@@ -76,16 +79,15 @@ beforeAll(async () => {
     'broker-2': { links: { peers: [peer(0)] } },
     gateway: { copies: [{ driver: 'line-protocol', url }], replication: { backoffMsMax: 500 } },
   });
-  await mesh.up('--brokers', '2', '--gateways', '2', '--no-demo');
+  await mesh.startAll({ brokers: 2, gateways: 2, stores: 1 });
   const data = `--data ${mesh.dataDir}`;
   for (const [name, kind] of [['kitchen'], ['plug', 'tasmota'], ['hub', 'zigbee2mqtt']] as const) {
     const { password } = await laptop.json(`device add ${name} ${kind ? `--kind ${kind} ` : ''}${data}`);
     logins[name] = { username: name, password };
   }
   await laptop.output(`user add rita --role reader --password a-long-password --deny mesh/v1/home/safe/# ${data}`);
-  await eventually(() => ownerOf('kitchen'));
   const { port } = new URL(mesh.endpoints.gateways[0]!.http);
-  await laptop.output(`login https://127.0.0.1:${port} --username rita --password a-long-password`);
+  await laptop.output(`login https://127.0.0.1:${port} --name home --username rita --password a-long-password`);
 });
 
 afterAll(async () => {
@@ -94,6 +96,7 @@ afterAll(async () => {
   await Promise.all(links.map((link) => link.close()));
   copy.closeAllConnections();
   copy.close();
+  clock?.uninstall();
 });
 
 describe('lattice trace, run by a reader after lattice login', () => {
@@ -107,7 +110,7 @@ describe('lattice trace, run by a reader after lattice login', () => {
     await expect(publish(far, kitchen, 'mesh/v1/home/hall/state', ['{}'])).rejects.toThrow();
     const reading = JSON.stringify({ ts: Date.now(), boot: 'a1', seq: 1, temperature: 21 });
     await publish(far, kitchen, STATE, [reading, reading, '{"temperature":']);
-    await expect.poll(() => events('end'), WAIT).toMatchObject([{ traced: 5, stored: 1 }]);
+    await eventually(() => expect(events('end')).toMatchObject([{ traced: 5, stored: 1 }]));
     const crossed = ['broker passed', 'link passed'];
     expect(events('message').map(pathOf).sort()).toEqual([
       ['broker AUTH_FAILED'],
@@ -137,7 +140,7 @@ describe('lattice trace, run by a reader after lattice login', () => {
     await publish(0, logins['plug']!, 'tele/plug/WATTS', ['61'], 0);
     for (const node of ['door', 'lamp'])
       await publish(await ownerOf('zigbee2mqtt'), logins['hub']!, `zigbee2mqtt/${node}`, ['{"battery":80}'], 0);
-    await expect.poll(() => [...plug('end'), ...lamp('end')], WAIT).toHaveLength(2);
+    await eventually(() => expect([...plug('end'), ...lamp('end')]).toHaveLength(2));
     expect(
       Object.fromEntries([...plug('message'), ...lamp('message')].map((each) => [each.topic, pathOf(each)])),
     ).toEqual({
@@ -167,11 +170,11 @@ describe('lattice trace, run by a reader after lattice login', () => {
     copyStatus = 503;
     for (const link of links) link.cut();
     await publish(far, logins['kitchen']!, STATE, ['{"temperature":22}']);
-    await expect.poll(waits, WAIT).toContain('link LINK_DOWN');
+    await eventually(() => expect(waits()).toContain('link LINK_DOWN'));
     for (const link of links) link.mend();
-    await expect.poll(waits, WAIT).toContain('store STORE_UNREACHABLE');
+    await eventually(() => expect(waits()).toContain('store STORE_UNREACHABLE'));
     copyStatus = 400;
-    await expect.poll(() => events('message'), WAIT).toHaveLength(1);
+    await eventually(() => expect(events('message')).toHaveLength(1));
     expect(pathOf(events('message')[0]!).slice(-2)).toEqual(['store passed', 'store STORE_REJECTED']);
     copyStatus = 204;
   });
@@ -180,11 +183,11 @@ describe('lattice trace, run by a reader after lattice login', () => {
     const owner = await ownerOf('kitchen');
     const events = await startTrace('kitchen');
     // With one of two gateways down there is no quorum to move its shard, so the message waits at the broker.
-    await whileDown(mesh, [`gateway-${owner + 1}`], async () => {
-      await publish(owner, logins['kitchen']!, STATE, ['{"temperature":23}']);
-      await expect.poll(() => events('waiting').flatMap(pathOf), WAIT).toContain('gateway NO_SHARD_OWNER');
-    });
-    await expect.poll(() => events('message'), WAIT).toHaveLength(1);
+    await mesh.end(`gateway-${owner + 1}`);
+    await publish(owner, logins['kitchen']!, STATE, ['{"temperature":23}']);
+    await eventually(() => expect(events('waiting').flatMap(pathOf)).toContain('gateway NO_SHARD_OWNER'));
+    await mesh.start(`gateway-${owner + 1}`);
+    await eventually(() => expect(events('message')).toHaveLength(1));
     const message = events('message')[0]!;
     // Ignore the link hop, since the gateway may reconnect to either broker.
     const path = pathOf(message).filter((hop) => hop !== 'link passed');
