@@ -1,54 +1,58 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
+import { TestSite } from '../support/in-process/index.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { kill, whileDown } from '../support/mesh-faults.ts';
 import { processOf } from '../support/process-of.ts';
+import { sweep } from '../support/tier.ts';
 import { ExpectedCounts, expectStoredOnce, settled } from './delivery.ts';
 
 const OUTAGE_S = 60;
-const IN_TURN = { concurrent: false };
+/** The flood is more than the queue of an MQTT session holds. */
+const QUEUE_MAX = sweep(2_000, 100_000);
+const FLOOD = 1.3 * QUEUE_MAX;
+const OVERFLOW = sweep(30_000, 60_000);
 
-// The file's last test runs during this outage, on a mesh of its own.
-describe.concurrent(`plain readings while the only gateway is down for ${OUTAGE_S} s`, () => {
-  let mesh: TestMesh;
+describe(`plain readings while the only gateway is down for ${OUTAGE_S} s`, () => {
+  let site: TestSite;
   let steady: CountingDevices;
   let qos0: CountingDevices;
   let flood: CountingDevices;
 
   beforeAll(async () => {
-    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '1');
-    steady = new CountingDevices(mesh, 'steady', { devices: 1 });
-    qos0 = new CountingDevices(mesh, 'qos0', { qos: 0, devices: 17 });
-    flood = new CountingDevices(mesh, 'flood');
-    await whileDown(mesh, ['gateway-1'], async () => {
-      for (let second = 0; second < OUTAGE_S; second++) {
-        const tick = sleep(1_000);
-        await qos0.publish(17);
-        await steady.publish(1);
-        if (flood.sent.length < 130_000) await flood.publish(2_600);
-        await tick;
-      }
-    });
+    site = await TestSite.start({ settings: { broker: { limits: { sessionQueueMessagesMax: QUEUE_MAX } } } });
+    const broker = await site.addNode('--roles', 'broker');
+    steady = new CountingDevices(broker, 'steady', { devices: 1 });
+    qos0 = new CountingDevices(broker, 'qos0', { qos: 0, devices: 17 });
+    flood = new CountingDevices(broker, 'flood');
+    await settled(() => site.node.cli('status'));
+    await site.node.interrupt();
+    for (let second = 0; second < OUTAGE_S; second++) {
+      await qos0.publish(17);
+      await steady.publish(1);
+      if (flood.sent.length < FLOOD) await flood.publish(FLOOD / 50);
+      await site.clock.advance(1_000);
+    }
+    await site.node.up();
   });
 
-  afterAll(() => mesh?.destroy());
+  afterAll(() => site?.destroy());
 
-  it('keep their publication times', IN_TURN, () => expectStoredOnce(steady));
+  it('keep their publication times', () => expectStoredOnce(steady));
 
-  it('are stored at QoS 0 too', IN_TURN, () => expectStoredOnce(qos0));
+  it('are stored at QoS 0 too', () => expectStoredOnce(qos0));
 
-  it('are all stored when there are 130,000', IN_TURN, () => expectStoredOnce(flood));
+  it(`are all stored when there are ${FLOOD}`, () => expectStoredOnce(flood));
 
-  it('are counted by status', IN_TURN, async () => {
+  it('are counted by status', async () => {
     const expected = new ExpectedCounts();
-    expected.add({ stored: 60 + 1_020 + 130_000 });
-    expect((await expected.expectStatus(mesh)).delivery).toMatchObject({ unknown: false, gaps: [] });
+    expected.add({ stored: 60 + 1_020 + FLOOD });
+    expect((await expected.expectStatus(site.node)).delivery).toMatchObject({ unknown: false, gaps: [] });
   });
 });
 
-it.concurrent("counts the readings dropped at the journal's limit, and fails until the gap is acknowledged", async ({
+it("counts the readings dropped at the journal's limit, and fails until the gap is acknowledged", async ({
   onTestFinished,
 }) => {
   const mesh = await TestMesh.prepare();
@@ -60,10 +64,10 @@ it.concurrent("counts the readings dropped at the journal's limit, and fails unt
     // Stop the gateway cleanly, so that it commits the startup probe message, which would otherwise count as a dropped reading.
     process.kill(mesh.endpoints.gateways[0]?.pid as number, 'SIGTERM');
     await settled(async () => expect(await processOf(mesh, 'gateway-1')).toBe(0));
-    while (devices.sent.length < 60_000) await devices.publish(1_000);
+    while (devices.sent.length < OVERFLOW) await devices.publish(1_000);
   });
   await settled(async () =>
-    expect((await fullStatus(mesh.dataDir)).delivery?.counts).toMatchObject({ received: 60_000, queued: 0 }),
+    expect((await fullStatus(mesh.dataDir)).delivery?.counts).toMatchObject({ received: OVERFLOW, queued: 0 }),
   );
   const { stored, missing } = await devices.compare();
   const expected = new ExpectedCounts();

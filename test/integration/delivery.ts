@@ -1,15 +1,14 @@
 import { expect } from 'vitest';
-import { fullStatus } from '../../cli/commands/status/status.ts';
 import type { DeliveryCounts } from '../../core/protocol/index.ts';
 import type { CountingDevices } from '../support/counting-devices.ts';
 import { NO_READINGS } from '../support/delivery-status.ts';
+import { eventually } from '../support/eventually.ts';
 import type { TestMesh } from '../support/mesh.ts';
 import { statusOf } from '../support/mesh-faults.ts';
-import { patiently } from '../support/patiently.ts';
 
-/** Retries `check` until it passes. Polls slowly, since each check starts a process or reads many points. */
+/** Retries `check` until it passes. Polls slowly, since each check may read many points. */
 export function settled<T>(check: () => Promise<T>): Promise<T> {
-  return patiently(check, 60_000, 500);
+  return eventually(check, 60_000, 400);
 }
 
 /** Every reading that was sent is in the store once, with a timestamp within a second of its publication. */
@@ -41,9 +40,6 @@ export class ExpectedCounts {
   /** Waits until `lattice status` has exactly these totals and this exit code. */
   expectStatus(mesh: TestMesh, code = 0): ReturnType<typeof statusOf> {
     return settled(async () => {
-      // Start the command only once it is likely to pass.
-      const { delivery } = await fullStatus(mesh.dataDir);
-      expect(delivery?.counts).toEqual(this.#counts);
       const status = await statusOf(mesh);
       expect(status.delivery?.counts).toEqual(this.#counts);
       const storePoints = this.#counts.stored - this.#counts.overwritten;

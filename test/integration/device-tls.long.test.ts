@@ -7,19 +7,20 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { siteDirOf } from '../../core/local-mesh/index.ts';
 import { readSiteAuthority } from '../../core/tls/index.ts';
 import { eventually } from '../support/eventually.ts';
+import { TestNode } from '../support/in-process/index.ts';
 import { Laptop } from '../support/laptop.ts';
-import { ENTRY, run, TestMesh } from '../support/mesh.ts';
+import { ENTRY, run } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { siteCertificate } from '../support/tls-front.ts';
 
 const TIMEOUT = { timeout: 600_000 };
 
 describeWithPeers('devices of a mesh that requires TLS', ['mosquitto_pub', 'faketime'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
+  let second: TestNode;
   let laptop: Laptop;
   const local = (line: string) => laptop.json(`${line} --data ${mesh.dataDir}`);
-  const urlOf = (index: number): string => `mqtts://127.0.0.1:${mesh.broker(index).port}`;
-  const log = (): string => readFileSync(join(mesh.dataDir, 'logs', 'broker-1.log'), 'utf8');
+  const urlOf = (index: number): string => `mqtts://127.0.0.1:${[mesh, second][index]?.broker(0).port}`;
   const connect = (url: string, options: IClientOptions) =>
     connectAsync(url, { ca: mesh.endpoints.ca as string, reconnectPeriod: 0, ...options }, false);
 
@@ -48,13 +49,14 @@ describeWithPeers('devices of a mesh that requires TLS', ['mosquitto_pub', 'fake
   }
 
   beforeAll(async () => {
-    [mesh, laptop] = [await TestMesh.prepare(), new Laptop()];
+    [mesh, second, laptop] = [await TestNode.prepare(), await TestNode.prepare(), new Laptop({ inProcess: true })];
     mesh.configure({ tls: { required: true } });
-    await mesh.up('--brokers', '2', '--gateways', '1', '--no-demo');
+    await mesh.up();
+    await second.up('--join', (await mesh.json('token create')).token, '--roles', 'broker');
   }, TIMEOUT.timeout);
   afterAll(async () => {
     await laptop.destroy();
-    await mesh.destroy();
+    await Promise.all([mesh.destroy(), second.destroy()]);
   });
 
   it('log in with a certificate, under their ACL, until it is revoked', TIMEOUT, async () => {
@@ -89,7 +91,7 @@ describeWithPeers('devices of a mesh that requires TLS', ['mosquitto_pub', 'fake
     await local('device add meter --certificate');
     expect(await login(urlOf(0), saved())).toBe('connected');
     expect(await login(urlOf(0), removed)).toContain('was revoked');
-    await eventually(() => expect(log()).toMatch(/CN=meter.*was revoked/));
+    await eventually(() => expect(mesh.stderr).toMatch(/CN=meter.*was revoked/));
   });
 
   it("are refused with a certificate that is not on record, expired, a node's or another site's", TIMEOUT, async () => {
@@ -125,19 +127,22 @@ describeWithPeers('devices of a mesh that requires TLS', ['mosquitto_pub', 'fake
   });
 
   it('get a certificate from a login context, and are simulated over an impaired network', TIMEOUT, async () => {
+    // Its commands are processes, which trust no CA at first.
+    const remote = new Laptop();
+    onTestFinished(() => remote.destroy());
     const { gateways, password } = mesh.endpoints;
     const url = gateways[0]?.http;
     const caFile = join(siteDirOf(mesh.dataDir), 'ca.crt');
-    const entered = await laptop.run(`login ${url} --ca-file ${caFile} --password-stdin`, { input: `${password}\n` });
+    const entered = await remote.run(`login ${url} --ca-file ${caFile} --password-stdin`, { input: `${password}\n` });
     expect(entered).toMatchObject({ code: 0 });
-    const added = await laptop.json('device add far --certificate --valid-days 2 --out -');
+    const added = await remote.json('device add far --certificate --valid-days 2 --out -');
     expect(Math.round((Date.parse(added.expiresAt) - Date.now()) / 86_400_000)).toBe(2);
     expect(await login(added.tlsUrl, { cert: added.certificate, key: added.key, ca: added.ca })).toBe('connected');
 
     const phases = [{ name: 'slow', durationS: 60, network: { delayMs: 5 } }];
     const fleets = [{ kind: 'simulated', count: 3, intervalMs: 100 }];
-    writeFileSync(join(laptop.folder, 'fleet.yaml'), JSON.stringify({ phases, fleets }));
-    expect(await laptop.json('sim fleet.yaml --readings 30')).toMatchObject({
+    writeFileSync(join(remote.folder, 'fleet.yaml'), JSON.stringify({ phases, fleets }));
+    expect(await remote.json('sim fleet.yaml --readings 30')).toMatchObject({
       acknowledged: 30,
       received: { readings: 30, lost: 0 },
     });

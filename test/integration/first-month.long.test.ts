@@ -8,8 +8,10 @@ import { fullStatus } from '../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { connect, json, kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, ROOT, TestMesh } from '../support/mesh.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { lattice, ROOT, type TestMesh } from '../support/mesh.ts';
 import { settled } from './delivery.ts';
+import { KillableNode } from './killable-node.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -62,20 +64,21 @@ describe("a new user's first month on three nodes", () => {
     settled(async () => expect((await fullStatus(node.dataDir)).delivery?.counts).toMatchObject({ stored: sent }));
 
   beforeAll(async () => {
-    for (const _ of [1, 2, 3])
-      nodes.push(Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: ZONE.name } }));
-    const [first, ...others] = nodes as [TestMesh, ...TestMesh[]];
-    await first.up();
+    const [first, ...others] = [await KillableNode.prepare(), await TestNode.prepare(), await TestNode.prepare()];
+    nodes.push(first, ...others);
+    [leader, survivor] = [first, others[0]];
+    // The site takes its time zone from its first node.
+    first.env = { TZ: ZONE.name };
+    await first.spawn();
+    first.env = {};
     for (const device of ['cellar', 'heater']) logins.set(device, await json(first, `device add ${device}`));
     for (const device of ['freezer', NEW_SENSOR])
       logins.set(device, await json(first, `device add ${device} --kind tasmota`));
     for (const node of others) await node.up('--join', (await json<{ token: string }>(first, 'token create')).token);
-    const leaderAt = await settled(async () => {
+    await settled(async () => {
       const listed = (await json<{ nodes: { raft: string }[] }>(first, 'node list')).nodes;
       expect(listed.map(({ raft }) => raft).sort()).toEqual(['leader', 'voter', 'voter']);
-      return listed.findIndex(({ raft }) => raft === 'leader');
     });
-    [leader, survivor] = [nodes[leaderAt], nodes[(leaderAt + 1) % 3]] as [TestMesh, TestMesh];
     script = await connect(survivor, survivor.endpoints);
     script.on('message', (topic, payload) => {
       const reading = JSON.parse(payload.toString());
@@ -120,6 +123,7 @@ describe("a new user's first month on three nodes", () => {
   });
 
   it('goes on correcting after the leader dies', async () => {
+    await settled(() => survivor.cli('gateway transfer gateway-1'));
     await kill(leader);
     await publish(survivor, 'cellar', cellar(22.7, 85));
     await publish(survivor, NEW_SENSOR, probe(-19));

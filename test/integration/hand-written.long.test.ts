@@ -14,8 +14,8 @@ const DERIVED = {
   STORE_2_CREDENTIALS: 'store-2 --writers gateway-1 store-1',
 };
 const account = { username: 'operator', password: 'correct-horse' };
-const server = new Laptop();
-const laptop = new Laptop();
+const server = new Laptop({ inProcess: true });
+const laptop = new Laptop({ inProcess: true });
 const values = new Map<string, string>();
 const urlOf = (port: number): string => `http://127.0.0.1:${values.get(String(port))}`;
 

@@ -1,16 +1,18 @@
 import { join } from 'node:path';
-import { killProcess, statusOf as runStatus } from '../../cli/commands/chaos/operations.ts';
+import { killProcess } from '../../cli/commands/chaos/operations.ts';
+import type { MeshStatus } from '../../cli/commands/status/status.ts';
 import { eventually } from './eventually.ts';
 import { freeze } from './freeze.ts';
-import type { TestMesh } from './mesh.ts';
+import { lattice, type TestMesh } from './mesh.ts';
 import { processOf } from './process-of.ts';
-import { withSnapshot } from './startup-snapshot.ts';
 
 export { assertShardsBalanced, readmitGateway } from '../../cli/commands/chaos/operations.ts';
 
 /** The output and exit code of `lattice status --json`. */
-export function statusOf({ dataDir, endpoints, entry, env }: TestMesh): ReturnType<typeof runStatus> {
-  return runStatus({ dataDir, endpoints, entry, env: withSnapshot({ ...process.env, ...env }) });
+export async function statusOf({ dataDir }: TestMesh): Promise<MeshStatus & { code: number | null }> {
+  const { code, stdout, stderr } = await lattice('status', '--json', '--data', dataDir);
+  if (stdout === '') throw new Error(stderr);
+  return { ...JSON.parse(stdout), code };
 }
 
 /** Kills a mesh process with SIGKILL, once it is running. The supervisor then restarts it. */

@@ -2,16 +2,12 @@ import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { expect } from 'vitest';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import type { AutomationsView } from '../../../core/protocol/automations.ts';
+import { repeat, systemClock, type Timer } from '../../../core/time/index.ts';
 import { connect, json, type Login } from '../../server/served-node.ts';
 import { eventually } from '../../support/eventually.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
-import { patiently } from '../../support/patiently.ts';
+import { lattice, type TestMesh } from '../../support/mesh.ts';
 
 export const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 90_000, 200);
-
-export async function prepareNode(folder?: string): Promise<TestMesh> {
-  return Object.assign(await TestMesh.prepare(folder), { command: 'serve' });
-}
 
 /** Resolves with both output streams. */
 export async function cli(node: TestMesh, line: string, exitCode = 0): Promise<string> {
@@ -20,7 +16,7 @@ export async function cli(node: TestMesh, line: string, exitCode = 0): Promise<s
   return stdout + stderr;
 }
 
-/** Asks the node's own gateway over HTTP, since starting the CLI is slow. */
+/** Asks the node's own gateway. */
 export async function automations({ endpoints }: TestMesh): Promise<AutomationsView> {
   const response = await gatewayRequest(`${endpoints.gateways[0]?.http}/automations`, { account: endpoints });
   return (await response.json()) as AutomationsView;
@@ -39,7 +35,9 @@ export class Greenhouse {
   sensor!: MqttClient;
   door: MqttClient | undefined;
   #doorLogin!: Login;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
+  /** Reconnected by the timer, since MQTT.js would wait in real time. */
+  readonly #closed = new Set<MqttClient>();
 
   constructor(node: TestMesh) {
     this.node = node;
@@ -66,17 +64,19 @@ export class Greenhouse {
     });
     this.sensor = this.#connect(await json(this.node, 'device add bed'), { queueQoSZero: false });
     this.#doorLogin = await json(this.node, 'device add door');
-    this.#timer = setInterval(() => {
+    this.#timer = repeat(systemClock, 500, () => {
+      for (const client of this.#closed) client.reconnect();
+      this.#closed.clear();
       const { temperature, sensor } = this;
       if (temperature !== undefined) sensor.publish('mesh/v1/home/bed/state', JSON.stringify({ temperature }));
-    }, 500);
+    });
   }
 
   /** Sets the rule, and lets the bed cool until the heater starts a new run. */
   async heat(options = ''): Promise<void> {
     const rule = `automation add heat --when temperature<5 --device bed --switch heater --replace ${options}`;
     this.temperature = 20;
-    await patiently(() => cli(this.node, rule.trim()), 90_000);
+    await soon(() => cli(this.node, rule.trim()));
     await this.expect('OFF');
     this.temperature = 2;
     await this.expect('ON');
@@ -132,7 +132,7 @@ export class Greenhouse {
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
     for (const client of [this.plug, this.sensor, this.door]) client?.end(true);
   }
 
@@ -143,8 +143,8 @@ export class Greenhouse {
   }
 
   #connect({ username, password }: Login, options: IClientOptions): MqttClient {
-    const retry = { reconnectPeriod: 500, reconnectOnConnackError: true };
     const url = `mqtt://127.0.0.1:${this.node.broker(0).port}`;
-    return mqtt.connect(url, { username, password, ...retry, ...options }).on('error', () => {});
+    const client = mqtt.connect(url, { username, password, reconnectPeriod: 0, ...options });
+    return client.on('error', () => {}).on('close', () => this.#closed.add(client));
   }
 }

@@ -3,73 +3,63 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { shimConfigSchema } from '../../../firmware-shim/config.ts';
 import { startShim } from '../../../firmware-shim/shim.ts';
 import { json, kill } from '../../server/served-node.ts';
-import { FakeClock, HOUR_MS } from '../../support/fake-clock.ts';
-import type { TestMesh } from '../../support/mesh.ts';
+import { HOUR_MS } from '../../support/fake-clock.ts';
+import { type TestNode, TestSite } from '../../support/in-process/index.ts';
 import { MODBUS_PEERS, type ModbusServer, startModbusServer } from '../../support/modbus.ts';
-import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
-import { automations, cli, Greenhouse, prepareNode, soon } from './greenhouse.ts';
+import { KillableNode } from '../killable-node.ts';
+import { automations, cli, Greenhouse, soon } from './greenhouse.ts';
 
-/* The steps share the node, and run in order. */
-describeWithPeers('a heater on one node', ['faketime', ...MODBUS_PEERS], () => {
-  let [disk, isMounted] = ['', false];
-  let clock: FakeClock;
-  let node: TestMesh;
+/* The steps of each suite share its node, and run in order. */
+describe('a heater on one node', () => {
+  let folder: string;
+  let site: TestSite;
+  let node: TestNode;
   let house: Greenhouse;
-  let unit: ModbusServer;
 
-  async function switchPump(state: 'on' | 'off'): Promise<void> {
-    await soon(() => cli(node, `device switch pump ${state} --for 1h`));
-    expect(await unit.get(1, 'coil', 0)).toEqual([Number(state === 'on')]);
-  }
-
+  /** Replaces the node's folder while the heater is on. */
   async function restore(file: string): Promise<string> {
-    await kill(node);
+    await node.interrupt();
+    house.power = 'ON';
     rmSync(node.dataDir, { recursive: true });
-    const output = await cli(node, `restore ${disk}/${file}`);
+    const output = await cli(node, `restore ${folder}/${file}`);
     await node.up();
     return output;
   }
 
   beforeAll(async () => {
-    disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
-    isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', disk]).status === 0;
-    clock = new FakeClock();
-    node = await prepareNode(disk);
-    [unit] = await Promise.all([startModbusServer({ 1: { coil: { 0: [0] } } }), node.up()]);
+    folder = mkdtempSync(join(tmpdir(), 'lattice-heater-'));
+    site = await TestSite.start();
+    node = site.node;
     house = new Greenhouse(node);
     await house.start();
-    await cli(node, `backup ${disk}/before`);
-    writeFileSync(`${disk}/map.yaml`, 'registers: [{ name: relay, coil: 0, writable: true }]');
-    await cli(node, `device add pump --modbus ${unit.url()} --map ${disk}/map.yaml --every 1s`);
+    await cli(node, `backup ${folder}/before`);
   });
 
   afterAll(async () => {
     house?.stop();
-    await Promise.all([node?.destroy(), unit?.stop()]);
-    clock.destroy();
-    if (isMounted) spawnSync('umount', ['-l', disk]);
-    rmSync(disk, { recursive: true, force: true });
+    await site?.destroy();
+    rmSync(folder, { recursive: true, force: true });
   });
 
   it("fails `status` while a shim's serial port is missing", async () => {
     const { username, password } = await json(node, 'device add pi');
     const brokers = [`mqtt://127.0.0.1:${node.broker(0).port}`];
-    const config = { device: 'pi', username, password, brokers, dataDir: `${disk}/pi`, sysfsRoot: `${disk}/sys` };
+    const config = { device: 'pi', username, password, brokers, dataDir: `${folder}/pi`, sysfsRoot: `${folder}/sys` };
     const start = (serial: object) =>
       startShim(shimConfigSchema.parse({ ...config, serial }), { log: pino({ level: 'silent' }) });
-    let shim = await start({ uno: { path: `${disk}/port` } });
+    let shim = await start({ uno: { path: `${folder}/port` } });
     try {
-      await patiently(async () =>
+      await soon(async () =>
         expect(await cli(node, 'status', 1)).toMatch(/pi, input uno: .*does not exist.*INPUT_FAILED/),
       );
       await shim.stop();
       shim = await start({});
-      await patiently(() => cli(node, 'status'));
+      await soon(() => cli(node, 'status'));
     } finally {
       await shim.stop();
     }
@@ -84,16 +74,73 @@ describeWithPeers('a heater on one node', ['faketime', ...MODBUS_PEERS], () => {
     house.reboot('ON');
     await house.expect('OFF');
     await house.openDoor();
-    await cli(node, `backup ${disk}/with-rule`);
+    await cli(node, `backup ${folder}/with-rule`);
+  });
+
+  it('can be switched off after the restore of a backup from before its rule, which says so', async () => {
+    await house.heat();
+    expect(await restore('before')).toContain('check that their switches are off');
+    await soon(async () => expect((await automations(node)).automations).toEqual([]));
+    await soon(() => cli(node, 'device switch heater off'));
+    expect(house.power).toBe('OFF');
+  });
+
+  it('obeys a rule that a restore brings back, but only on new readings', async () => {
+    house.temperature = undefined;
+    await restore('with-rule');
+    await house.expect('OFF', /fresh|stale/);
+    house.temperature = 2;
+    await house.expect('ON');
+    await house.expectVent('off');
+  });
+
+  it.each([
+    ['forward', 3 * HOUR_MS],
+    ['back', -6 * HOUR_MS],
+  ])('ends its maximum run although the clock steps %s', async (_, stepMs) => {
+    await house.heat('--max-run 6s');
+    site.clock.setWallMs(Date.now() + stepMs);
+    await house.expect('OFF', /maximum run/);
+    expect(house.toggles).toEqual(['OFF']);
+  });
+});
+
+describeWithPeers('a heater and a polled relay on one node', MODBUS_PEERS, () => {
+  let [disk, isMounted] = ['', false];
+  let node: KillableNode;
+  let house: Greenhouse;
+  let unit: ModbusServer;
+
+  async function switchPump(state: 'on' | 'off'): Promise<void> {
+    await soon(() => cli(node, `device switch pump ${state} --for 1h`));
+    expect(await unit.get(1, 'coil', 0)).toEqual([Number(state === 'on')]);
+  }
+
+  beforeAll(async () => {
+    disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
+    isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', disk]).status === 0;
+    node = await KillableNode.prepare(disk);
+    [unit] = await Promise.all([startModbusServer({ 1: { coil: { 0: [0] } } }), node.up()]);
+    house = new Greenhouse(node);
+    await house.start();
+    writeFileSync(`${disk}/map.yaml`, 'registers: [{ name: relay, coil: 0, writable: true }]');
+    await cli(node, `device add pump --modbus ${unit.url()} --map ${disk}/map.yaml --every 1s`);
+  });
+
+  afterAll(async () => {
+    house?.stop();
+    await Promise.all([node?.destroy(), unit?.stop()]);
+    if (isMounted) spawnSync('umount', ['-l', disk]);
+    rmSync(disk, { recursive: true, force: true });
   });
 
   it('goes off before a clean stop, as does a polled relay, and resumes after it', async () => {
     await house.heat();
     await switchPump('on');
-    await house.expectVent('on');
+    await house.openDoor();
     expect(await node.interrupt()).toBe(0);
     expect([house.power, await unit.get(1, 'coil', 0)]).toEqual(['OFF', [0]]);
-    await node.up();
+    await node.spawn();
     await house.expect('ON');
     await house.expectVent('off');
   });
@@ -146,32 +193,5 @@ describeWithPeers('a heater on one node', ['faketime', ...MODBUS_PEERS], () => {
     const { acknowledged } = house;
     await house.expect('ON');
     await soon(() => expect(house.acknowledged).toBeGreaterThan(acknowledged));
-  });
-
-  it('can be switched off after the restore of a backup from before its rule, which says so', async () => {
-    await house.expect('ON');
-    expect(await restore('before')).toContain('check that their switches are off');
-    await soon(async () => expect((await automations(node)).automations).toEqual([]));
-    await soon(() => cli(node, 'device switch heater off'));
-    expect(house.power).toBe('OFF');
-  });
-
-  it('obeys a rule that a restore brings back, but only on new readings', async () => {
-    [house.temperature, house.power, node.env] = [undefined, 'ON', clock.env];
-    await restore('with-rule');
-    await house.expect('OFF', /fresh|stale/);
-    house.temperature = 2;
-    await house.expect('ON');
-    await house.expectVent('off');
-  });
-
-  it.each([
-    ['forward', 3 * HOUR_MS],
-    ['back', -3 * HOUR_MS],
-  ])('ends its maximum run although the clock steps %s', async (_, offsetMs) => {
-    await house.heat('--max-run 6s');
-    clock.set(offsetMs);
-    await house.expect('OFF', /maximum run/);
-    expect(house.toggles).toEqual(['OFF']);
   });
 });

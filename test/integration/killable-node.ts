@@ -1,0 +1,30 @@
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { routeInProcess } from '../../core/net/mqtt/index.ts';
+import { freePortBase } from '../support/free-port.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { TestMesh } from '../support/mesh.ts';
+
+/** A node that runs in the test's process, except for the starts that are to end in SIGKILL. */
+export class KillableNode extends TestNode {
+  static override async prepare(folder = tmpdir()): Promise<KillableNode> {
+    return new KillableNode(mkdtempSync(join(folder, 'lattice-node-')), await freePortBase());
+  }
+
+  /** Like `up`, in a process of its own, which does not follow a TestClock. */
+  spawn(...args: string[]): Promise<void> {
+    // A node that ran in this process leaves a route to its broker behind, which would refuse the test's clients.
+    if (this.endpoints) routeInProcess(`127.0.0.1:${this.broker(0).port}`, () => undefined)();
+    return TestMesh.prototype.up.apply(this, args);
+  }
+
+  override get pid(): number {
+    return Reflect.get(TestMesh.prototype, 'pid', this) || super.pid;
+  }
+
+  override async interrupt(): Promise<number | null> {
+    const [spawned, own] = await Promise.all([TestMesh.prototype.interrupt.call(this), super.interrupt()]);
+    return spawned ?? own;
+  }
+}
