@@ -8,7 +8,8 @@ import { messageOf } from '../../core/errors/index.ts';
 import { seededRandom } from '../../core/random/index.ts';
 import { connectTo } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { TestClock, TestNode } from '../support/in-process/index.ts';
+import { lattice, type TestMesh } from '../support/mesh.ts';
 import { SEED } from '../support/seed.ts';
 import { accepted, lostData, type Recording, recordNode } from './recorded-node.ts';
 
@@ -27,6 +28,7 @@ const REDUNDANT = /(\.reserve|^mesh\.json|^gateway-#\/buffer\/.*|^store\/indexes
 /** Data that no damage may lose. */
 const PROTECTED = ['alert rules', 'labels', 'KV data', 'audit log', 'backup'];
 const SETTLE_MS = 30_000;
+const POLL_MS = 1_000;
 
 interface Start {
   seed: number;
@@ -86,7 +88,7 @@ async function check(node: TestMesh, mayLose: boolean): Promise<string> {
       return `lost ${lost.join(', ') || 'nothing that is checked'}; ${findingsOf(status).join(' ')}`;
     },
     SETTLE_MS,
-    300,
+    POLL_MS,
   );
   if (reported === undefined) return 'healed';
   await eventually(
@@ -96,13 +98,13 @@ async function check(node: TestMesh, mayLose: boolean): Promise<string> {
       expect(status.closed, `after the acknowledgement:\n${statusText(status)}\n`).toBe(true);
     },
     SETTLE_MS,
-    300,
+    POLL_MS,
   );
   return reported;
 }
 
 async function copyOfNode(): Promise<TestMesh> {
-  const node = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
+  const node = await TestNode.prepare();
   cpSync(recording.node.dataDir, node.dataDir, { recursive: true, preserveTimestamps: true });
   return node;
 }
@@ -116,6 +118,7 @@ async function run({ seed, damage, kinds, mayLose }: Start): Promise<string | un
     const file = (seed === SEED ? files.at(-1) : files[random.below(files.length)]) as string;
     return `${file}: ${damageFile(join(node.dataDir, file), damage, random)}`;
   });
+  const clock = TestClock.install();
   try {
     const outcome = await check(node, mayLose);
     if (SOAK_SEEDS > 0 || process.env['LATTICE_DAMAGE_ONLY'])
@@ -124,7 +127,7 @@ async function run({ seed, damage, kinds, mayLose }: Start): Promise<string | un
   } catch (error) {
     return `seed ${seed}, ${done.join('; ')}\n${messageOf(error)}`;
   } finally {
-    await node.destroy();
+    await node.destroy().finally(() => clock.uninstall());
   }
 }
 
@@ -143,16 +146,13 @@ it(
     const starts = plan();
     expect(starts.length).toBeGreaterThan(0);
     const failures: string[] = [];
-    const work = async (): Promise<void> => {
-      for (let start = starts.pop(); start !== undefined; start = starts.pop()) {
-        const failure = await run(start);
-        if (failure === undefined) continue;
-        // Log at once, since a soak run takes long.
-        console.error(failure);
-        failures.push(failure);
-      }
-    };
-    await Promise.all([work(), work()]);
+    for (const start of starts) {
+      const failure = await run(start);
+      if (failure === undefined) continue;
+      // Log at once, since a soak run takes long.
+      console.error(failure);
+      failures.push(failure);
+    }
     expect(failures).toEqual([]);
   },
   900_000 * (SOAK_SEEDS * 5 || 1),
@@ -160,7 +160,8 @@ it(
 
 it('keeps alerts and backups working when a Raft record is damaged in both copies', async () => {
   const node = await copyOfNode();
-  onTestFinished(() => node.destroy());
+  const clock = TestClock.install();
+  onTestFinished(() => node.destroy().finally(() => clock.uninstall()));
   for (const suffix of ['', '.mirror']) {
     const path = join(node.dataDir, `gateway-1/consensus/log/00000000000000000000.log${suffix}`);
     const bytes = readFileSync(path);
@@ -168,7 +169,7 @@ it('keeps alerts and backups working when a Raft record is damaged in both copie
     writeFileSync(path, bytes);
   }
   await node.up();
-  await eventually(async () => expect(await lostData(node, recording)).toEqual(['labels']), SETTLE_MS, 300);
+  await eventually(async () => expect(await lostData(node, recording)).toEqual(['labels']), SETTLE_MS, POLL_MS);
   const status = await lattice('status', '--data', node.dataDir);
   expect(status).toMatchObject({ code: 1, stdout: expect.stringMatching(/Lost: 1 of .*lattice gap ack damage/) });
 
@@ -177,7 +178,7 @@ it('keeps alerts and backups working when a Raft record is damaged in both copie
   onTestFinished(() => client.endAsync(true));
   await client.subscribeAsync('lattice/alerts/home/freezer');
   await client.publishAsync('mesh/v1/home/freezer-1/state', '{"temperature":3}', { qos: 1 });
-  await expect.poll(() => messages.map(({ payload }) => payload).join()).toContain('freezer-1');
+  await eventually(() => expect(messages.map(({ payload }) => payload).join()).toContain('freezer-1'));
   await lattice('gap', 'ack', 'damage', '--data', node.dataDir);
-  await expect.poll(async () => (await fullStatus(node.dataDir)).closed).toBe(true);
+  await eventually(async () => expect((await fullStatus(node.dataDir)).closed).toBe(true), SETTLE_MS, POLL_MS);
 });

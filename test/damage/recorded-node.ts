@@ -146,8 +146,8 @@ async function fill(node: TestMesh): Promise<Recording> {
   const firmware = join(node.dataDir, '..', `${node.dataDir.split('/').at(-1)}.bin`);
   writeFileSync(firmware, 'firmware image\n');
   await Promise.all([
-    command(node, 'user', 'add', user.username, '--password', user.password),
-    command(node, 'artifact', 'put', 'firmware', firmware).finally(() => nodeLogFs.unlink(firmware)),
+    node.cli('user add', user.username, '--password', user.password),
+    node.cli('artifact put firmware', firmware).finally(() => nodeLogFs.unlink(firmware)),
   ]);
   const [inChunk, inBuffer, inJournal] = [await device(DEVICES[0]), await device(DEVICES[1]), await device(DEVICES[2])];
   const revoked = [await device('stolen'), await device('rotated')];

@@ -5,29 +5,19 @@ import { queryStore } from '../../cli/clients/store-query.ts';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { CASES, type Case, checkCase, type Outcome, payloadAt } from '../core/inputs/cases.ts';
+import { kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { TestMesh } from '../support/mesh.ts';
 import { settled } from './delivery.ts';
 
 const nodes: TestMesh[] = [];
 afterAll(() => Promise.all(nodes.map((node) => node.destroy())));
 
-async function serve(...args: string[]): Promise<TestMesh> {
-  const node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: 'UTC' } });
+async function serve(node: TestMesh, ...args: string[]): Promise<TestMesh> {
   nodes.push(node);
   await node.up(...args);
   return node;
-}
-
-async function kill(node: TestMesh): Promise<void> {
-  process.kill(node.pid, 'SIGKILL');
-  await node.interrupt();
-}
-
-async function command(node: TestMesh, ...args: string[]) {
-  const { code, stdout, stderr } = await lattice(...args, '--json', '--data', node.dataDir);
-  expect(code, stderr).toBe(0);
-  return JSON.parse(stdout);
 }
 
 async function api({ endpoints, portBase }: TestMesh, path: string, body?: object) {
@@ -45,7 +35,7 @@ async function api({ endpoints, portBase }: TestMesh, path: string, body?: objec
 /** Uses the API where possible, which is faster than starting a command. */
 async function addAccount(node: TestMesh, [name, ...args]: string[]): Promise<string> {
   const added = args.includes('--publish')
-    ? await command(node, 'device', 'add', name as string, ...args)
+    ? await node.json('device add', name as string, ...args)
     : await api(node, `/devices/home/${name}`, { kind: args[1] });
   return added.password;
 }
@@ -63,7 +53,7 @@ async function pointsAt(node: TestMesh): Promise<Outcome['points']> {
 
 // The last message of each case is decoded by a gateway that saw none of the others, through another broker.
 it('decodes every case across a crash and a failover', { timeout: 400_000 }, async () => {
-  const first = await serve();
+  const first = await serve(Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: 'UTC' } }));
   const passwords = new Map<string | undefined, string>();
   for (const { account } of CASES)
     if (!passwords.has(account[0])) passwords.set(account[0], await addAccount(first, account));
@@ -82,11 +72,11 @@ it('decodes every case across a crash and a failover', { timeout: 400_000 }, asy
   await kill(first);
   await first.up();
 
-  const join = async () => serve('--join', (await command(first, 'token', 'create')).token);
+  const join = async () => serve(await TestNode.prepare(), '--join', (await first.json('token create')).token);
   const [second] = [await join(), await join()];
   await settled(async () => {
     const ready = { online: true, raft: expect.stringMatching(/leader|voter/) };
-    expect((await command(second, 'node', 'list')).nodes).toMatchObject([ready, ready, ready]);
+    expect((await second.json('node list')).nodes).toMatchObject([ready, ready, ready]);
   });
   await drained();
   // Read the earlier points before the kill, since the new nodes' stores may not have copied them yet.

@@ -2,21 +2,22 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { connectAsync } from 'mqtt';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { json, kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { lattice } from '../support/mesh.ts';
 import { settled } from './delivery.ts';
+import { KillableNode } from './killable-node.ts';
 
 /* Inputs whose meaning depends on earlier messages. The steps share one node, and run in order. */
 
 const MOTION = 'binary_sensor.motion';
 const START_MS = Math.floor(Date.now() / 1_000) * 1_000;
 const passwords = new Map<string, string>();
-let node: TestMesh;
+let node: KillableNode;
 let page = '';
 const web = createServer((_, response) => response.end(page));
 
@@ -74,7 +75,8 @@ const move = (delayS: number) =>
   );
 
 beforeAll(async () => {
-  node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: 'Asia/Tokyo' } });
+  vi.stubEnv('TZ', 'Asia/Tokyo');
+  node = await KillableNode.prepare();
   await Promise.all([node.up(), once(web.listen(0, '127.0.0.1'), 'listening')]);
   await Promise.all([add('rf', '--kind homeassistant'), add('logger')]);
 });
@@ -82,6 +84,7 @@ beforeAll(async () => {
 afterAll(async () => {
   web.close().closeAllConnections();
   await node?.destroy();
+  vi.unstubAllEnvs();
 });
 
 it('turns a motion sensor off, and lists the key that it does not announce', async () => {
@@ -133,6 +136,9 @@ it('counts resent readings as overwritten, also after a restart, and still repor
 });
 
 it('turns a renamed motion sensor off after a crash', async () => {
+  await node.interrupt();
+  await node.spawn();
+  await becomes('rf.pir', { metrics: { [MOTION]: false } });
   await json(node, 'device rename rf.pir hall');
   const sinceMs = Date.now() - 500;
   const isNewMotion = ([time, value]: unknown[]) => value === 1 && new Date(time as string).getTime() > sinceMs;

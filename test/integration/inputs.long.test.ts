@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import sparkplug from '../core/inputs/sparkplug.json' with { type: 'json' };
-import { lattice, TestMesh } from '../support/mesh.ts';
-import { statusOf } from '../support/mesh-faults.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { lattice, type TestMesh } from '../support/mesh.ts';
 import { settled } from './delivery.ts';
 
 let mesh: TestMesh;
 
 beforeAll(async () => {
-  mesh = Object.assign(await TestMesh.prepare(), { command: 'serve' });
+  mesh = await TestNode.prepare();
   mesh.configure({ inputs: { rules: [{ topic: 'plant/{device}/{metric}', format: 'value', scale: { flow: 0.1 } }] } });
   await mesh.up();
 });
@@ -52,7 +52,7 @@ test('stores by a rule, and neither stores nor rejects unrelated traffic', async
   });
   await expectStored('pump', 'flow', 3.5);
   await settled(async () =>
-    expect(await statusOf(mesh)).toMatchObject({ code: 0, delivery: { counts: { received: 1, stored: 1 } } }),
+    expect(await mesh.json('status')).toMatchObject({ delivery: { counts: { received: 1, stored: 1 } } }),
   );
 });
 

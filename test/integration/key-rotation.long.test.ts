@@ -11,27 +11,17 @@ import { shimConfigSchema, startShim } from '../../firmware-shim/index.ts';
 import { readState } from '../../server/folder.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';
+import { startSite, TestNode } from '../support/in-process/index.ts';
+import { runningNodes } from '../support/in-process/threads.ts';
 import { Laptop } from '../support/laptop.ts';
-import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
-import { patiently } from '../support/patiently.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { IS_FULL, sweep } from '../support/tier.ts';
 
 type Account = { username: string; password: string };
 
-const laptop = new Laptop();
+const laptop = new Laptop({ inProcess: true });
 const meshes: TestMesh[] = [];
 afterAll(() => Promise.all([laptop, ...meshes].map((each) => each.destroy())));
-
-async function prepare(command: 'up' | 'serve'): Promise<TestMesh> {
-  const mesh = Object.assign(await TestMesh.prepare(), { command });
-  meshes.push(mesh);
-  return mesh;
-}
-
-async function json(mesh: TestMesh, line: string) {
-  const { code, stdout, stderr } = await lattice(...line.split(' '), '--data', mesh.dataDir, '--json');
-  expect(code, `${line}: ${stdout}${stderr}`).toBe(0);
-  return JSON.parse(stdout);
-}
 
 const siteKeyOf = (mesh: TestMesh): string => readSecrets(mesh.dataDir)?.siteKey ?? '';
 const brokerUrl = (mesh: TestMesh): string => `mqtt://127.0.0.1:${mesh.broker(0).port}`;
@@ -45,14 +35,18 @@ function connack(mesh: TestMesh, { username, password }: Account): Promise<numbe
 }
 
 /** Publishes to every broker during `change`, and checks that the store has each reading once. */
-async function underLoad<T>(mesh: TestMesh, prefix: string, change: () => Promise<T>): Promise<T> {
+async function underLoad<T>(mesh: Pick<TestMesh, 'endpoints'>, prefix: string, change: () => Promise<T>): Promise<T> {
   const numbered = new CountingDevices(mesh, `${prefix}n`, { isNumbered: true });
   const plain = new CountingDevices(mesh, `${prefix}p`);
   const flows = [numbered.flow(100, 2), plain.flow(100, 2)];
   const result = await change().finally(() => Promise.all(flows.map((stop) => stop())));
   for (const devices of [numbered, plain]) {
     expect(devices.sent.some(({ acknowledgedMs }) => acknowledgedMs !== undefined)).toBe(true);
-    await patiently(async () => expect(await devices.compare()).toMatchObject({ missing: [], twice: [] }), 90_000, 500);
+    await eventually(
+      async () => expect(await devices.compare()).toMatchObject({ missing: [], twice: [] }),
+      90_000,
+      500,
+    );
   }
   expect((await numbered.compare()).stored).toBe(numbered.sent.length);
   return result;
@@ -82,36 +76,41 @@ describe('key rotation under `up`', () => {
   };
 
   it('loses no reading, and moves shims over', async () => {
-    mesh = await prepare('up');
-    await mesh.up('--no-demo', '--brokers', '2', '--gateways', '1');
+    mesh = await TestMesh.prepare();
+    meshes.push(mesh);
+    await mesh.up('--no-demo', '--brokers', sweep('1', '2'), '--gateways', '1');
     trustEndpoints(mesh.endpoints);
-    for (const name of ['online', 'offline', 'plain', 'lost']) accounts[name] = await json(mesh, `device add ${name}`);
-    accounts['grafana'] = await json(mesh, 'user add grafana');
-    await json(mesh, 'device remove lost --yes');
+    for (const name of ['online', 'offline', 'plain', 'lost']) accounts[name] = await mesh.json(`device add ${name}`);
+    accounts['grafana'] = await mesh.json('user add grafana');
+    await mesh.json('device remove lost --yes');
     writeFileSync(join(laptop.folder, 'app'), 'a program');
-    await json(mesh, `artifact put app ${join(laptop.folder, 'app')}`);
+    await mesh.json(`artifact put app ${join(laptop.folder, 'app')}`);
     await shim('online');
     oldKey = siteKeyOf(mesh);
 
-    const rotation = await underLoad(mesh, 'up', () => json(mesh, 'key rotate --grace 1h'));
+    const rotation = await underLoad(mesh, 'up', () => mesh.json('key rotate --grace 1h'));
     expect(rotation).toMatchObject({ pending: [], previous: [{ isInGrace: true }] });
     expect(await connack(mesh, accounts['plain']!)).toBe(0);
     await shim('offline');
-    await patiently(async () => {
-      const { moved, devices } = await json(mesh, 'key status');
-      expect(moved).toEqual(['offline', 'online']);
-      expect(devices).toContainEqual({ device: 'plain', state: 'old' });
-    }, 60_000);
+    await eventually(
+      async () => {
+        const { moved, devices } = await mesh.json('key status');
+        expect(moved).toEqual(['offline', 'online']);
+        expect(devices).toContainEqual({ device: 'plain', state: 'old' });
+      },
+      60_000,
+      500,
+    );
     expect(existsSync(join(laptop.folder, 'online', 'login.json'))).toBe(true);
     expect(await releaseKeyFor(accounts['plain']!)).toBe(siteArtifactKey(oldKey).publicKey);
   }, 300_000);
 
   it('refuses the old key after `key end-grace`, and everything else keeps working', async () => {
-    expect(await json(mesh, 'key end-grace')).toMatchObject({ previous: [{ isInGrace: false }] });
+    expect(await mesh.json('key end-grace')).toMatchObject({ previous: [{ isInGrace: false }] });
     await shim('online');
     expect(await connack(mesh, accounts['plain']!)).toBe(4);
     expect(await releaseKeyFor(accounts['plain']!)).toBe(401);
-    const renewed = await json(mesh, 'device rotate plain');
+    const renewed = await mesh.json('device rotate plain');
     expect(await connack(mesh, renewed)).toBe(0);
     expect(await releaseKeyFor(renewed)).toBe(siteArtifactKey(siteKeyOf(mesh)).publicKey);
     expect(
@@ -119,50 +118,49 @@ describe('key rotation under `up`', () => {
     ).toBe(4);
     const query = `${mesh.endpoints.store.url}/query?q=SHOW+DATABASES`;
     expect((await gatewayRequest(query, { account: accounts['grafana']! })).status).toBe(200);
-    expect(await json(mesh, 'artifact verify app')).toMatchObject({ isSigned: true });
-    expect(await json(mesh, 'audit verify')).toMatchObject({ ok: true });
+    expect(await mesh.json('artifact verify app')).toMatchObject({ isSigned: true });
+    expect(await mesh.json('audit verify')).toMatchObject({ ok: true });
     const { stdout } = await lattice('audit', 'list', '--data', mesh.dataDir);
     expect(stdout).toMatch(/key\.rotate[\s\S]*ledger\.root\.confirm[\s\S]*key\.end-grace/);
   }, 300_000);
 
   it('restores a backup of the rotated site', async () => {
     const file = join(laptop.folder, 'site.backup');
-    await json(mesh, `backup ${file}`);
+    await mesh.json(`backup ${file}`);
     await mesh.interrupt();
-    mesh = await prepare('up');
-    await json(mesh, `restore ${file}`);
-    await mesh.up('--no-demo');
+    mesh = await (IS_FULL ? TestMesh : TestNode).prepare();
+    meshes.push(mesh);
+    await mesh.json(`restore ${file}`);
+    await mesh.up(...sweep([], ['--no-demo']));
     expect([await connack(mesh, accounts['grafana']!), await connack(mesh, accounts['online']!)]).toEqual([0, 4]);
     await shim('online');
-    expect(await json(mesh, 'audit verify')).toMatchObject({ ok: true });
+    expect(await mesh.json('audit verify')).toMatchObject({ ok: true });
     await mesh.interrupt();
   }, 300_000);
 });
 
 it('rotates a `serve` site from a login context: an offline node catches up, and a removed one does not', async () => {
-  const nodes = await Promise.all([1, 2, 3, 4].map(() => prepare('serve')));
-  const [first, second, offline, stolen] = nodes as [TestMesh, TestMesh, TestMesh, TestMesh];
-  await first.up();
+  const site = await startSite();
+  const first = site.node;
   trustEndpoints(first.endpoints);
-  const joinAs = async (node: TestMesh, ...args: string[]) =>
-    node.up('--join', (await json(first, 'token create')).token, ...args);
-  await joinAs(stolen, '--roles', 'console');
-  await joinAs(offline, '--roles', 'broker');
-  await joinAs(second);
-  const user = await json(first, 'user add grafana');
+  const stolen = await site.addNode('--roles', 'console');
+  const offline = await site.addNode('--roles', 'broker');
+  const second = await site.addNode();
+  const nodes = [first, second, offline, stolen];
+  const user = await first.json('user add grafana');
   const oldKey = siteKeyOf(first);
   await Promise.all([offline.interrupt(), stolen.interrupt()]);
-  await json(first, 'node remove node-2 --force');
+  await first.json('node remove node-2 --force');
   await laptop.output(`login ${first.endpoints.gateways[0]?.http} --password ${first.endpoints.password}`);
 
-  const online = { ...first, endpoints: { ...first.endpoints, brokers: [first.broker(0), second.broker(0)] } };
-  const rotation = await underLoad(online as TestMesh, 'serve', () => laptop.json('key rotate --grace 0'));
+  const online = { endpoints: { ...first.endpoints, brokers: [first.broker(0), second.broker(0)] } };
+  const rotation = await underLoad(online, 'serve', () => laptop.json('key rotate --grace 0'));
   expect(rotation).toMatchObject({ pending: ['node-3'], previous: [{ isInGrace: false }] });
   await offline.up();
-  await patiently(async () => expect(await laptop.json('key status')).toMatchObject({ pending: [] }), 60_000);
+  await eventually(async () => expect(await laptop.json('key status')).toMatchObject({ pending: [] }), 60_000, 500);
   // The stolen node may start before it learns of its removal, so accept either outcome and wait for it to exit.
   await stolen.up().catch(() => {});
-  await eventually(() => expect(isRunning(stolen.pid)).toBe(false), 60_000);
+  await eventually(() => expect(runningNodes.has(stolen)).toBe(false), 60_000, 500);
   expect(await readState(stolen.dataDir)).toMatchObject({
     nodes: expect.arrayContaining([expect.objectContaining({ number: 2, isRemoved: true })]),
   });
@@ -175,5 +173,5 @@ it('rotates a `serve` site from a login context: an offline node catches up, and
     const logins = [admin(oldKey), admin(siteKeyOf(first)), user];
     expect(await Promise.all(logins.map((login) => connack(node, login)))).toEqual([4, 0, 0]);
   }
-  expect(await json(second, 'audit verify')).toMatchObject({ ok: true });
+  expect(await second.json('audit verify')).toMatchObject({ ok: true });
 }, 600_000);

@@ -5,7 +5,8 @@ import { basicAuthHeader } from '../../core/auth/index.ts';
 import { Mosquitto } from '../broker/bridge/mosquitto.ts';
 import { connect } from '../broker/support/harness.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, run, TestMesh } from '../support/mesh.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { lattice, run, type TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
 /** The options of mosquitto_passwd for each user. */
@@ -85,7 +86,7 @@ describeWithPeers('moving from Mosquitto', ['mosquitto'], () => {
   }
 
   beforeAll(async () => {
-    mesh = await TestMesh.start('--no-demo', '--brokers', '1', '--gateways', '1');
+    mesh = await TestNode.start();
     writeFileSync(file('acl'), ACL);
     writeFileSync(file('passwd'), '');
     for (const [username, options] of Object.entries({ ...USERS, reader: [] })) {

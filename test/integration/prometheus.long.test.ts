@@ -7,7 +7,8 @@ import { parse, stringify } from 'yaml';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { connect, json, type Login } from '../server/served-node.ts';
 import { freePort } from '../support/free-port.ts';
-import { ROOT, TestMesh } from '../support/mesh.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { ROOT } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
@@ -15,7 +16,7 @@ const DOCUMENTED = /```yaml external\n(.*?)```/s.exec(readFileSync(join(ROOT, 'd
 
 describeWithPeers('Prometheus', ['prometheus'], () => {
   it('scrapes calibrated values as documented, and sees a probe and then its device expire', async () => {
-    const node = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
+    const node = await TestNode.prepare();
     onTestFinished(() => node.destroy());
     await node.up();
     const url = new URL('/metrics/readings', node.endpoints.gateways[0]?.http);

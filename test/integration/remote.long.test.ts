@@ -1,17 +1,23 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets, readSettings } from '../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../core/operations/desired-state.ts';
 import { BOOT_FILES, fatFile, makePiImage } from '../firmware-shim/flash/pi-image.ts';
-import { freePortBase } from '../support/free-port.ts';
+import { kill } from '../server/served-node.ts';
+import { eventually } from '../support/eventually.ts';
+import { TestClock, TestNode } from '../support/in-process/index.ts';
 import { Laptop } from '../support/laptop.ts';
+import { ENTRY, run, TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { REMOTE_COMMANDS } from '../support/remote-commands.ts';
+import { IS_FULL } from '../support/tier.ts';
 
 const WAIT_MS = 120_000;
+/** `lock` and `sim` need a process. The others each use another client, which has to take the site's CA from the login. */
+const IN_NEW_PROCESS = /^(lock|sim|node list|device list|pub|store export)\b/;
 const PUMP = 'pump-001';
 const FILES = {
   passwd: `legacy:$6$${'A'.repeat(16)}$${'A'.repeat(86)}==\n`,
@@ -28,17 +34,23 @@ const FILES = {
 };
 
 describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sfdisk'], () => {
-  let hosts: Laptop;
+  let first: TestMesh;
+  let two: TestNode;
+  let three: TestNode;
   let laptop: Laptop;
   let kitchen: { password: string; topic: string };
-  const endpointsOf = (node: string): Endpoints => loadEndpoints(join(hosts.folder, node));
-  const serve = async (options: string) =>
-    hosts.start(`serve --json --port-base ${await freePortBase()} --data ${options}`, /\n/);
+  const endpointsOf = ({ dataDir }: TestMesh): Endpoints => loadEndpoints(dataDir);
+  const joinSite = async () => TestNode.start('--join', (await laptop.json('token create')).token);
+  const runProcess = (line: string) =>
+    run(process.execPath, [ENTRY, ...line.split(' ')], '', {
+      cwd: laptop.folder,
+      env: { ...process.env, XDG_CONFIG_HOME: join(laptop.folder, 'config') },
+    });
   const publish = (device: string, password: string): string =>
     `pub mesh/v1/home/${device}/state {"temperature":21} --username ${device} --password ${password}`;
 
   function filledIn(line: string): string {
-    const { brokers, store, username, password } = endpointsOf('two');
+    const { brokers, store, username, password } = endpointsOf(two);
     return line
       .replace('$PUMP', PUMP)
       .replace('$NOT_GRAFANA', store.url)
@@ -47,27 +59,29 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
   }
 
   beforeAll(async () => {
-    [hosts, laptop] = [new Laptop(), new Laptop()];
+    laptop = new Laptop({ inProcess: !IS_FULL });
     for (const [name, content] of Object.entries(FILES)) writeFileSync(join(laptop.folder, name), content);
     await makePiImage(join(laptop.folder, 'pi.img'), BOOT_FILES['cloud-init']);
-    const first = await serve('one');
-    const { gateways, password } = endpointsOf('one');
+    first = Object.assign(await TestMesh.prepare(), { command: 'serve' });
+    await first.up();
+    const { gateways, password } = first.endpoints;
     await laptop.run(`login ${gateways[0]?.http} --name barn --password-stdin`, { input: `${password}\n` });
     kitchen = await laptop.json('device add kitchen');
     await laptop.output(publish('kitchen', kitchen.password));
-    for (const node of ['two', 'three']) await serve(`${node} --join ${(await laptop.json('token create')).token}`);
+    two = await joinSite();
+    three = await joinSite();
     await patiently(async () => {
       expect((await laptop.output('node list')).match(/online +(voter|leader) +complete/g)).toHaveLength(3);
       await laptop.output('status');
     }, WAIT_MS);
-    await first.kill();
+    await kill(first);
     await patiently(() => laptop.output('kv put ready yes'), WAIT_MS);
   }, 360_000);
-  afterAll(() => Promise.all([hosts.destroy(), laptop.destroy()]));
+  afterAll(() => Promise.all([first, two, three, laptop].map((each) => each?.destroy())));
 
-  it.each(REMOTE_COMMANDS.map(([line, output, exit = 0]) => ({ line, output, exit })))(
+  it.each(REMOTE_COMMANDS.map(([line, output, exit = 0]) => ({ line, output, exit, onTestFinished })))(
     'runs $line',
-    async ({ line, output, exit }) => {
+    async ({ line, output, exit, onTestFinished }) => {
       if (line.startsWith('device call')) {
         // Start the simulator without awaiting it, since it prints nothing before it is killed.
         laptop.start('sim fleet.yaml --no-check', /^$/).catch(() => {});
@@ -81,7 +95,7 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
       if (exit === 'stream') {
         let tick = 0;
         const change = () =>
-          callGateways(endpointsOf('two'), SHADOWS.update, {
+          callGateways(endpointsOf(two), SHADOWS.update, {
             params: { site: 'home', device: 'kitchen' },
             body: { state: { desired: { tick: tick++ } } },
           });
@@ -89,7 +103,9 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
         await (await laptop.start(line, output).finally(() => clearInterval(timer))).kill();
         return;
       }
-      const { code, stdout, stderr } = await laptop.run(filledIn(line));
+      const { code, stdout, stderr } = await (IN_NEW_PROCESS.test(line)
+        ? runProcess(filledIn(line))
+        : laptop.run(filledIn(line)));
       expect({ code, text: stdout + stderr }, stdout + stderr).toEqual({
         code: expect.toBeOneOf([exit].flat()),
         text: expect.stringMatching(output),
@@ -105,33 +121,35 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
 
   it("has the site's time zone, and not its key", () => {
     const context = join(laptop.folder, 'config/lattice/contexts/barn');
-    const { siteKey = '' } = readSecrets(join(hosts.folder, 'two')) ?? {};
+    const { siteKey = '' } = readSecrets(two.dataDir) ?? {};
     for (const name of readdirSync(context)) expect(readFileSync(join(context, name), 'utf8')).not.toContain(siteKey);
     expect(readSettings(context)['gateway']).toHaveProperty('timeZone');
   });
 
   it('left the commands on a node working after the password change', async () => {
-    expect(await hosts.output('device list --data three')).toContain(PUMP);
-    expect(await hosts.output('kv get plan --data three')).toContain('summer');
+    expect(await three.cli('device list')).toContain(PUMP);
+    expect(await three.cli('kv get plan')).toContain('summer');
   });
 
   it('took a backup that starts as one healthy node, which another can join', async () => {
-    const { ca } = endpointsOf('two');
-    await hosts.destroy();
-    hosts = new Laptop();
-    const { readings } = await hosts.json(`restore ${join(laptop.folder, 'site.backup')} --data new`);
+    const { ca } = endpointsOf(two);
+    await Promise.all([two.destroy(), three.destroy()]);
+    const [restored, next] = [await TestNode.prepare(), await TestNode.prepare()];
+    const clock = TestClock.install();
+    onTestFinished(async () => {
+      await Promise.all([restored.destroy(), next.destroy()]).finally(() => clock.uninstall());
+    });
+    const { readings } = await restored.json(`restore ${join(laptop.folder, 'site.backup')}`);
     await laptop.destroy();
-    await serve('new');
-    expect(endpointsOf('new').ca).toBe(ca);
-    await hosts.output(`${publish('kitchen', kitchen.password)} --data new`);
+    await restored.up();
+    expect(restored.endpoints.ca).toBe(ca);
+    await restored.cli(publish('kitchen', kitchen.password));
     // The backup also counts the point that `store import` mapped to a device. `status` counts only delivered readings.
     const [imported, published] = [1, 1];
     const storePoints = readings - imported + published;
-    await patiently(async () =>
-      expect(await hosts.json('status --data new')).toMatchObject({ closed: true, storePoints }),
-    );
-    await serve(`next --join ${(await hosts.json('token create --data new')).token}`);
-    await patiently(async () => expect(await hosts.output('kv get plan --data next')).toContain('summer'));
-    await patiently(async () => expect(await hosts.output(`device show ${PUMP} --data next`)).toContain('temperature'));
+    await eventually(async () => expect(await restored.json('status')).toMatchObject({ closed: true, storePoints }));
+    await next.up('--join', (await restored.json('token create')).token);
+    await eventually(async () => expect(await next.cli('kv get plan')).toContain('summer'));
+    await eventually(async () => expect(await next.cli(`device show ${PUMP}`)).toContain('temperature'));
   });
 });

@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { FastifyInstance } from 'fastify';
-import { expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { cleanup, connect, SITE, SITE_KEY, startBroker } from '../broker/support/harness.ts';
 import { FACTS, GREENHOUSE, STAFF, scopeWriter } from '../broker/support/scopes.ts';
@@ -8,6 +8,7 @@ import { gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';
 import { startGroup } from '../store/group/stores.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../store/servers.ts';
 import { eventually } from '../support/eventually.ts';
+import { TestClock } from '../support/in-process/index.ts';
 
 const OWNER = { username: USERNAME, password: PASSWORD };
 const posts = (prefix: string, names: string): string[] => names.split(' ').map((name) => `POST ${prefix}/${name}`);
@@ -24,6 +25,9 @@ const RULES = {
     ],
   },
 };
+
+beforeAll(() => void TestClock.install());
+afterAll(() => TestClock.current?.uninstall());
 
 async function call(url: string, { username, password } = STAFF, body?: string) {
   const headers = { authorization: basicAuthHeader(username, password), 'content-type': 'application/json' };
@@ -159,19 +163,23 @@ it("follows a gateway's locations, formulas and renames over MQTT, InfluxQL and 
   let temperature = 0;
   /** `pump_1` is always visible, and its reading ends a round. */
   const expectSeen = (stored: string[], streamed = stored): Promise<void> =>
-    eventually(async () => {
-      const reading = `"temperature":${++temperature}.5`;
-      for (const device of ['vault', 'bench', 'pump_1'])
-        await mqtt.publishAsync(`mesh/v1/home/${device}/state`, `{${reading}}`, { qos: 1 });
-      for (const text of [await scrape(), await query(store.url, 'SHOW SERIES FROM reading')])
-        expect(new Set(text.match(/(?<=device="?)\w+/g))).toEqual(new Set([...stored, 'pump_1']));
-      const round = () =>
-        user.received.flatMap(({ topic, payload }) =>
-          topic[0] === '$' && payload.includes(reading) ? topic.split('/')[2] : [],
-        );
-      await eventually(() => expect(round()).toContain('pump_1'), 3_000);
-      expect(new Set(round())).toEqual(new Set([...streamed, 'pump_1']));
-    }, 45_000);
+    eventually(
+      async () => {
+        const reading = `"temperature":${++temperature}.5`;
+        for (const device of ['vault', 'bench', 'pump_1'])
+          await mqtt.publishAsync(`mesh/v1/home/${device}/state`, `{${reading}}`, { qos: 1 });
+        for (const text of [await scrape(), await query(store.url, 'SHOW SERIES FROM reading')])
+          expect(new Set(text.match(/(?<=device="?)\w+/g))).toEqual(new Set([...stored, 'pump_1']));
+        const round = () =>
+          user.received.flatMap(({ topic, payload }) =>
+            topic[0] === '$' && payload.includes(reading) ? topic.split('/')[2] : [],
+          );
+        await eventually(() => expect(round()).toContain('pump_1'), 3_000);
+        expect(new Set(round())).toEqual(new Set([...streamed, 'pump_1']));
+      },
+      45_000,
+      500,
+    );
 
   await expectSeen([]);
   await change('bench/label', { location: 'Greenhouse' });

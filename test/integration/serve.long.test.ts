@@ -11,9 +11,12 @@ import { meshDelivery } from '../../core/protocol/index.ts';
 import { askNodes, nodeRequest } from '../../server/client.ts';
 import { tokenResponseSchema } from '../../server/messages.ts';
 import { decodeToken, encodeToken } from '../../server/tokens.ts';
+import { kill } from '../server/served-node.ts';
 import { freePortBase } from '../support/free-port.ts';
+import { TestCommand } from '../support/in-process/index.ts';
 import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { KillableNode } from './killable-node.ts';
 
 /** Enough devices that both gateways own some of them. */
 const DEVICES = 20;
@@ -36,12 +39,12 @@ function remotePortsOf(pid: number): number[] {
 
 describe('lattice serve, from an `up` folder to two nodes and back to one', () => {
   let first: TestMesh;
-  let second: TestMesh;
+  let second: KillableNode;
   let token: string;
   let rounds = 0;
   beforeAll(async () => {
     first = await TestMesh.start('--no-demo', '--brokers', '2', '--gateways', '2');
-    second = Object.assign(await TestMesh.prepare(), { command: 'serve' });
+    second = await KillableNode.prepare();
   });
   afterAll(() => Promise.all([first?.destroy(), second?.destroy()]));
 
@@ -80,11 +83,6 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
     rounds++;
     await client.endAsync();
     await expect.poll(() => count(node, 'reading'), { interval: 250 }).toBe(rounds * DEVICES);
-  }
-
-  async function kill(node: TestMesh): Promise<void> {
-    process.kill(node.pid, 'SIGKILL');
-    await node.interrupt();
   }
 
   it('takes over the readings and the KV store of `up`, in one process, with --force-layout', async () => {
@@ -126,7 +124,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
     });
     const device = await connectToBroker(first.endpoints, first.broker(0));
     ({ token } = JSON.parse(await command(first, 'token', 'create', '--json')));
-    await second.up('--join', token);
+    await second.spawn('--join', token);
     expect(device.connected).toBe(true);
     await device.endAsync();
     expect(readSettings(second.dataDir)).toEqual({ gateway: { anomalies: {} } });
@@ -154,22 +152,14 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
       ['node.json', 'tokens.json'].map((name) => readFileSync(join(first.dataDir, 'node', name), 'utf8'));
     const before = files();
     const folder = join(second.dataDir, 'refused');
+    const joinWith = async (text: string) =>
+      new TestCommand(['serve', '--join', text, '--data', folder, '--port-base', `${await freePortBase()}`]).ended;
     for (const [reason, text] of Object.entries(cases)) {
-      const result = await lattice('serve', '--join', text, '--data', folder, '--port-base', `${await freePortBase()}`);
-      expect(result).toMatchObject({ code: 3, stderr: expect.stringMatching(reason) });
+      expect(await joinWith(text)).toMatchObject({ code: 3, stderr: expect.stringMatching(reason) });
       expect(existsSync(folder)).toBe(false);
     }
     const impostor = encodeToken({ ...decodeToken(valid), key: 'wrong' });
-    const result = await lattice(
-      'serve',
-      '--join',
-      impostor,
-      '--data',
-      folder,
-      '--port-base',
-      `${await freePortBase()}`,
-    );
-    expect(result.stderr).toContain('not pinned');
+    expect((await joinWith(impostor)).stderr).toContain('not pinned');
     expect(files()).toEqual(before);
   });
 

@@ -17,9 +17,10 @@ import { DELIVERY } from '../../core/operations/delivery.ts';
 import { PRICES } from '../../core/operations/prices.ts';
 import { shimConfigSchema, startShim } from '../../firmware-shim/index.ts';
 import { extractData } from '../compatibility/releases.ts';
-import { command, connectTo, DEVICES, type Recorded, storedRows } from '../compatibility/scenario.ts';
+import { connectTo, DEVICES, type Recorded, storedRows } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
+import { sweep } from '../support/tier.ts';
 
 const SLOW = { timeout: 300_000 };
 
@@ -55,19 +56,19 @@ it('takes over a 0.3.0 folder with queued readings, after a first attempt was ki
   for (const device of DEVICES) expect(await storedRows(mesh, device), device).toHaveLength(10);
   await (await connectTo(mesh, { username: 'pump', password: recorded.passwords['pump']! })).client.endAsync();
   const [{ keyValues }] = recorded.outputs['kv get app/ --prefix'] as [{ keyValues: object[] }];
-  expect(await command(mesh, 'kv', 'get', 'app/', '--prefix')).toMatchObject([{ keyValues }]);
+  expect(await mesh.json('kv get app/ --prefix')).toMatchObject({ keyValues });
   expect(readdirSync(join(data, 'gateway-1/artifacts'))).toHaveLength(1);
   expect((await callSite({ data }, DELIVERY.deadLetters)).total).toBe(1);
   expect(await callSite({ data }, DELIVERY.gaps)).toEqual({ gaps: [] });
 });
 
 it("takes over the demo after Ctrl-C, and removes only the demo's devices and rules, when asked", SLOW, async () => {
-  const mesh = await TestMesh.start('--devices', '1');
+  const mesh = await TestMesh.start('--devices', '1', '--gateways', sweep('2', '3'));
   onTestFinished(() => mesh.destroy());
   const site = { data: mesh.dataDir };
   const rules = async () => (await callSite(site, ALERTS.view)).rules.map(({ name }) => name).sort();
   await eventually(async () => expect((await callSite(site, PRICES.list)).prices.length).toBeGreaterThan(1));
-  const [{ password }] = (await command(mesh, 'device', 'add', 'cellar')) as [{ password: string }];
+  const { password } = await mesh.json('device add cellar');
   await callSite(site, ALERTS.add, { body: { name: 'frost', when: 'temperature < 0', device: 'cellar' } });
   const publish = async (temperature: number, broker: number): Promise<void> => {
     const { client } = await connectTo(mesh, { username: 'cellar', password }, broker);

@@ -4,9 +4,11 @@ import { queryStore } from '../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { connect, json, kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { lattice, type TestMesh } from '../support/mesh.ts';
 import { TasmotaPlug } from '../support/tasmota-plug.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
+import { KillableNode } from './killable-node.ts';
 
 const FAN = ['automation', 'add', 'fan', '--when', 'humidity > 30', '--device', 'greenhouse', '--switch', 'plug-fan'];
 const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 90_000, 250);
@@ -14,7 +16,7 @@ const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async ()
 /* The steps share the nodes, and run in order. */
 describe('two nodes whose leader dies', () => {
   const nodes: TestMesh[] = [];
-  let [leader, survivor] = [] as unknown as [TestMesh, TestMesh];
+  let [leader, survivor] = [] as unknown as [KillableNode, TestNode];
   let [webhook, monitor] = [] as unknown as [WebhookReceiver, WebhookReceiver];
   let freezer: MqttClient;
   let devices: MqttClient;
@@ -28,7 +30,6 @@ describe('two nodes whose leader dies', () => {
     return stdout;
   }
 
-  /** Polls use HTTP, since starting the CLI is slow. */
   async function get({ endpoints }: TestMesh, gateway: string, path: string): Promise<string> {
     const http = endpoints.gateways.find(({ id }) => id === gateway)?.http;
     return (await gatewayRequest(`${http}${path}`, { account: endpoints })).text();
@@ -42,9 +43,9 @@ describe('two nodes whose leader dies', () => {
 
   beforeAll(async () => {
     [webhook, monitor] = await Promise.all([WebhookReceiver.start(), WebhookReceiver.start()]);
-    for (const _ of [1, 2]) nodes.push(Object.assign(await TestMesh.prepare(), { command: 'serve' }));
-    [leader, survivor] = nodes as [TestMesh, TestMesh];
-    await leader.up();
+    [leader, survivor] = [await KillableNode.prepare(), await TestNode.prepare()];
+    nodes.push(leader, survivor);
+    await leader.spawn();
     const login = await json(leader, 'device add freezer');
     await cli(leader, 'alert', 'add', 'thaw', '--when', 'temperature > -15', '--webhook', webhook.url);
     await cli(leader, 'alert', 'heartbeat', 'set', monitor.url, '--every', '1s');

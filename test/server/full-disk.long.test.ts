@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { nodeRequest } from '../../server/client.ts';
+import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
-import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
+import { ENTRY, lattice } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin, storedLevels } from './served-node.ts';
 
@@ -15,7 +16,7 @@ const disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
 const isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', disk]).status === 0;
 const filler = join(disk, 'filler');
 const soon = (check: () => Promise<void>) => eventually(check, 60_000, 300);
-let node: TestMesh | undefined;
+let node: KillableNode | undefined;
 afterAll(async () => {
   await node?.destroy();
   if (isMounted) spawnSync('umount', ['-l', disk]);
@@ -32,7 +33,7 @@ describe.skipIf(!isMounted)(
   `a node on a full disk${isMounted ? '' : ' (needs permission to mount a tmpfs: run as root)'}`,
   () => {
     const acknowledged: number[] = [];
-    let served: TestMesh;
+    let served: KillableNode;
     let tank: Login;
     let next = 0;
     const status = () => lattice('status', '--data', served.dataDir);
@@ -55,18 +56,19 @@ describe.skipIf(!isMounted)(
     }
 
     beforeAll(async () => {
-      served = node = Object.assign(await TestMesh.prepare(disk), { command: 'serve' });
+      served = node = await KillableNode.prepare(disk);
       await served.up();
       tank = await json(served, 'device add tank');
     });
 
     it.each([
-      ['a clean stop', (stopped: TestMesh) => stopped.interrupt()],
-      ['a kill', kill],
-    ])('starts after %s, serves logins and queries, and recovers when space returns', async (_, stop) => {
+      ['a clean stop', false],
+      ['a kill', true],
+    ])('starts after %s, serves logins and queries, and recovers when space returns', async (_, isKilled) => {
+      if (isKilled) await served.interrupt().then(() => served.spawn());
       expect(await publish()).toBe(true);
       await soon(async () => expect(await storedLevels(served)).toEqual(acknowledged));
-      await stop(served);
+      await (isKilled ? kill(served) : served.interrupt());
       fill();
       await served.up();
       expect(await mqttLogin(served, tank)).toBe(0);
