@@ -1,32 +1,37 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { DELIVERY } from '../../core/operations/delivery.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
+import { kill } from '../server/served-node.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
-import { kill, statusOf } from '../support/mesh-faults.ts';
+import { TestClock } from '../support/in-process/index.ts';
+import { lattice } from '../support/mesh.ts';
+import { statusOf } from '../support/mesh-faults.ts';
 import { PlainBroker } from '../support/plain-broker.ts';
 import { ExpectedCounts, expectStoredOnce, settled } from './delivery.ts';
+import { KillableNode } from './killable-node.ts';
 
 /* What third-party firmware sends: restarting counters, repeated timestamps, invalid payloads and retained readings. */
-const LAYOUT = ['--no-demo', '--brokers', '1', '--gateways', '1'];
 const expected = new ExpectedCounts();
 const remote = new PlainBroker();
-let mesh: TestMesh;
+let mesh: KillableNode;
 
 const cli = (...args: string[]): ReturnType<typeof lattice> => lattice(...args, '--data', mesh.dataDir);
 
 beforeAll(async () => {
   await remote.start();
-  mesh = await TestMesh.prepare();
+  mesh = await KillableNode.prepare();
   const routes = [{ direction: 'in', filter: '+/+', localPrefix: 'mesh/v1/home/', remotePrefix: 'remote/' }];
   mesh.configure({ broker: { bridges: [{ id: 'remote', url: remote.url, protocolVersion: 4, routes }] } });
-  await mesh.up(...LAYOUT);
+  await mesh.up();
 });
 
 afterAll(async () => {
   await mesh?.destroy();
+  TestClock.current?.uninstall();
   await remote.kill();
 });
 
@@ -84,9 +89,12 @@ it('stores a retained reading once over two restarts, also through a bridge, and
   await remote.kill();
   await remote.start();
   await remote.say('remote/bridged/state', '{"v":1}', { retain: true });
-  await mesh.up(...LAYOUT);
+  await mesh.spawn();
   await untilBridged();
-  for (const name of ['broker-1', 'gateway-1']) await kill(mesh, name);
+  await kill(mesh);
+  // No other process runs from here on.
+  TestClock.install();
+  await mesh.up();
   await untilBridged();
   // Publish new readings, which queue behind any redelivered message and so prove that it has been handled.
   await remote.say('remote/bridged/state', '{"v":2}');
@@ -112,7 +120,9 @@ it('replays a message that has become valid, and exits with 0 once the others ar
 
 it('reports the readings of a lost store folder until they are acknowledged', async () => {
   const { storePoints } = await statusOf(mesh);
-  await kill(mesh, 'store', { loseFolder: true });
+  await mesh.interrupt();
+  rmSync(join(mesh.dataDir, 'store'), { recursive: true });
+  await mesh.up();
   await settled(async () => expect(await statusOf(mesh)).toMatchObject({ code: 1, storeLacks: storePoints }));
   expect((await cli('gap', 'ack', 'store')).code).toBe(0);
   await settled(async () => expect(await statusOf(mesh)).toMatchObject({ code: 0, storeLacks: storePoints }));

@@ -1,7 +1,6 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { routeInProcess } from '../../core/net/mqtt/index.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { TestMesh } from '../support/mesh.ts';
@@ -14,8 +13,6 @@ export class KillableNode extends TestNode {
 
   /** Like `up`, in a process of its own, which does not follow a TestClock. */
   spawn(...args: string[]): Promise<void> {
-    // A node that ran in this process leaves a route to its broker behind, which would refuse the test's clients.
-    if (this.endpoints) routeInProcess(`127.0.0.1:${this.broker(0).port}`, () => undefined)();
     return TestMesh.prototype.up.apply(this, args);
   }
 

@@ -2,12 +2,12 @@ import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
 import { queryStore } from '../../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
 import { startEtcd } from '../../gateway/cluster/coordination/etcd-server.ts';
 import { Ensemble } from '../../gateway/cluster/coordination/zookeeper-server.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin } from '../../server/served-node.ts';
@@ -15,8 +15,10 @@ import { eventually } from '../../support/eventually.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers, ZOOKEEPER_JAR } from '../../support/peers.ts';
 import { TasmotaPlug } from '../../support/tasmota-plug.ts';
+import { IS_FULL } from '../../support/tier.ts';
 import { WebhookReceiver } from '../../support/webhook.ts';
-import { command, newNode } from './site.ts';
+import { KillableNode } from '../killable-node.ts';
+import { command } from './site.ts';
 
 const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 60_000, 250);
 const TANKS = ['tank-0', 'tank-1', 'tank-2', 'tank-3'];
@@ -30,17 +32,21 @@ async function probe(port: number): Promise<void> {
 
 /** A site of two nodes with one setting of each kind. Its tests share the nodes, and run in order. */
 class Site {
-  first!: TestMesh;
-  second!: TestMesh;
+  first!: KillableNode;
+  second!: KillableNode;
   webhook!: WebhookReceiver;
   revoked!: Login;
   rounds = 0;
 
-  async start(...options: string[]): Promise<void> {
-    [this.first, this.second, this.webhook] = [await newNode(), await newNode(), await WebhookReceiver.start()];
+  async start(how: 'up' | 'spawn', ...options: string[]): Promise<void> {
+    [this.first, this.second, this.webhook] = [
+      await KillableNode.prepare(),
+      await KillableNode.prepare(),
+      await WebhookReceiver.start(),
+    ];
     const { first } = this;
     const at = { data: first.dataDir };
-    await first.up(...options);
+    await first[how](...options);
     const client = await connect(first, first.endpoints);
     await TasmotaPlug.attach(client, 'plug');
     for (const device of [...TANKS, 'old-name', 'freezer'])
@@ -77,7 +83,7 @@ class Site {
   }
 
   /** Starts the second node, and uses its broker from the moment that its port opens. */
-  async startSecond(...options: string[]): Promise<void> {
+  async startSecond(how: 'up' | 'spawn' = 'up', ...options: string[]): Promise<void> {
     const { first, second } = this;
     const port = second.portBase + first.broker(0).port - first.portBase;
     const early = { broker: () => ({ port }) } as unknown as TestMesh;
@@ -91,17 +97,17 @@ class Site {
         await client.publishAsync('mesh/v1/home/old-name/state', '{"level":50}', { qos: 1 });
         for (const tank of TANKS) await client.publishAsync(`mesh/v1/home/${tank}/state`, '{"level":500}', { qos: 1 });
         this.rounds++;
-        await pause(100);
+        await delay(systemClock, 100);
       } while (!isUp);
       await client.endAsync();
       expect.soft(await login, 'the CONNACK code of a revoked login').toBe(4);
     };
-    await Promise.all([publish(), second.up(...options).finally(() => (isUp = true))]);
+    await Promise.all([publish(), second[how](...options).finally(() => (isUp = true))]);
     expect(await httpLogins(second, this.revoked)).not.toContain(200);
   }
 
   async join(): Promise<void> {
-    await this.startSecond('--join', (await json<{ token: string }>(this.first, 'token create')).token);
+    await this.startSecond('up', '--join', (await json<{ token: string }>(this.first, 'token create')).token);
     await this.expectStored();
     await soon(async () => expect(await this.get(this.second, 2, '/automations')).toContain('cool'));
     await soon(async () => expect(await this.get(this.second, 2, '/alerts')).toContain('thaw'));
@@ -141,14 +147,14 @@ describe('settings on Raft', () => {
   afterAll(() => site.stop());
 
   it('apply from the first message of a joining node', async () => {
-    await site.start();
+    await site.start('spawn');
     await site.join();
   });
 
   it('apply on a node that was down when they changed', async () => {
     await site.second.interrupt();
     await site.revoke('gone-later');
-    await site.startSecond();
+    await site.startSecond('spawn');
     await site.expectStored();
   });
 
@@ -168,7 +174,7 @@ function engineTests(start: () => Promise<{ option: string; stop(): Promise<void
   it('apply after a join, and after a restart without the engine', { timeout: 240_000 }, async () => {
     const [site, engine] = [new Site(), await start()];
     onTestFinished(() => site.stop().finally(engine.stop));
-    await site.start(engine.option);
+    await site.start('up', engine.option);
     await site.join();
     await Promise.all([site.first.interrupt(), site.second.interrupt()]);
     await engine.stop();
@@ -188,9 +194,10 @@ describeWithPeers('settings on etcd', ['etcd'], () =>
   }),
 );
 
-describeWithPeers('settings on ZooKeeper', [ZOOKEEPER_JAR, 'java'], () =>
-  engineTests(async () => {
-    const ensemble = await Ensemble.start();
-    return { option: `--zookeeper=${ensemble.endpoints.join()}`, stop: () => ensemble.stop() };
-  }),
-);
+if (IS_FULL)
+  describeWithPeers('settings on ZooKeeper', [ZOOKEEPER_JAR, 'java'], () =>
+    engineTests(async () => {
+      const ensemble = await Ensemble.start();
+      return { option: `--zookeeper=${ensemble.endpoints.join()}`, stop: () => ensemble.stop() };
+    }),
+  );
