@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type CachedMessages, readAccountCache, readRetained } from '../../core/accounts/index.ts';
 import { accountTopic } from '../../core/auth/index.ts';
+import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { lattice } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin, storedLevels } from './served-node.ts';
 
@@ -22,7 +23,7 @@ const NODE_FILES = ['node.json', 'ca.crt', 'ca.key', 'node.crt', 'node.key', 'se
   (name) => `node/${name}`,
 );
 
-let node: TestMesh;
+let node: KillableNode;
 let valid: { tank: Login; ada: Login };
 let revoked: { plug: Login; tank: Login; reader: Login };
 const levels: number[] = [];
@@ -62,7 +63,7 @@ async function expectStatus(code: number, text: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  node = Object.assign(await TestMesh.prepare(), { command: 'serve' });
+  node = await KillableNode.prepare();
   node.configure({ broker: { journal: { bytesMax: 4 * 1024 * 1024, segmentBytes: 64 * 1024 } } });
   await node.up();
   const reader = node.endpoints.reader as Login;
@@ -120,6 +121,8 @@ it('loses nothing to a flipped bit in the checkpoint, the secrets and every othe
 
 it('keeps a rotation whose journal segment is emptied, and reports the loss', async () => {
   const copied = () => (readAccountCache(at('broker-1')) as CachedMessages).get(accountTopic('home', 'tank'));
+  await node.interrupt();
+  await node.spawn();
   const before = copied();
   revoked.tank = valid.tank;
   valid.tank = await json(node, 'device rotate tank');
