@@ -5,7 +5,8 @@ type Claims = Record<string, unknown>;
 
 /** Whether the ID token lacks the claim, or the statement that it was verified. */
 export function needsUserInfo(idToken: Claims, claim: string): boolean {
-  return idToken[claim] === undefined || (NEED_PROOF.includes(claim) && idToken[`${claim}_verified`] === undefined);
+  const proven = typeof idToken[claim] === 'string' && idToken[claim].includes('@') ? 'email' : claim;
+  return idToken[claim] === undefined || (NEED_PROOF.includes(proven) && idToken[`${proven}_verified`] === undefined);
 }
 
 /** A person's groups: the values of the claim in the first source that has it, without those that are unverified. */

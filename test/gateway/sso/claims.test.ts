@@ -26,5 +26,6 @@ it.each<[string, Record<string, unknown>[], string[]]>([
 it('asks for UserInfo only if the ID token lacks the claim or its proof', () => {
   const tokens = [{}, { email }, { email, email_verified: false }];
   expect(tokens.map((token) => needsUserInfo(token, 'email'))).toEqual([true, true, false]);
+  expect(needsUserInfo({ preferred_username: email }, 'preferred_username')).toBe(true);
   expect(needsUserInfo({ groups: [] }, 'groups')).toBe(false);
 });
