@@ -6,7 +6,7 @@ import { createProgram } from './program.ts';
 
 /**
  * Runs one command in this process, and resolves with its exit code. `argv` has the form of `process.argv`: Node.js, the script
- * that child processes run, then the arguments.
+ * that `up` spawns, then the arguments.
  */
 export function runCli(argv: readonly string[], io: CommandIo): Promise<number> {
   return withIo(io, async () => {

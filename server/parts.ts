@@ -129,6 +129,7 @@ export class Parts {
         ?.stop()
         .catch((error: unknown) => this.#log.error({ part: role, reason: messageOf(error) }, 'failed to stop cleanly'));
     }
+    if (this.#running.size === 0) this.#unroute?.();
   }
 
   async #start(

@@ -1,11 +1,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Readable, Writable } from 'node:stream';
 
 /** What a command uses of its process. The environment and the working directory are always those of the real process. */
 export interface CommandIo {
   readonly pid: number;
-  readonly stdin: NodeJS.ReadableStream & { isTTY?: boolean };
-  readonly stdout: NodeJS.WritableStream & { isTTY?: boolean; columns?: number };
-  readonly stderr: NodeJS.WritableStream & { isTTY?: boolean };
+  readonly stdin: Readable & { isTTY?: boolean };
+  readonly stdout: Writable & { isTTY?: boolean; columns?: number };
+  readonly stderr: Writable & { isTTY?: boolean };
   exitCode?: typeof process.exitCode;
   on(signal: NodeJS.Signals, listener: () => void): unknown;
   once(signal: NodeJS.Signals, listener: () => void): unknown;
@@ -21,4 +22,9 @@ export function io(): CommandIo {
 /** Runs the work, and everything that it starts, with these streams and signals. */
 export function withIo<T>(given: CommandIo, work: () => T): T {
   return given === io() ? work() : current.run(given, work);
+}
+
+/** A key for a module's registry, whose entries other commands in this process must not see. */
+export function ownKey(name: string): string {
+  return `${io().pid} ${name}`;
 }

@@ -4,6 +4,7 @@ import { isWildcard } from '../net/index.ts';
 import { PortSocket } from './port-socket.ts';
 import type { RowWrite } from './rows.ts';
 import { WriteDeferral } from './write-deferral.ts';
+import { ownKey } from '../command/io.ts';
 
 export type LocalRequest =
   | { type: 'deferral'; state: Int32Array }
@@ -27,7 +28,7 @@ const stores = new Map<string, LocalStore>();
 export function localStoreAt(url: string): LocalStore | undefined {
   if (stores.size === 0) return undefined;
   const { host, pathname } = new URL(url);
-  return pathname === '/' ? stores.get(host) : undefined;
+  return pathname === '/' ? stores.get(ownKey(host)) : undefined;
 }
 
 /** A store in another thread of this process. Until its port closes, clients of its URL reach it without a socket. */
@@ -46,14 +47,15 @@ export class LocalStore {
     this.#port = port;
     const address = new URL(url);
     if (isWildcard(address.hostname)) address.hostname = '127.0.0.1';
-    stores.set(address.host, this);
+    const key = ownKey(address.host);
+    stores.set(key, this);
     port.postMessage({ type: 'deferral', state: this.deferral.state } satisfies LocalRequest);
     port.on('message', (response: LocalResponse) => {
       this.#writes.get(response.id)?.resolve(response);
       this.#writes.delete(response.id);
     });
     port.once('close', () => {
-      if (stores.get(address.host) === this) stores.delete(address.host);
+      if (stores.get(key) === this) stores.delete(key);
       for (const { reject } of this.#writes.values())
         reject(new LatticeError('STORE_UNREACHABLE', 'The store stopped.'));
     });

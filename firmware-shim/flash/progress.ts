@@ -1,13 +1,14 @@
 import { bytes, duration } from '../../core/command/output.ts';
 import { writeRaw } from '../../core/command/terminal.ts';
 import { systemClock } from '../../core/time/index.ts';
+import type { CommandIo } from '../../core/command/io.ts';
 
 const PARTS_WITHOUT_TERMINAL = 10;
 
 /** Reports each step's progress and speed: on one line on a terminal, otherwise a line per 10%. */
 export function progressLine(
   totalBytes: number,
-  stream: NodeJS.WriteStream,
+  stream: CommandIo['stderr'],
 ): (doing: string, doneBytes: number) => void {
   let step = { doing: '', startedMs: 0, part: -1 };
   return (doing, doneBytes) => {

@@ -3,6 +3,7 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { connect, type IClientOptions, MqttClient } from 'mqtt';
 import type { FeedRequest, FeedResult } from '../../protocol/index.ts';
 import { pipeOver, pipePair } from './pipe.ts';
+import { ownKey } from '../../command/io.ts';
 
 /*
  * Connections to a broker in the same process, modelled on nats-server's InProcessConn. They carry ordinary MQTT, so logins, ACLs
@@ -40,14 +41,15 @@ const feeds = new WeakMap<object, LocalFeed>();
 
 /** From now on, this thread's connections to host:port use no socket. Returns a function that undoes it. */
 export function routeInProcess(address: string, accept: AcceptInProcess): () => void {
-  dialers.set(address, () => {
+  const key = ownKey(address);
+  dialers.set(key, () => {
     const [own, other] = pipePair();
     const feed = accept(other);
     if (feed !== undefined) feeds.set(own, feed);
     else own.destroy(Object.assign(new Error(`connect ECONNREFUSED ${address}`), { code: 'ECONNREFUSED' }));
     return own;
   });
-  return () => void dialers.delete(address);
+  return () => void dialers.delete(key);
 }
 
 /** In the main thread: the channel for one worker, which passes it to `routeOverChannel`. It closes when the worker exits. */
@@ -62,7 +64,7 @@ export function openBrokerChannel(address: string, accept: AcceptInProcess): Bro
 }
 
 export function routeOverChannel({ address, port }: BrokerChannel): void {
-  dialers.set(address, () => {
+  dialers.set(ownKey(address), () => {
     const { port1, port2 } = new MessageChannel();
     port.postMessage(port2, [port2]);
     return pipeOver(port1);
@@ -71,7 +73,7 @@ export function routeOverChannel({ address, port }: BrokerChannel): void {
 
 /** Like `connect` of MQTT.js. A connection inside the process has no TLS, and no keep-alive since it cannot break silently. */
 export function connectBroker(url: string, options: IClientOptions): MqttClient {
-  const dial = dialers.get(url.slice(url.indexOf('://') + 3));
+  const dial = dialers.get(ownKey(url.slice(url.indexOf('://') + 3)));
   if (dial === undefined) return connect(url, options);
   return new MqttClient(dial, { ...options, keepalive: 0 }).on('error', () => {});
 }

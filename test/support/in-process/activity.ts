@@ -19,6 +19,7 @@ const BUSY_MS_MAX = 1_000;
 export class Activity {
   readonly #pending = new Set<number>();
   #callbacks = 0;
+  #isStopped = false;
   #onDrained: (() => void) | undefined;
   readonly #hook = createHook({
     trackPromises: false,
@@ -32,7 +33,7 @@ export class Activity {
   async idle(): Promise<void> {
     const endMs = performance.now() + BUSY_MS_MAX;
     // The first turn may begin after the loop has polled its sockets.
-    for (let quietTurns = 0; performance.now() < endMs; ) {
+    for (let quietTurns = 0; !this.#isStopped && performance.now() < endMs; ) {
       if (this.#pending.size > 0) await this.#drained();
       const before = this.#callbacks;
       await new Promise(setImmediate);
@@ -43,6 +44,7 @@ export class Activity {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#hook.disable();
     this.#onDrained?.();
   }

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { delay, repeat, systemClock } from '../../../core/time/index.ts';
 import { WebhookReceiver } from '../webhook.ts';
 import { TestClock } from './clock.ts';
@@ -34,9 +34,12 @@ it('runs a loop at its own interval, or once in each step', async () => {
   expect(new Date().toISOString()).toMatch(/^2032-01-01T00:00:1/);
 });
 
-it('gives the real time back', () => {
+it('gives the real time back, also under a spy that outlives it', async () => {
+  const spy = vi.spyOn(systemClock, 'setTimer');
   clock.setWallMs(0);
   expect([Date.now(), systemClock.wallMs(), Number(new Date())]).toEqual([0, 0, 0]);
   clock.uninstall();
+  spy.mockRestore();
+  await delay(systemClock, 1);
   expect(Math.min(Date.now(), systemClock.wallMs(), Number(new Date()))).toBeGreaterThan(performance.timeOrigin);
 });

@@ -9,6 +9,7 @@ import { Patches } from './patches.ts';
 const PACE_MS = 10;
 /** A shorter timer belongs to work in progress, such as a group commit, so `stepMs` never delays it. */
 const SHORT_MS = 250;
+const REAL: Clock = { ...systemClock, wallMs: Date.now };
 
 interface Pending {
   dueMs: number;
@@ -47,13 +48,13 @@ export class TestClock implements Clock {
 
   private constructor(wallMs: number) {
     this.#wallOffsetMs = wallMs - this.#nowMs;
-    const now = (): number => this.wallMs();
+    // The replacements look up the current clock, because a spy that is restored late can bring them back.
+    const now = (): number => (TestClock.current ?? REAL).wallMs();
     const construct = (target: DateConstructor, args: unknown[]): Date =>
       Reflect.construct(target, args.length > 0 ? args : [now()]);
     this.#patches.assign(systemClock, {
-      monotonicMs: () => this.#nowMs,
-      wallMs: now,
-      setTimer: this.setTimer.bind(this),
+      monotonicMs: () => (TestClock.current ?? REAL).monotonicMs(),
+      setTimer: (...args) => (TestClock.current ?? REAL).setTimer(...args),
     });
     this.#patches.assign(Date, { now });
     this.#patches.assign(globalThis, { Date: new Proxy(Date, { construct }) });
@@ -64,6 +65,7 @@ export class TestClock implements Clock {
 
   uninstall(): void {
     TestClock.current = undefined;
+    this.#pending.clear();
     this.#activity.stop();
     this.#patches.undo();
   }

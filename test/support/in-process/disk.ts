@@ -31,7 +31,7 @@ const disks = new Set<TestDisk>();
 const patches = new Patches();
 
 /**
- * The disk under one folder, as this thread sees it. The files are real, but syncs are skipped, and writes fail on demand.
+ * The disk under one folder, as this thread sees it. The files are real, but the logs' syncs are skipped, and writes fail on demand.
  * Reads always work. Write streams and other processes are not affected.
  */
 export class TestDisk {

@@ -20,7 +20,10 @@ export class TestNode extends TestMesh {
 
   static override async start(...args: string[]): Promise<TestNode> {
     const node = await TestNode.prepare();
-    await node.up(...args);
+    await node.up(...args).catch(async (error) => {
+      await node.destroy();
+      throw error;
+    });
     return node;
   }
 

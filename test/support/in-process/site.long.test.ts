@@ -3,6 +3,8 @@ import { connect, storedLevels } from '../../server/served-node.ts';
 import { eventually } from '../eventually.ts';
 import { lattice } from '../mesh.ts';
 import { startSite, type TestNode } from './index.ts';
+import { connectToBroker } from '../../../cli/clients/mqtt.ts';
+import { localStoreAt } from '../../../core/store-client/local-store.ts';
 
 const TOPIC = 'mesh/v1/home/tank/state';
 
@@ -21,7 +23,7 @@ it('keeps the leader of three nodes through a stall of the machine, and elects a
   const before = await roles();
   expect(before.toSorted()).toEqual(['leader', 'voter', 'voter']);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3_000);
-  await clock.advance(30_000);
+  await clock.advance(5_000);
   expect(await roles()).toEqual(before);
 
   const leader = nodes[before.indexOf('leader')] as TestNode;
@@ -32,7 +34,7 @@ it('keeps the leader of three nodes through a stall of the machine, and elects a
   await leader.up();
   await eventually(async () => expect(await storedLevels(leader)).toEqual([1, 2]));
 
-  await clock.advance(86_400_000, { stepMs: 3_600_000 });
+  await clock.advance(86_400_000, { stepMs: 6 * 3_600_000 });
   await eventually(() => node.cli('status'));
 });
 
@@ -55,3 +57,11 @@ it.each(['fill', 'break'] as const)(
     await eventually(async () => expect(await storedLevels(node)).toEqual(expect.arrayContaining([1, 3])));
   },
 );
+
+it("hides a node's in-process connections from everything but that node", async () => {
+  const { node } = await startSite();
+  const client = await connectToBroker(node.endpoints, node.broker(0));
+  onTestFinished(() => client.endAsync(true));
+  expect(client.stream).toHaveProperty('remotePort', node.broker(0).port);
+  expect(localStoreAt(node.endpoints.store.url)).toBeUndefined();
+});

@@ -1,7 +1,6 @@
 import { EventEmitter, once } from 'node:events';
 import { syncBuiltinESMExports } from 'node:module';
 import threads, { MessageChannel, MessagePort, type WorkerOptions } from 'node:worker_threads';
-import { io, withIo } from '../../../core/command/io.ts';
 
 /** These modules export `runThread`. Loading the X.509 library again for each certificate would cost a second. */
 const ALWAYS = /\/certificate-thread\.ts$/;
@@ -15,15 +14,14 @@ class InlineWorker extends EventEmitter {
   constructor(url: URL, { workerData, transferList = [] }: WorkerOptions = {}) {
     super();
     const { port1, port2 } = new MessageChannel();
-    const own = Object.create(io());
     let exitCode = 0;
     this.#port = port1.on('message', (message) => this.emit('message', message));
     this.#exited = Promise.all([once(port1, 'close'), once(port2, 'close')]).then(() => {
-      own.hasEnded = true;
       for (const each of transferList) if (each instanceof MessagePort) each.close();
       this.emit('exit', exitCode);
     });
-    void withIo(own, async () => (await import(url.href)).runThread(port2, workerData))
+    void import(url.href)
+      .then(({ runThread }) => runThread(port2, workerData))
       .catch((error) => this.emit('error', error) && 1)
       .then((code) => {
         if (code === undefined) return;

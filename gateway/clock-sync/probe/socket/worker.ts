@@ -70,7 +70,10 @@ export async function runThread(main: MessagePort, { own, boot, key, listen, lim
     // Addresses are resolved in advance; Node's default lookup would delay each send asynchronously.
     lookup: (address, _options, callback) => callback(null, address, family),
   });
-  main.once('close', () => socket.close());
+  main.once('close', () => {
+    onMain({ type: 'peers', peers: [] });
+    socket.close();
+  });
 
   const driver = new ProbeDriver({
     path: 'udp',
