@@ -21,4 +21,17 @@ ChildProcess.prototype.spawn = function (child) {
 const v8 = require('node:v8');
 const { setFlagsFromString } = v8;
 v8.setFlagsFromString = (flags) => /semi-space|heap-growing/.test(flags) || setFlagsFromString(flags);
+
+// Each part of a node checks the same passwords at each start. A repeated key is looked up, after a short trip to the thread pool.
+const crypto = require('node:crypto');
+const { scrypt } = crypto;
+const keys = new Map();
+crypto.scrypt = (password, salt, bytes, options, done) => {
+  const id = JSON.stringify([password, salt, bytes, options]);
+  scrypt(password, salt, bytes, keys.has(id) ? { N: 256 } : options, (error, key) => {
+    if (!error && !keys.has(id)) keys.set(id, key);
+    done(error, key && Buffer.from(keys.get(id)));
+  });
+};
+
 if (!process.execArgv.includes(`--require=${__filename}`)) require('node:module').syncBuiltinESMExports();
