@@ -9,7 +9,6 @@ import {
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText } from '../../../../gateway/clock-sync/ntp/refid.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
-import { cases } from '../../../support/tier.ts';
 
 /** The true value of UTC minus monotonic time. */
 const TRUE_OFFSET_MS = 1_790_000_000_000;
@@ -165,7 +164,7 @@ describe('a response', () => {
         expect(association.receive(bytes, total + 1).rejected).toBeTypeOf('string');
         expect(Object.values(association.rejected).reduce((a, b) => a + b, 0)).toBe(total);
       }),
-      { numRuns: cases(5_000) },
+      { numRuns: 5_000 },
     );
   });
 
@@ -200,7 +199,7 @@ describe('a response', () => {
         expect(estimate.uncertaintyMs).toBeLessThanOrEqual(ASSOCIATION_DEFAULTS.rootDistanceMsMax);
         expect(estimate.offsetMs).toBeGreaterThan(0);
       }),
-      { numRuns: cases(5_000) },
+      { numRuns: 5_000 },
     );
     expect(samples).toBeGreaterThan(50);
   });
@@ -241,7 +240,7 @@ describe('the stated interval', () => {
           expect(errorMs).toBeLessThanOrEqual(estimate?.uncertaintyMs ?? Number.NaN);
         }
       }),
-      { numRuns: cases(500) },
+      { numRuns: 500 },
     );
   });
 });

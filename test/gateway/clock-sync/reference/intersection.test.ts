@@ -5,7 +5,6 @@ import {
   type Interval,
   intersectionOf,
 } from '../../../../gateway/clock-sync/reference/intersection.ts';
-import { cases } from '../../../support/tier.ts';
 
 const UTC_MINUS_MONOTONIC_MS = 1_790_000_000_000;
 
@@ -141,7 +140,7 @@ describe('with any falsetickers', () => {
         expect(truechimers.length + falsetickers.length).toBe(told.length + lied.length);
         if (falsetickers.length > 0) withFalsetickers += 1;
       }),
-      { numRuns: cases(5_000) },
+      { numRuns: 5_000 },
     );
     console.log('WITH', withFalsetickers);
     expect(withFalsetickers).toBeGreaterThan(500);
@@ -157,7 +156,7 @@ describe('with any falsetickers', () => {
         expect(offsetMs).toBeLessThanOrEqual(high + ROUNDING_MS);
         expect(uncertaintyMs).toBeLessThanOrEqual(high - low + ROUNDING_MS);
       }),
-      { numRuns: cases(2_000) },
+      { numRuns: 2_000 },
     );
   });
 });

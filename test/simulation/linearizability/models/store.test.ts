@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { cases } from '../../../support/tier.ts';
 import { isLinearizableByDefinition } from '../brute-force.ts';
 import { checkHistory, type Operation, type StoreInput, type StoreOutput, storeModel } from '../index.ts';
 
@@ -117,7 +116,7 @@ describe('the model of a store with revisions', () => {
         if (expected) linearizable += 1;
         return checkHistory(storeModel, operations) === (expected ? 'linearizable' : 'not-linearizable');
       }),
-      { numRuns: cases(3_000) },
+      { numRuns: 3_000 },
     );
     expect(linearizable).toBeGreaterThan(100);
   });
