@@ -1,5 +1,6 @@
 import { codeOf, type ErrorCode } from '../../../core/errors/index.ts';
 import type { Coordinator, KeyRange, WatchBatch } from '../../../gateway/cluster/coordination/index.ts';
+import { elapse } from '../../support/fast-clock.ts';
 
 /** A store and its clients. */
 export interface CoordinatorCluster {
@@ -8,7 +9,7 @@ export interface CoordinatorCluster {
   /** Opens an extra client, which the test must close. */
   connect(): Promise<Coordinator>;
   stop(): Promise<void>;
-  /** Advances virtual time for the store and its clients. Without it, the suite waits in real time. */
+  /** Advances virtual time for the store and its clients. Without it, the suite waits on the system clock. */
   advanceTime?(durationMs: number): Promise<void>;
   /** Makes the store hang with its connections open. Resolves with a function that resumes it. */
   hang(): Promise<() => Promise<void>>;
@@ -63,7 +64,7 @@ export class Bench {
 
   async elapse(durationMs: number): Promise<void> {
     if (this.cluster.advanceTime !== undefined) await this.cluster.advanceTime(durationMs);
-    else await new Promise((resolve) => setTimeout(resolve, durationMs));
+    else await elapse(durationMs);
   }
 
   /** Advances time until the check holds. Throws after timeoutMs. */

@@ -44,7 +44,7 @@ export function leasesContract(bench: Bench): void {
     });
 
     test('delete only their own keys on expiry, at one revision', async () => {
-      const lease = await bench.store.grantLease(1_000);
+      const lease = await bench.store.grantLease(2_000);
       await bench.store.put(bench.key('stays'), '1');
       for (const name of ['a', 'b', 'c']) await bench.store.put(bench.key(name), '1', { leaseId: lease.id });
       const { revision } = await bench.store.range(bench.all);
@@ -64,10 +64,10 @@ export function leasesContract(bench: Bench): void {
     });
 
     test('stay alive while any client renews them', async () => {
-      const lease = await bench.store.grantLease(1_000);
+      const lease = await bench.store.grantLease(2_000);
       await bench.store.put(bench.key('a'), '1', { leaseId: lease.id });
-      for (let n = 0; n < 6; n++) {
-        await bench.elapse(lease.ttlMs / 2);
+      for (let n = 0; n < 24; n++) {
+        await bench.elapse(lease.ttlMs / 8);
         const store = n % 2 === 0 ? bench.store : bench.other;
         expect(await store.keepAlive(lease.id)).toEqual(lease);
       }

@@ -85,7 +85,8 @@ export function locksContract(bench: RecipeBench): void {
     test('a waiter that aborts mid-queue does not let the next one in', async () => {
       const sessions = await Promise.all([bench.session(), bench.session(bench.other), bench.session()]);
       const held = await lock(sessions[0]!).acquire();
-      const middle = bench.code(lock(sessions[1]!).acquire({ timeoutMs: 500 }));
+      const aborter = new AbortController();
+      const middle = bench.code(lock(sessions[1]!).acquire({ signal: aborter.signal }));
       await waiting(2);
       let hasIt = false;
       const last = lock(sessions[2]!)
@@ -95,6 +96,7 @@ export function locksContract(bench: RecipeBench): void {
           return got;
         });
       await waiting(3);
+      aborter.abort();
       expect(await bench.settle(middle)).toBe('LOCK_TIMEOUT');
       await waiting(2);
       await bench.elapse(300);

@@ -6,16 +6,22 @@ import { systemClock } from '../../../core/time/index.ts';
 import type { ClockService } from '../../../gateway/clock-sync/index.ts';
 import { expectSameTime } from '../../support/clock-reading.ts';
 import { eventually } from '../../support/eventually.ts';
+import { useFastClock } from '../../support/fast-clock.ts';
+import { runningNodes } from '../../support/in-process/threads.ts';
 import { ClockSite } from './site-of-clocks.ts';
+
+useFastClock();
 
 const NAMES = ['g1', 'g2', 'g3'];
 
 let site: ClockSite;
 beforeEach(async () => {
   site = new ClockSite(NAMES);
+  // Runs the probe threads inline, where they read the test's clock.
+  runningNodes.add(site);
   await site.open();
 });
-afterEach(() => site.close());
+afterEach(() => site.close().finally(() => runningNodes.delete(site)));
 
 const services = (): ClockService[] => [...site.clocks.values()].map(({ service }) => service);
 
@@ -41,7 +47,7 @@ describe('the clocks of a site', () => {
     site.lead('g1');
     await synchronised();
     await measuredBy('udp');
-    // The services share one monotonic clock, so they can be compared exactly. The margin allows for a busy machine.
+    // The services share one monotonic clock, so they can be compared exactly.
     await eventually(() => expect(site.spreadMs()).toBeLessThan(0.5));
     expectSameTime(
       () => site.clocks.get('g2')?.service.wallMs() ?? Number.NaN,

@@ -26,6 +26,7 @@ import {
 import { eventually } from '../../support/eventually.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { SEED } from '../../support/seed.ts';
+import { sweep } from '../../support/tier.ts';
 
 const DAYS = 50;
 const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
@@ -173,10 +174,10 @@ async function siteOn(server: { url: string; stop(): unknown }, target: object, 
 type Site = Awaited<ReturnType<typeof siteOn>>;
 
 /** Faulty meters of every kind, whose readings arrive in order or late and are deleted, and whose settings change. */
-async function followsChanges(site: Site, rounds: number): Promise<void> {
+async function followsChanges(site: Site, rounds: number, days = sweep(10, DAYS)): Promise<void> {
   const random = seededRandom(`${SEED} ${site.config.driver} ${rounds}`);
   const meters = [...KINDS, 'total' as const].map((kind, at) => {
-    const { readings } = meterOf(kind, random.below(1e6), DAYS);
+    const { readings } = meterOf(kind, random.below(1e6), days);
     const metric = kind === 'daily' ? 'energy_today' : at === KINDS.length ? 'litres' : 'energy';
     if (metric === 'litres') site.facts.set(`m${at}`, { kind });
     const late = readings.splice(random.below(readings.length / 2), random.below(readings.length / 4));
@@ -187,10 +188,14 @@ async function followsChanges(site: Site, rounds: number): Promise<void> {
     for (const { device, kind, metric, readings, late } of meters) {
       const action =
         round === 0 ? 'live' : ['live', 'live', 'late', 'delete', 'kind', 'unit', 'gauge'][random.below(7)];
-      const fromMs = site.startMs + random.below(DAYS * 24) * HOUR_MS;
-      const range = `time >= ${fromMs}ms AND time < ${fromMs + random.below(200) * HOUR_MS}ms`;
+      const fromMs = site.startMs + random.below(days * 24) * HOUR_MS;
+      const range = `time >= ${fromMs}ms AND time < ${fromMs + random.below(4 * days) * HOUR_MS}ms`;
       if (action === 'live')
-        await site.write(device, metric, readings.splice(0, round === 0 ? 0.7 * readings.length : random.below(150)));
+        await site.write(
+          device,
+          metric,
+          readings.splice(0, round === 0 ? 0.7 * readings.length : random.below(3 * days)),
+        );
       else if (action === 'delete' && site.canDelete)
         await site.store.query(`DELETE FROM reading WHERE device = '${device}' AND ${range}`);
       else if (action === 'kind') site.facts.set(device, site.facts.get(device)?.kind === kind ? {} : { kind });
@@ -216,7 +221,7 @@ const nightly = (days: number): Reading[] =>
 describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
   it('equals `data consumption` after each change, and after the readings expire', async () => {
     const site = await siteOn(await startEmbedded(), LOGIN, 'Asia/Kathmandu');
-    await followsChanges(site, 8);
+    await followsChanges(site, sweep(4, 8), DAYS);
     await site.rollUp();
     for (const rest of ['autogen ON lattice DURATION 1d', '"1m" ON lattice DURATION 30d'])
       await site.store.query(`ALTER RETENTION POLICY ${rest}`);

@@ -13,6 +13,7 @@ import { repair, repairPairs } from '../../../gateway/outputs/index.ts';
 import { startGroup } from '../../store/group/stores.ts';
 import { PASSWORD, USERNAME } from '../../store/servers.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
+import { sweep } from '../../support/tier.ts';
 import { memoryLog } from './memory-log.ts';
 
 const POLL = { timeout: 30_000, interval: 100 };
@@ -62,8 +63,10 @@ describe('three stores with two replicas', () => {
     const olds = ['a', 'b', 'c', 'd'];
     await all.ensureDatabase();
     await all.query('CREATE RETENTION POLICY "1h" ON lattice DURATION INF REPLICATION 1');
+    // More than one page of a move.
+    const length = sweep(2_100, 4_500);
     const history = olds.flatMap((name) =>
-      Array.from({ length: name === 'a' ? 4_500 : 9 }, (_, at) => point(name, at + 1, at === 3 ? -127 : 20)),
+      Array.from({ length: name === 'a' ? length : 9 }, (_, at) => point(name, at + 1, at === 3 ? -127 : 20)),
     );
     await all.write([...history, point('a2', 1, 21)]);
     const hour = {
@@ -114,7 +117,7 @@ describe('three stores with two replicas', () => {
     );
     const replicas = counts.flat().map(({ tags, values }) => `${tags?.['device']} ${values[0]?.slice(1)}`);
     expect(replicas.sort()).toEqual(
-      ['a2 4500,20', 'b2 8,20', 'c2 8,20', 'd2 8,20', 'e 3,1'].flatMap((one) => [one, one]),
+      [`a2 ${length},20`, 'b2 8,20', 'c2 8,20', 'd2 8,20', 'e 3,1'].flatMap((one) => [one, one]),
     );
     expect(await all.query('SELECT t_count FROM "1h".reading GROUP BY device')).toMatchObject([
       { tags: { device: 'a2' }, values: [[-3_600_000, 2]] },

@@ -6,9 +6,11 @@ import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { queryStore } from '../../../cli/clients/store-query.ts';
 import { fullStatus } from '../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { TestSite } from '../../support/in-process/index.ts';
+import { lattice, type TestMesh } from '../../support/mesh.ts';
 import { testNameChanges } from './name-changes.ts';
 
+let site: TestSite;
 let node: TestMesh;
 let client: MqttClient;
 
@@ -18,7 +20,8 @@ async function api(path: string, body?: object) {
   const init = { headers, ...(body && { method: 'POST', body: JSON.stringify(body) }) };
   return JSON.parse(await (await fetch(gateways[0]!.http + path, init)).text());
 }
-const soon = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 30_000, interval: 100 });
+/** Each attempt also skips ahead on the site's clock. */
+const soon = <T>(read: () => Promise<T>) => expect.poll(() => site.clock.advance(100).then(read), { interval: 1 });
 const got = (path: string) => soon(() => api(path));
 const send = (topic: string, payload: object | string) =>
   client.publishAsync(`mesh/v1/home/${topic}`, typeof payload === 'string' ? payload : JSON.stringify(payload), {
@@ -30,15 +33,14 @@ const storedUnder = async (measurement: string) =>
   );
 
 beforeAll(async () => {
-  node = await TestMesh.prepare();
-  node.command = 'serve';
-  await node.up();
+  site = await TestSite.start();
+  node = site.node;
   client = await connectToBroker(node.endpoints, node.broker(0));
 });
 
 afterAll(async () => {
   await client?.endAsync(true);
-  await node?.destroy();
+  await site?.destroy();
 });
 
 it('takes alerts, gaps, rejections and statistics along in a rename', async () => {

@@ -1,22 +1,19 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { generateKeyPairSync, randomUUID, X509Certificate } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
-import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import v8 from 'node:v8';
 import { connectAsync, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { siteKeysOf } from '../../../cli/clients/site-keys.ts';
-import { sourceOf } from '../../../cli/commands/time/serve.ts';
-import { createProgram } from '../../../cli/program.ts';
+import { type ServeTimeOptions, sourceOf } from '../../../cli/commands/time/serve.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { overrideExits } from '../../../core/command/options.ts';
-import { errorLine } from '../../../core/errors/index.ts';
 import { WARNING_HEADER } from '../../../core/gateway-client/index.ts';
 import { BOOT_FILES, makePiImage } from '../../firmware-shim/flash/pi-image.ts';
+import { eventually } from '../../support/eventually.ts';
+import { TestCommand } from '../../support/in-process/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { ARE_PEERS_REQUIRED, isInstalled } from '../../support/peers.ts';
+import { IS_FULL } from '../../support/tier.ts';
 import { USES, type Use } from './name-uses.ts';
 
 /** Each kind of change: its moves, and then the present name of each own name. A third word is what a merge keeps. */
@@ -41,6 +38,9 @@ const STRANGERS = [
   { name: 'second', level: 7_202, advice: 'second is now named third' },
 ];
 
+/** The full tier tries every use on every name. Otherwise, these uses get every name, and these names get every use. */
+const MAIN_USES = /^(device show|input add|device call|shadow set|POST \/data\/export|GET \S+\/name$)/;
+const MAIN_NAMES = ['pump-2', 'right', 'door', 'spore'];
 /** The limit for each user. */
 const TRACES_MAX = 8;
 const CAN_FLASH = ARE_PEERS_REQUIRED || ['mcopy', 'mkfs.fat', 'sfdisk'].every(isInstalled);
@@ -49,7 +49,6 @@ const NODE = Buffer.from(`7f454c46${'00'.repeat(14)}b700`.padEnd(128, '0'), 'hex
 
 /** Tries every use of a name after every kind of change. Commands run in this process, for all devices at once. */
 export function testNameChanges(mesh: () => TestMesh): void {
-  const printed = new AsyncLocalStorage<{ text: string }>();
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const shared = {
     board: '',
@@ -60,7 +59,7 @@ export function testNameChanges(mesh: () => TestMesh): void {
   let [traffic, csrfToken, attempts] = ['', '', 0];
   let client: MqttClient;
   let hub: MqttClient;
-  const soon = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 100 });
+  const soon = (check: () => unknown) => eventually(check, 60_000, 100);
   const send = (own: string, kind: string, payload: object | string, retain = false) =>
     client.publishAsync(
       `mesh/v1/home/${own}/${kind}`,
@@ -92,20 +91,16 @@ export function testNameChanges(mesh: () => TestMesh): void {
     return text + (response.headers.get(WARNING_HEADER) ?? '');
   }
 
-  async function run(line: string, output = { text: '' }): Promise<string> {
+  const start = (line: string) =>
+    new TestCommand([...line.split(' ').map((word) => word.replaceAll('+', ' ')), '--data', mesh().dataDir]);
+
+  async function run(line: string): Promise<string> {
     if (/^[A-Z]/.test(line)) return line === 'MQTT' ? traffic : request(line);
-    const program = createProgram('');
-    overrideExits(program);
-    // `time serve` runs until a signal, so here it only prints the login that it would use.
-    const time = program.commands.find((each) => each.name() === 'time')!;
-    time.commands
-      .find((each) => each.name() === 'serve')!
-      .action(async (options) => void process.stdout.write(JSON.stringify(await sourceOf(options))));
-    const words = [...line.split(' ').map((word) => word.replaceAll('+', ' ')), '--data', mesh().dataDir];
-    const fault = await printed
-      .run(output, () => program.parseAsync(words, { from: 'user' }))
-      .then(() => '', errorLine);
-    return output.text + fault;
+    // `time serve` runs until a signal, so this only returns the login that it would use.
+    const [, device] = /^time serve --device (.*)/.exec(line) ?? [];
+    if (device) return JSON.stringify(await sourceOf({ data: mesh().dataDir, device } as ServeTimeOptions));
+    const { stdout, stderr } = await start(line).ended;
+    return stderr + stdout;
   }
 
   async function attempt(use: Use, subject: { name: string; own?: string; level: number }, advice?: string) {
@@ -131,16 +126,16 @@ export function testNameChanges(mesh: () => TestMesh): void {
   }
 
   async function watch(line: string, own: string, proof: RegExp): Promise<void> {
-    const output = { text: '' };
-    void run(line, output);
-    await soon(async () => {
+    const command = start(line);
+    onTestFinished(async () => void (await command.interrupt()));
+    await vi.waitFor(async () => {
       await send(own, 'shadow/update/documents', {
         current: { state: { desired: { mark: `of ${own}` } }, metadata: {}, version: 1 },
         timestamp: 1,
       });
-      expect(output.text).toContain('Version');
-    });
-    expect(output.text).toMatch(proof);
+      expect(command.printed.stdout, command.printed.stderr).toContain('Version');
+    }, 60_000);
+    expect(command.printed.stderr + command.printed.stdout).toMatch(proof);
   }
 
   async function move(text: string): Promise<void> {
@@ -151,19 +146,6 @@ export function testNameChanges(mesh: () => TestMesh): void {
   const moved = () => soon(async () => expect(await run('GET /data/edits')).not.toMatch(/"(running|waiting)"/));
 
   beforeAll(async () => {
-    // `data export` keeps V8's heap small, which would slow every later file in this worker.
-    vi.spyOn(v8, 'setFlagsFromString').mockReturnValue();
-    syncBuiltinESMExports();
-    for (const stream of [process.stdout, process.stderr]) {
-      const write = stream.write.bind(stream);
-      vi.spyOn(stream, 'write').mockImplementation((chunk, ...rest: unknown[]) => {
-        const output = printed.getStore();
-        if (output === undefined) return write(chunk, ...(rest as []));
-        output.text += Buffer.from(chunk);
-        rest.find((each) => typeof each === 'function')?.();
-        return true;
-      });
-    }
     client = await connectToBroker(mesh().endpoints, mesh().broker(0));
     await client.subscribeAsync('mesh/v1/home/#');
     client.on('message', (topic, payload) => {
@@ -202,9 +184,6 @@ export function testNameChanges(mesh: () => TestMesh): void {
   });
 
   afterAll(async () => {
-    vi.restoreAllMocks();
-    syncBuiltinESMExports();
-    process.exitCode = undefined;
     await Promise.all([client?.endAsync(true), hub?.endAsync(true)]);
   });
 
@@ -257,18 +236,18 @@ export function testNameChanges(mesh: () => TestMesh): void {
 
   for (const use of USES)
     it.runIf(CAN_FLASH || !use.run.startsWith('flash'))(use.run, async () => {
-      const subjects = SUBJECTS.filter(({ own }) => !(use.isNative && own.includes('.')));
+      const isTried = ({ name }: { name: string }) => IS_FULL || MAIN_USES.test(use.run) || MAIN_NAMES.includes(name);
+      const subjects = SUBJECTS.filter(isTried).filter(({ own }) => !(use.isNative && own.includes('.')));
       const { unknown } = use;
       traffic = '';
       const due = [
         ...subjects.map((subject) => () => attempt(use, subject)),
-        ...(unknown === false ? [] : STRANGERS.map((each) => () => attempt(use, each, unknown ?? each.advice))),
+        ...(unknown === false
+          ? []
+          : STRANGERS.filter(isTried).map((each) => () => attempt(use, each, unknown ?? each.advice))),
       ];
-      // A closed pipe ends `shadow watch`.
-      if (use.run.startsWith('shadow watch'))
-        onTestFinished(() => void process.stdout.emit('error', new Error('EPIPE')));
       const isLimited = /data\/import|polling\/preview/.test(use.run);
       const atOnce = isLimited ? 1 : use.run.includes('trace') ? TRACES_MAX : due.length;
-      while (due.length > 0) await Promise.all(due.splice(0, atOnce).map((start) => start()));
+      while (due.length > 0) await Promise.all(due.splice(0, atOnce).map((each) => each()));
     });
 }

@@ -7,6 +7,7 @@ import { type Deletion, editedStores } from '../../../gateway/edits/index.ts';
 import { unkeptRanges } from '../../../gateway/edits/queries.ts';
 import { eventually } from '../../support/eventually.ts';
 import { HOUR_MS } from '../../support/fake-clock.ts';
+import { sweep } from '../../support/tier.ts';
 import { startPipeline } from '../pipeline/feed/support.ts';
 import { embeddedStore, NOW_MS, wrongSite } from '../pipeline/retime/site.ts';
 import { memoryLog } from './memory-log.ts';
@@ -65,75 +66,78 @@ async function setUp(wrongByMs: number, isCutOff = () => false) {
   return test;
 }
 
-it.each([0, 1, 2].map((at) => 3 * SEED + at))('stores what a model predicts, with seed %i', async (seed) => {
-  const random = seededRandom(seed);
-  const pick = <T>(...choices: T[]): T => choices[random.below(choices.length)]!;
-  const test = await setUp(pick(-3, 3) * HOUR_MS);
-  const { site, edits } = test;
-  site.origin.losesCommits = true;
-  let model: { own: string; atMs: number; hasTs?: boolean; a: number | null; b: number | null }[] = [];
-  const names: Record<string, string> = { d1: 'd1', d2: 'd2' };
-  const values = () => ({ a: pick(1, 2, 85), b: pick(3, 4) });
-  let [deleted, steps] = [0, 0];
-  const trace: string[] = [];
-  const actions: Record<string, (own: string) => unknown> = {
-    publish(own) {
-      for (const each of [values(), values(), values()]) {
-        test.send(own, each);
-        model.push({ own, atMs: site.now(), ...each });
-      }
-    },
-    backfill(own) {
-      const [ts, each] = [PAST_MS + trace.length * 1_000, values()];
-      test.send(own, { ts, ...each }, 'backfill');
-      model.push({ own, atMs: ts, hasTs: true, ...each });
-    },
-    async delete(own) {
-      const fromMs = pick(0, 0, site.now() - 8_000);
-      const what = pick<Partial<Deletion>>({}, { metrics: ['a'], above: 80 }, { metrics: ['b'] });
-      await test.delete({ devices: [names[own]!], fromMs, ...what });
-      for (const row of model.filter((one) => one.own === own && one.atMs >= fromMs)) {
-        if (!what.metrics || (what.above && row.a === 85)) row.a = null;
-        if (!what.above) row.b = null;
-        if ((row.a ?? row.b) === null) deleted++;
-      }
-      model = model.filter(({ a, b }) => a ?? b);
-    },
-    async rename(own) {
-      await test.rename(own, names[own]!, `n${trace.length}`);
-      names[own] = `n${trace.length}`;
-    },
-    async step() {
-      if (++steps > 3) return;
-      const byMs = pick(-3, 3, 5) * HOUR_MS;
-      site.step(byMs);
-      for (const row of model) if (!row.hasTs) row.atMs += byMs;
-      await test.drained();
-    },
-    /** Another gateway takes over, and reads the whole journal again. */
-    async takeOver() {
-      await test.gateway.stop();
-      test.gateway = await site.start({ edits });
-      await test.drained();
-    },
-    pass: () => test.apply(false),
-    async finish() {
-      await test.apply();
-      await eventually(() => expect(test.gateway.readings.retimer.isSettled).toBe(true));
-      await test.has(
-        model.map(({ own, atMs, a, b }) => [atMs, names[own], a, b]),
-        deleted,
-        trace.join(', '),
-      );
-    },
-  };
-  const chosen = Array.from({ length: 25 }, () => pick('publish', 'publish', 'delete', ...Object.keys(actions)));
-  for (const name of [...chosen, 'finish', 'step', 'takeOver', 'finish']) {
-    const own = pick('d1', 'd2');
-    trace.push(`${name} ${own}`);
-    await actions[name]!(own);
-  }
-});
+it.each(sweep([0], [0, 1, 2]).map((at) => 3 * SEED + at))(
+  'stores what a model predicts, with seed %i',
+  async (seed) => {
+    const random = seededRandom(seed);
+    const pick = <T>(...choices: T[]): T => choices[random.below(choices.length)]!;
+    const test = await setUp(pick(-3, 3) * HOUR_MS);
+    const { site, edits } = test;
+    site.origin.losesCommits = true;
+    let model: { own: string; atMs: number; hasTs?: boolean; a: number | null; b: number | null }[] = [];
+    const names: Record<string, string> = { d1: 'd1', d2: 'd2' };
+    const values = () => ({ a: pick(1, 2, 85), b: pick(3, 4) });
+    let [deleted, steps] = [0, 0];
+    const trace: string[] = [];
+    const actions: Record<string, (own: string) => unknown> = {
+      publish(own) {
+        for (const each of [values(), values(), values()]) {
+          test.send(own, each);
+          model.push({ own, atMs: site.now(), ...each });
+        }
+      },
+      backfill(own) {
+        const [ts, each] = [PAST_MS + trace.length * 1_000, values()];
+        test.send(own, { ts, ...each }, 'backfill');
+        model.push({ own, atMs: ts, hasTs: true, ...each });
+      },
+      async delete(own) {
+        const fromMs = pick(0, 0, site.now() - 8_000);
+        const what = pick<Partial<Deletion>>({}, { metrics: ['a'], above: 80 }, { metrics: ['b'] });
+        await test.delete({ devices: [names[own]!], fromMs, ...what });
+        for (const row of model.filter((one) => one.own === own && one.atMs >= fromMs)) {
+          if (!what.metrics || (what.above && row.a === 85)) row.a = null;
+          if (!what.above) row.b = null;
+          if ((row.a ?? row.b) === null) deleted++;
+        }
+        model = model.filter(({ a, b }) => a ?? b);
+      },
+      async rename(own) {
+        await test.rename(own, names[own]!, `n${trace.length}`);
+        names[own] = `n${trace.length}`;
+      },
+      async step() {
+        if (++steps > 3) return;
+        const byMs = pick(-3, 3, 5) * HOUR_MS;
+        site.step(byMs);
+        for (const row of model) if (!row.hasTs) row.atMs += byMs;
+        await test.drained();
+      },
+      /** Another gateway takes over, and reads the whole journal again. */
+      async takeOver() {
+        await test.gateway.stop();
+        test.gateway = await site.start({ edits });
+        await test.drained();
+      },
+      pass: () => test.apply(false),
+      async finish() {
+        await test.apply();
+        await eventually(() => expect(test.gateway.readings.retimer.isSettled).toBe(true));
+        await test.has(
+          model.map(({ own, atMs, a, b }) => [atMs, names[own], a, b]),
+          deleted,
+          trace.join(', '),
+        );
+      },
+    };
+    const chosen = Array.from({ length: 25 }, () => pick('publish', 'publish', 'delete', ...Object.keys(actions)));
+    for (const name of [...chosen, 'finish', 'step', 'takeOver', 'finish']) {
+      const own = pick('d1', 'd2');
+      trace.push(`${name} ${own}`);
+      await actions[name]!(own);
+    }
+  },
+);
 
 it('counts a reading once although a buffer brings it back between two passes', async () => {
   const test = await setUp(0);

@@ -9,6 +9,7 @@ import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
 import { json, kill } from '../../server/served-node.ts';
 import { eventually } from '../../support/eventually.ts';
+import { TestNode } from '../../support/in-process/index.ts';
 import { Laptop } from '../../support/laptop.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 import { float32, MODBUS_PEERS, type ModbusServer, startModbusServer } from '../../support/modbus.ts';
@@ -30,7 +31,7 @@ const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async ()
 describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
   let [first, second] = [] as unknown as [TestMesh, TestMesh];
   let server: ModbusServer;
-  const laptop = new Laptop();
+  const laptop = new Laptop({ inProcess: true });
   const [map, loaded] = [join(laptop.folder, 'meter.yaml'), join(laptop.folder, 'loaded')];
   let page: string | undefined = '{"tank":{"level":7}}';
   const web = createServer(({ headers }, response) =>
@@ -58,8 +59,8 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
 
   beforeAll(async () => {
     writeFileSync(map, MAP);
-    [first, second] = [await TestMesh.prepare(), await TestMesh.prepare()];
-    first.command = second.command = 'serve';
+    [first, second] = [await TestMesh.prepare(), await TestNode.prepare()];
+    first.command = 'serve';
     first.env = { LOADED: loaded, NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(LOG_MODULES)}` };
     [server] = await Promise.all([
       startModbusServer({ 1: UNIT, 2: UNIT, 3: UNIT }),

@@ -6,8 +6,11 @@ import { codeOf } from '../../../../core/errors/index.ts';
 import { acknowledgeDamage, damageProblems } from '../../../../core/files/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { open } from './open.ts';
+
+useFastClock();
 
 const LOG = 'log/00000000000000000000.log';
 const ALL = { a: 'value-a', b: 'value-b', c: 'value-c' };

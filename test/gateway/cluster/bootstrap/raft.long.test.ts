@@ -6,8 +6,11 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { codeOf } from '../../../../core/errors/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { open } from './open.ts';
+
+useFastClock();
 
 const NAMES = ['g1', 'g2', 'g3'] as const;
 type Name = (typeof NAMES)[number];

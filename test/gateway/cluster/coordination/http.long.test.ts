@@ -1,5 +1,8 @@
 import { type CoordinatorCluster, coordinatorContract } from '../../../contract/coordinator.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { HttpSite } from './http-cluster.ts';
+
+useFastClock();
 
 /** Three clients, each of which prefers a different one of three gateways. */
 async function httpCluster(): Promise<CoordinatorCluster> {

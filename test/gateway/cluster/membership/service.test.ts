@@ -1,8 +1,11 @@
 import { createSecretKey } from 'node:crypto';
 import { afterEach, describe, expect, it } from 'vitest';
 import { encodeContent, membershipKey, PacketSealer } from '../../../../gateway/cluster/membership/wire/index.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { SITE_KEY } from '../transport/gateways.ts';
 import { MembershipSite, throwAt } from './site.ts';
+
+useFastClock();
 
 const GATEWAYS = ['a', 'b', 'c'];
 /** Effectively disables probes, so that a slow machine causes no suspicion. */

@@ -5,6 +5,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { Membership, membershipConfigSchema } from '../../../../gateway/cluster/membership/index.ts';
 import type { TcpTransport } from '../../../../gateway/cluster/transport/index.ts';
+import { elapse } from '../../../support/fast-clock.ts';
 import { Gateways, SITE_KEY } from '../transport/gateways.ts';
 
 const HOST = '127.0.0.1';
@@ -82,7 +83,7 @@ export class MembershipSite {
 
   /** Polls until the condition holds. */
   async until(holds: () => boolean): Promise<void> {
-    while (!holds()) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    while (!holds()) await elapse(LOOK_MS);
   }
 
   async stop(): Promise<void> {

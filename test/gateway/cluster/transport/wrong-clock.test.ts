@@ -1,6 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { RaftSite } from '../../../support/raft-site.ts';
+
+useFastClock();
 
 const HOUR_MS = 3_600_000;
 const AHEAD_MS: Record<string, number> = { 'gateway-1': -HOUR_MS, 'gateway-2': 0, 'gateway-3': 24 * HOUR_MS };

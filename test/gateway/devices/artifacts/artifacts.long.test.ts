@@ -13,14 +13,14 @@ import { artifactRoutes } from '../../../../gateway/api/index.ts';
 import { Artifacts, artifactsConfigSchema } from '../../../../gateway/devices/artifacts/index.ts';
 import { CliSite } from '../../../cli/support/site.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { OPERATOR, SITE_KEY } from '../../cluster/coordination/http-cluster.ts';
+
+useFastClock();
 
 const MIB = 1024 * 1024;
 /** Five chunks, the last of which is short. */
 const FIRMWARE = randomBytes(MIB + 100);
-
-/** A long timeout, because each CLI command starts a process. */
-const COMMANDS_TIMEOUT_MS = 180_000;
 
 let site: CliSite;
 let file: string;
@@ -73,37 +73,29 @@ const as = (username: string, password: string) => ({ authorization: basicAuthHe
 const PASSWORD = derivedPassword(SITE_KEY, 'device', 'cam-7');
 const DEVICE = as('cam-7', releasePassword(PASSWORD));
 
-it(
-  'puts a file on the disks of two gateways, and sends it once',
-  async () => {
-    const publicKey = siteArtifactKey(readSecrets(site.data)?.siteKey ?? '').publicKey;
-    expect(await json('artifact put camera', file)).toMatchObject({
-      code: 0,
-      name: 'camera',
-      version: 1,
-      chunks: 5,
-      sent: 5,
-      copiesMin: 2,
-      publicKey,
-    });
-    const { copiesMin, gateways } = await copies();
-    expect(copiesMin).toBe(2);
-    expect(gateways.reduce((sum, { whole }) => sum + whole, 0)).toBe(10);
-    expect(await json('artifact put camera', file)).toMatchObject({ code: 0, version: 2, chunks: 5, sent: 0 });
-    expect((await site.run('artifact ls')).stdout).toMatch(/camera +1 .*\n.*camera +2 /);
-  },
-  COMMANDS_TIMEOUT_MS,
-);
+it('puts a file on the disks of two gateways, and sends it once', async () => {
+  const publicKey = siteArtifactKey(readSecrets(site.data)?.siteKey ?? '').publicKey;
+  expect(await json('artifact put camera', file)).toMatchObject({
+    code: 0,
+    name: 'camera',
+    version: 1,
+    chunks: 5,
+    sent: 5,
+    copiesMin: 2,
+    publicKey,
+  });
+  const { copiesMin, gateways } = await copies();
+  expect(copiesMin).toBe(2);
+  expect(gateways.reduce((sum, { whole }) => sum + whole, 0)).toBe(10);
+  expect(await json('artifact put camera', file)).toMatchObject({ code: 0, version: 2, chunks: 5, sent: 0 });
+  expect((await site.run('artifact ls')).stdout).toMatch(/camera +1 .*\n.*camera +2 /);
+});
 
-it(
-  'refuses an older version, and reports it',
-  async () => {
-    const { code, stderr } = await site.run('artifact put camera@1', file, '--label', 'again');
-    expect(code).toBe(1);
-    expect(stderr).toContain('ARTIFACT_OUTDATED');
-  },
-  COMMANDS_TIMEOUT_MS,
-);
+it('refuses an older version, and reports it', async () => {
+  const { code, stderr } = await site.run('artifact put camera@1', file, '--label', 'again');
+  expect(code).toBe(1);
+  expect(stderr).toContain('ARTIFACT_OUTDATED');
+});
 
 it('lets a device read from any gateway, and change nothing', async () => {
   for (const at of [1, 2, 3]) {
@@ -140,34 +132,26 @@ it('refuses data altered in transit, and a release whose chunks no gateway has',
   expect(await wrong.json()).toMatchObject({ code: 'ARTIFACT_INVALID' });
 });
 
-it(
-  'finds a damaged chunk, re-replicates it, and serves it intact meanwhile',
-  async () => {
-    const holder = (await copies()).gateways.find(({ whole }) => whole > 0)?.gateway ?? '';
-    const own = artifacts.get(holder) as Artifacts;
-    const [damaged = ''] = await readdir(join(folder, holder));
-    await writeFile(join(folder, holder, damaged), 'rust');
-    expect(chunkHash((await own.read(damaged)) ?? Buffer.of())).toBe(damaged);
-    await eventually(async () => expect(await copies()).toMatchObject({ copiesMin: 2 }));
-    expect(await json('artifact verify camera')).toMatchObject({
-      code: 0,
-      isSigned: true,
-      isWhole: true,
-      copiesMin: 2,
-    });
-  },
-  COMMANDS_TIMEOUT_MS,
-);
+it('finds a damaged chunk, re-replicates it, and serves it intact meanwhile', async () => {
+  const holder = (await copies()).gateways.find(({ whole }) => whole > 0)?.gateway ?? '';
+  const own = artifacts.get(holder) as Artifacts;
+  const [damaged = ''] = await readdir(join(folder, holder));
+  await writeFile(join(folder, holder, damaged), 'rust');
+  expect(chunkHash((await own.read(damaged)) ?? Buffer.of())).toBe(damaged);
+  await eventually(async () => expect(await copies()).toMatchObject({ copiesMin: 2 }));
+  expect(await json('artifact verify camera')).toMatchObject({
+    code: 0,
+    isSigned: true,
+    isWhole: true,
+    copiesMin: 2,
+  });
+});
 
-it(
-  'has two copies again after a gateway was lost',
-  async () => {
-    const lost = (await copies()).gateways.find(({ whole }) => whole > 0)?.gateway ?? '';
-    stopped.add(lost);
-    await artifacts.get(lost)?.stop();
-    await site.gateways.kill(lost);
-    await eventually(async () => expect(await copies()).toMatchObject({ copiesMin: 2 }));
-    expect(await json('artifact verify camera')).toMatchObject({ code: 0, copiesMin: 2 });
-  },
-  COMMANDS_TIMEOUT_MS,
-);
+it('has two copies again after a gateway was lost', async () => {
+  const lost = (await copies()).gateways.find(({ whole }) => whole > 0)?.gateway ?? '';
+  stopped.add(lost);
+  await artifacts.get(lost)?.stop();
+  await site.gateways.kill(lost);
+  await eventually(async () => expect(await copies()).toMatchObject({ copiesMin: 2 }));
+  expect(await json('artifact verify camera')).toMatchObject({ code: 0, copiesMin: 2 });
+});

@@ -8,9 +8,12 @@ import { parseAddress } from '../../../../gateway/cluster/transport/index.ts';
 import { Rpc } from '../../../../gateway/cluster/transport/rpc/index.ts';
 import { RemoteSite } from '../../../../gateway/devices/multi-site/remote-site.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import type { SiteMember } from '../../../support/raft-site.ts';
 import { cases } from '../../../support/tier.ts';
 import { linkKeyOf, MeshOfSites } from './mesh-of-sites.ts';
+
+useFastClock();
 
 const KEY = 'lattice/fleet/desired/b/pump';
 

@@ -4,8 +4,11 @@ import { auditLogLines } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transaction } from '../../../../gateway/cluster/coordination/index.ts';
 import type { Settings } from '../../../../gateway/devices/desired-config/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import type { SiteMember } from '../../../support/raft-site.ts';
 import { MeshOfSites } from './mesh-of-sites.ts';
+
+useFastClock();
 
 let mesh: MeshOfSites | undefined;
 afterEach(async () => {

@@ -4,8 +4,11 @@ import { expect, it } from 'vitest';
 import type { RolloutView } from '../../../../core/operations/updates.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { lattice } from '../../../support/mesh.ts';
 import { UpdatingSite } from './updating-site.ts';
+
+useFastClock();
 
 it('is started, halted and resumed from the command line', async () => {
   const site = await UpdatingSite.start(1);

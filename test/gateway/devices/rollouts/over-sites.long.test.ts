@@ -11,7 +11,10 @@ import { systemClock } from '../../../../core/time/index.ts';
 import { Artifacts, announceAddress, artifactsConfigSchema } from '../../../../gateway/devices/artifacts/index.ts';
 import { Rollouts } from '../../../../gateway/devices/rollouts/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { MeshOfSites } from '../multi-site/mesh-of-sites.ts';
+
+useFastClock();
 
 const DEVICES = ['north/pump', 'south/pump'];
 const log = pino({ level: 'silent' });

@@ -6,6 +6,7 @@ import { startGroup } from '../../../store/group/stores.ts';
 import { startEmbedded, startInfluxd, startVictoriaMetrics, type TestServer } from '../../../store/servers.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { SEED } from '../../../support/seed.ts';
+import { sweep } from '../../../support/tier.ts';
 import { runModel } from './model.ts';
 import { Crash, type Engine, pairOf, reading, START_MS } from './pair.ts';
 
@@ -15,7 +16,7 @@ it(`edits each member of a store group, seed ${SEED}`, async () => {
   const members = urls.map((url, at) => ({ name: `s${at + 1}`, url }));
   const group = { driver: 'embedded', url: urls[0] as string, group: { members, copies: 2 } } as const;
   const pair = await pairOf({ driver: 'embedded', url: single.url }, group);
-  await runModel(pair, SEED, 20);
+  await runModel(pair, SEED, sweep(8, 20));
 
   // The second member misses a deletion, which is therefore repeated.
   await pair.hub.write([...'uvwxyz'].map((name) => reading(name, START_MS, { t: 1 })));

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { addTouched, readPending } from '../../../../gateway/jobs/rollups/book.ts';
+import { sweep } from '../../../support/tier.ts';
 import { HOUR, MINUTE, RollupBench } from './rollup-bench.ts';
 
 let bench: RollupBench;
@@ -63,15 +64,16 @@ describe('rollups', () => {
     expect(hour).toMatchObject({ temperature_max: 1_000, temperature_count: 361, power_max_count: 360 });
   });
 
-  it('catch up after a day without a leader', async () => {
+  it('catch up after hours without a leader', async () => {
     await bench.measure(course(now - MINUTE, now));
     await bench.run(1);
-    for (let hour = 0; hour < 24; hour += 6) {
+    const hours = sweep(6, 24);
+    for (let hour = 0; hour < hours; hour += 6) {
       await bench.measure(course(now + hour * HOUR, now + (hour + 6) * HOUR, 290_000));
     }
-    bench.clock.advance(24 * HOUR + 3 * MINUTE);
+    bench.clock.advance(hours * HOUR + 3 * MINUTE);
     await bench.run(2);
-    expect((await bench.stored('1h')).size).toBe(2 * 25);
+    expect((await bench.stored('1h')).size).toBe(2 * (hours + 1));
     await expectWhole();
     expect(await readPending(bench.coordinator, {})).toEqual({ '1m': [], '1h': [] });
   });

@@ -3,18 +3,26 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { extractData } from '../../../compatibility/releases.ts';
-import { HISTORY, prepareNode, rows } from '../../../compatibility/serve-scenario.ts';
+import { HISTORY, rows } from '../../../compatibility/serve-scenario.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { FakeClock, HOUR_MS, YEAR_MS } from '../../../support/fake-clock.ts';
-import { lattice, type TestMesh } from '../../../support/mesh.ts';
-import { describeWithPeers } from '../../../support/peers.ts';
+import { HOUR_MS, YEAR_MS } from '../../../support/fake-clock.ts';
+import { TestClock, TestNode } from '../../../support/in-process/index.ts';
+import { lattice } from '../../../support/mesh.ts';
+import { sweep } from '../../../support/tier.ts';
 
 const DAY_MS = 24 * HOUR_MS;
 const STEP_MS = 300_000;
 const END_MS = Math.floor(Date.now() / HOUR_MS) * HOUR_MS - 2 * HOUR_MS;
-const YEAR = Array.from({ length: YEAR_MS / STEP_MS }, (_, at) => END_MS - YEAR_MS + at * STEP_MS);
+const DENSE_YEAR = Array.from({ length: YEAR_MS / STEP_MS }, (_, at) => END_MS - YEAR_MS + at * STEP_MS);
+const YEAR = DENSE_YEAR.filter((atMs, at) => at % sweep(2_000, 1) === 0 || atMs >= END_MS - DAY_MS);
 
-let node: TestMesh;
+let node: TestNode;
+let clock: TestClock;
+
+beforeAll(() => {
+  clock = TestClock.install();
+});
+afterAll(() => clock.uninstall());
 
 async function send(url: string, body?: string): Promise<Response> {
   const headers = { authorization: basicAuthHeader(node.endpoints.username, node.endpoints.password) };
@@ -79,16 +87,12 @@ const rolledUp = (device: string) =>
   );
 const duration = async (): Promise<unknown> => (await rows(node, 'SHOW RETENTION POLICIES'))[0]?.[1];
 
-describeWithPeers('retention under lattice serve', ['faketime'], () => {
-  const clock = new FakeClock();
+describe('retention under lattice serve', () => {
   beforeAll(async () => {
-    node = await prepareNode();
+    node = await TestNode.prepare();
     await restart({});
   });
-  afterAll(async () => {
-    await node.destroy();
-    clock.destroy();
-  });
+  afterAll(() => node.destroy());
 
   async function importFile(device: string, times: readonly number[]): Promise<void> {
     const file = join(node.dataDir, `${device}.lp`);
@@ -113,7 +117,7 @@ describeWithPeers('retention under lattice serve', ['faketime'], () => {
 
   it('puts an import that is older than the retention into the rollups, once', async () => {
     for (const _ of ['first', 'again']) {
-      await importFile('shed', YEAR.slice(0, 1_000));
+      await importFile('shed', DENSE_YEAR.slice(0, 1_000));
       await runJob('rollups');
       expect([await raw('shed'), ...(await rolledUp('shed'))]).toEqual([0, 1_000, 1_000]);
     }
@@ -141,18 +145,19 @@ describeWithPeers('retention under lattice serve', ['faketime'], () => {
   it('deletes nothing after a boot a year ahead', async () => {
     const recent = `SELECT count(temperature) FROM reading WHERE time > ${END_MS - 89 * DAY_MS}ms`;
     const before = await number(recent);
-    clock.set(YEAR_MS);
-    node.env = clock.env;
+    await node.interrupt();
+    clock.setWallMs(Date.now() + YEAR_MS);
     await restart({ retention: { readingsDays: 90 } });
-    node.env = {};
     for (const job of ['rollups', 'retention']) expect(await runJob(job)).toMatchObject({ outcome: 'succeeded' });
     expect((await send(`${node.endpoints.store.url}/store/compact`, '')).status).toBe(200);
     expect(await number(recent)).toBe(before);
-    expect(before).toBeGreaterThan(25_000);
+    expect(before).toBeGreaterThan(sweep(260, 25_000));
   });
 
   it('ends when the setting is removed', async () => {
     expect(await duration()).toBe('2160h0m0s');
+    await node.interrupt();
+    clock.setWallMs(Date.now() - YEAR_MS);
     await restart({});
     await runJob('rollups');
     expect(await duration()).toBe('0s');
@@ -162,7 +167,7 @@ describeWithPeers('retention under lattice serve', ['faketime'], () => {
 // It has its own node, since DROP SERIES and `doctor` would each go through the imported year again.
 describe('a node with little history', () => {
   beforeAll(async () => {
-    node = await prepareNode();
+    node = await TestNode.prepare();
     await restart({ retention: { readingsDays: 90 } });
     await write([`reading,device=cellar,site=home temperature=4 ${END_MS - HOUR_MS}`]);
     await runJob('rollups');
@@ -186,7 +191,7 @@ describe('a node with little history', () => {
 
 describe('a folder of 0.2.0', () => {
   beforeAll(async () => {
-    node = await prepareNode();
+    node = await TestNode.prepare();
     extractData('0.2.0', node.dataDir, 'serve.tar.gz');
     await restart({ retention: { readingsDays: 30 } });
   });

@@ -7,9 +7,12 @@ import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { fillJobMetrics, JobRunner, readJobRecords } from '../../../../gateway/jobs/scheduler/index.ts';
 import { currentMap, MapReconciler } from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';
 import { ROOT, SCOPE } from '../../devices/desired-config/site.ts';
 import { TestSuspicions } from '../../pipeline/shards/support.ts';
+
+useFastClock();
 
 const log = pino({ level: 'silent' });
 

@@ -10,9 +10,9 @@ import { systemClock } from '../../../../core/time/index.ts';
 import { createStore, type HistoryEditor, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
 import { CREATE_TABLE } from '../../../../gateway/outputs/postgres/table.ts';
 import { writtenStoreTests } from '../../../contract/written-store.ts';
-import { command, newNode } from '../../../integration/engines/site.ts';
 import { certificateFolder, ownCertificate } from '../../../support/certificates.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { TestNode } from '../../../support/in-process/index.ts';
 import { lattice } from '../../../support/mesh.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { PASSWORD, POSTGRES, TestPostgres } from '../../../support/postgres.ts';
@@ -220,7 +220,7 @@ describeWithPeers('the PostgreSQL copy', [POSTGRES], () => {
   );
 
   test('on `lattice serve`, every reading is there once after a wrong password and a SIGKILL under load', async () => {
-    const node = await newNode();
+    const node = await TestNode.prepare();
     onTestFinished(() => node.destroy());
     const history = join(node.dataDir, 'history.csv');
     writeFileSync(history, 'time,level\n2020-01-01T00:00:00Z,1\n2021-01-01T00:00:00Z,2\n');
@@ -257,14 +257,14 @@ describeWithPeers('the PostgreSQL copy', [POSTGRES], () => {
     await load.then(() => client.endAsync());
     await eventually(async () => expect(await counts()).toEqual({ all: sent, once: sent }));
 
-    await command(node, `store import ${history} --device cellar`);
+    await node.cli(`store import ${history} --device cellar`);
     const fill = `store repair postgres://127.0.0.1:${server.port}/lattice --give --json`;
-    expect(JSON.parse(await command(node, fill))).toMatchObject({ copied: sent + 2, refused: 0 });
+    expect(JSON.parse(await node.cli(fill))).toMatchObject({ copied: sent + 2, refused: 0 });
     expect((await counts())?.all).toBe(sent + 2);
     const mistyped = await lattice(...fill.replace('/lattice', '/latice').split(' '), '--data', node.dataDir);
     expect(mistyped.stderr).toContain(`only for postgres://127.0.0.1:${server.port}/lattice`);
-    expect(await command(node, 'device rename cellar vault --yes')).toContain('follows only if its role');
-    await command(node, 'data delete --device tank-* --yes');
+    expect(await node.cli('device rename cellar vault --yes')).toContain('follows only if its role');
+    await node.cli('data delete --device tank-* --yes');
     expect(await column("SELECT device || ' ' || value FROM lattice_readings ORDER BY time")).toEqual([
       'vault 1',
       'vault 2',

@@ -5,7 +5,10 @@ import type { DeliveryCounts } from '../../../../core/protocol/index.ts';
 import { deviceId, shardOf } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { SHARD, TestOrigin, type TestPipeline, testSite } from './support.ts';
+
+useFastClock();
 
 const T0 = Date.now() - 60_000;
 const NONE = { stored: 0, queued: 0, duplicates: 0, rejected: 0, dropped: 0, overwritten: 0 };

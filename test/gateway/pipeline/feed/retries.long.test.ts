@@ -3,7 +3,10 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { type MeshStatus, statusText, withStore } from '../../../../cli/commands/status/status.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { useFastClock } from '../../../support/fast-clock.ts';
 import { SHARD, type TestPipeline, testSite } from './support.ts';
+
+useFastClock();
 
 /* Tests a device's retry of a stored and committed reading, when the retry is the first message that the shard's next owner reads. */
 const T0 = Date.now() - 60_000;

@@ -6,6 +6,7 @@ import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { sweep } from '../../../support/tier.ts';
 import { PointStore, startBuffered } from './buffered-gateway.ts';
 
 const MIB = 1024 * 1024;
@@ -122,7 +123,7 @@ describe('a buffer at its limit', () => {
 });
 
 describe.skipIf(!isMounted)(`a real disk of 2 MiB that fills up${reason}`, () => {
-  it.each(['reject', 'drop-oldest', 'thin'] as const)(
+  it.each(sweep<Bounds['atBound'][]>(['reject', 'drop-oldest'], ['reject', 'drop-oldest', 'thin']))(
     '%s: goes on, and the store has every reading that was taken, or a gap that says so',
     async (atBound) => {
       const gateway = await startBuffered(

@@ -12,10 +12,11 @@ import {
   replicationProgressSchema,
 } from '../../../../gateway/pipeline/replication/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
+import { sweep } from '../../../support/tier.ts';
 import { batchOf } from '../../series/batch-of.ts';
 
 const READINGS = 800;
-const SEEDS = 60;
+const SEEDS = sweep(9, 60);
 const CONSISTENCIES = ['one', 'majority', 'all'] as const;
 const isRefused = (seq: number): boolean => seq % 97 === 0;
 

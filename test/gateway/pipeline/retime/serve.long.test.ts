@@ -5,9 +5,10 @@ import { fullStatus } from '../../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
-import { expectReported, expectTimeStays, watchLiveState } from '../../../support/clock-checks.ts';
+import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../../../support/clock-checks.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../../../support/fake-clock.ts';
+import { startSite } from '../../../support/in-process/index.ts';
 import { lattice, TestMesh } from '../../../support/mesh.ts';
 import { patiently } from '../../../support/patiently.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
@@ -142,17 +143,16 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await allAtTrueTime();
     await patiently(async () => expect((await lattice('status', '--data', node.dataDir)).code).toBe(0));
   });
+});
 
-  it('keeps a time that an operator set over a restart, and shows it', SLOW, async () => {
-    const to = new Date(Date.now() + 5 * HOUR_MS).toISOString();
-    expect(await lattice('time', 'set', '--to', to, '--yes', '--data', node.dataDir)).toMatchObject({ code: 0 });
-    await boot(0);
-    await expectTimeStays(node, 5 * HOUR_MS);
-    const shown = { code: 0, stdout: expect.stringContaining('An operator set mesh time, 5 h ahead') };
-    await patiently(
-      async () => expect(await lattice('status', '--data', node.dataDir)).toMatchObject(shown),
-      60_000,
-      500,
-    );
-  });
+it('keeps a time that an operator set over a restart, and shows it', async () => {
+  const { node } = await startSite();
+  await timeMaster(node);
+  const to = new Date(Date.now() + 5 * HOUR_MS).toISOString();
+  expect(await lattice('time', 'set', '--to', to, '--yes', '--data', node.dataDir)).toMatchObject({ code: 0 });
+  await node.interrupt();
+  await node.up();
+  await expectTimeStays(node, 5 * HOUR_MS);
+  const shown = { code: 0, stdout: expect.stringContaining('An operator set mesh time, 5 h ahead') };
+  await eventually(async () => expect(await lattice('status', '--data', node.dataDir)).toMatchObject(shown));
 });

@@ -2,14 +2,16 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FailingDisk } from '../../../../support/failing-disk.ts';
+import { elapse, useFastClock } from '../../../../support/fast-clock.ts';
 import { RaftSite, type SiteMember } from '../../../../support/raft-site.ts';
+
+useFastClock();
 
 let site: RaftSite;
 afterEach(() => site?.stop());
 
 const others = (member: SiteMember): SiteMember[] => site.all.filter((each) => each !== member);
 const termOf = ({ group }: SiteMember): number => group.status?.term ?? 0;
-const pause = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
 
 const onWrite = (code: string) => (operation: string) => (operation === 'write' ? code : undefined);
 
@@ -68,7 +70,7 @@ describe('five gateways in a partial partition', () => {
     for (const other of rest) site.cut(lonely.name, other.name);
     for (let n = 0; n < 20; n++) {
       await leader.coordinator.put('a', String(n));
-      await pause(100);
+      await elapse(100);
     }
     expect(termOf(leader)).toBe(term);
     expect(leader.group.status?.role).toBe('StateLeader');
@@ -81,12 +83,12 @@ describe('five gateways in a partial partition', () => {
     const term = termOf(leader);
     const [shut, writer] = others(leader) as [SiteMember, SiteMember];
     site.cut(shut.name, leader.name);
-    await pause(1_500);
+    await elapse(1_500);
     const settled = termOf(writer);
     expect(settled - term).toBeLessThanOrEqual(2);
     for (let n = 0; n < 20; n++) {
       await writer.coordinator.put('a', String(n));
-      await pause(100);
+      await elapse(100);
     }
     expect(termOf(writer)).toBe(settled);
   });
@@ -104,7 +106,7 @@ describe('five gateways in a partial partition', () => {
     expect(settled - term).toBeLessThanOrEqual(2);
     for (let n = 0; n < 40; n++) {
       await bridge.coordinator.put('a', String(n));
-      await pause(100);
+      await elapse(100);
     }
     expect(Math.max(...rest.map(termOf))).toBe(settled);
   });

@@ -5,7 +5,11 @@ import { codeOf } from '../../../../../core/errors/index.ts';
 import { decodeMessage } from '../../../../../gateway/cluster/consensus/codec/index.ts';
 import type { WatchBatch } from '../../../../../gateway/cluster/coordination/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { elapse, useFastClock } from '../../../../support/fast-clock.ts';
 import { RaftSite, type SiteMember, type SiteOptions } from '../../../../support/raft-site.ts';
+import { sweep } from '../../../../support/tier.ts';
+
+useFastClock();
 
 let site: RaftSite;
 afterEach(() => site?.stop());
@@ -154,7 +158,7 @@ describe('the members', () => {
     });
     await successor.coordinator.put('a', '2');
     const term = successor.group.status?.term;
-    await new Promise((resolve) => setTimeout(resolve, 1_500));
+    await elapse(1_500);
     expect(successor.group.status).toMatchObject({ term, role: 'StateLeader' });
     expect(successor.group.status?.members.map(({ name }) => name)).not.toContain(leader.name);
   });
@@ -254,7 +258,7 @@ describe('the members', () => {
     const back = await site.startMember(follower.name);
     const address = site.addressOf(follower.name);
     // Wait, then check that the restarted member has not bootstrapped under its original id from the configuration.
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    await elapse(1_000);
     expect(back.group.status).toBeUndefined();
     await leader.group.changeMembers([{ change: 'add', name: back.name, address, role: 'voter' }], 5_000);
     expect(await eventually(() => valueAt(back, 'a'))).toBe('1');
@@ -302,7 +306,7 @@ describe('the members', () => {
     await rm(join(site.folder, lost.name), { recursive: true });
     const [stale, empty] = await Promise.all([site.startMember(away.name), site.startMember(lost.name)]);
     // Wait long enough for these two members to bootstrap without the third, which they must not do.
-    await new Promise((resolve) => setTimeout(resolve, 1_500));
+    await elapse(1_500);
     expect([empty.group.status, stale.group.status?.leader]).toEqual([undefined, undefined]);
     const failure = outside(empty);
     await site.startMember(leader.name);
@@ -340,12 +344,13 @@ describe('a member offline for long', () => {
     const [away] = others(leader) as [SiteMember];
     const { revision } = await away.coordinator.put('w', 'before');
     await away.kill();
+    const writesEach = sweep(125, 625);
     const write = async (worker: number): Promise<void> => {
-      for (let n = 0; n < 625; n++) await leader.coordinator.put(`k${worker}`, String(n));
+      for (let n = 0; n < writesEach; n++) await leader.coordinator.put(`k${worker}`, String(n));
     };
     await Promise.all(Array.from({ length: 32 }, (_, worker) => write(worker)));
     const { revision: last } = await leader.coordinator.put('w', 'after');
-    expect(last).toBe(revision + 20_001);
+    expect(last).toBe(revision + 32 * writesEach + 1);
     const back = await site.startMember(away.name);
     let restored = 0;
     back.group.on('restored', () => {

@@ -1,7 +1,10 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../../../../core/time/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { useFastClock } from '../../../../support/fast-clock.ts';
 import { RaftSite } from '../../../../support/raft-site.ts';
+
+useFastClock();
 
 /** The delays of the system clock's timers that have neither fired nor been cancelled. */
 function watchTimers(): () => number[] {

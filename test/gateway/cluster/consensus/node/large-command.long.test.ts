@@ -1,7 +1,10 @@
 import { afterEach, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { useFastClock } from '../../../../support/fast-clock.ts';
 import { RaftSite, type SiteMember } from '../../../../support/raft-site.ts';
+
+useFastClock();
 
 const MIB = 1024 * 1024;
 

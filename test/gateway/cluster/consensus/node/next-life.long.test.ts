@@ -6,7 +6,10 @@ import { codeOf } from '../../../../../core/errors/index.ts';
 import { decodeMessage } from '../../../../../gateway/cluster/consensus/codec/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FailingDisk } from '../../../../support/failing-disk.ts';
+import { useFastClock } from '../../../../support/fast-clock.ts';
 import { RaftSite, type SiteMember } from '../../../../support/raft-site.ts';
+
+useFastClock();
 
 let site: RaftSite;
 let disks: Map<string, FailingDisk>;

@@ -1,9 +1,17 @@
 import { expect, test } from 'vitest';
+import { TextMachine } from './bench.ts';
 import { TimedGroup } from './timed-group.ts';
 
 /** Continuous writes cause a checkpoint every 500 ms. */
 const WRITE_EVERY_MS = 5;
 const CHECKPOINT_ENTRIES = 100;
+
+/** Does not decode a command's padding, which matters only to the log. */
+class UnpaddedMachine extends TextMachine {
+  override apply(command: Uint8Array, index: number) {
+    return super.apply(command.subarray(0, 32), index);
+  }
+}
 
 /**
  * Brings an offline member back, with snapshots that take `snapshotMs` to arrive. Returns the number of snapshots sent and the
@@ -13,6 +21,7 @@ function comesBack(snapshotMs: number, seconds: number, { trailingEntries = 10, 
   let isAway = true;
   let snapshots = 0;
   const group = new TimedGroup({
+    machine: () => new UnpaddedMachine(),
     policy: { checkpointEntries: CHECKPOINT_ENTRIES, trailingEntries },
     tripMsOf: ({ type, from, to }) => {
       if (isAway && (from === 3 || to === 3)) return undefined;

@@ -5,10 +5,13 @@ import { codeOf } from '../../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { decodeRecord, encodeRecord } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
+import { sweep } from '../../../../support/tier.ts';
 import { entry, hardState, number } from '../codec/arbitraries.ts';
 import { type Confirmed, lostOf, openOn, ScriptedMember } from './script.ts';
 
 const KNOWN_CODES = ['RAFT_STORAGE_DAMAGED', 'DISK_FAILED'];
+/** A prime, so that the sample falls on other fields in each record. */
+const STRIDE = sweep(17, 1);
 
 type Outcome = { code: string } | { lost: string[] };
 
@@ -59,7 +62,7 @@ describe('a disk that was damaged', () => {
 
   test('by a bit flip in any byte reads intact, or refuses', async () => {
     for (const path of paths) {
-      for (let bit = 0; bit < disk.contentOf(path).length * 8; bit += 5) {
+      for (let bit = 0; bit < disk.contentOf(path).length * 8; bit += 5 * STRIDE) {
         const found = await outcome((copy) => copy.flipBit(path, bit));
         expectIntactOrRefused(found, `bit ${bit} of ${path}`);
       }
@@ -69,7 +72,7 @@ describe('a disk that was damaged', () => {
   test('by truncation anywhere reads intact, or refuses', async () => {
     for (const path of paths) {
       const content = disk.contentOf(path);
-      for (let bytes = 0; bytes < content.length; bytes++) {
+      for (let bytes = 0; bytes < content.length; bytes += STRIDE) {
         const found = await outcome((copy) => copy.setContent(path, content.subarray(0, bytes)));
         expectIntactOrRefused(found, `${path} cut to ${bytes}`);
       }
@@ -93,7 +96,7 @@ describe('a disk that was damaged', () => {
   test('after a crash loses only tail entries not known to be committed', async () => {
     for (const path of paths.filter((each) => each.endsWith('.log'))) {
       const content = disk.contentOf(path);
-      for (let bytes = 0; bytes < content.length; bytes++) {
+      for (let bytes = 0; bytes < content.length; bytes += STRIDE) {
         const copy = disk.clone();
         copy.boot += 1;
         copy.remove('/raft/log/end-mark');

@@ -3,9 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
+import { sweep } from '../../../../support/tier.ts';
 import { type Confirmed, entryAt, lostOf, nothingConfirmed, openOn, ScriptedMember, snapshotAt } from './script.ts';
 
-const SEEDS = Number(process.env['TEST_SEEDS'] ?? 12);
+const SEEDS = Number(process.env['TEST_SEEDS'] ?? sweep(3, 12));
 const ROUNDS = 24;
 
 describe('a power cut', () => {

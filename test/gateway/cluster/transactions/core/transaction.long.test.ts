@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { sweep } from '../../../../support/tier.ts';
 import { runWorld } from './world.ts';
 
-const SEEDS = 1_500;
+const SEEDS = sweep(100, 1_500);
 
 describe.each(['two-phase', 'paxos'] as const)('a change over three sites, decided by %s', (decision) => {
   it('commits at all sites when nothing fails', () => {
@@ -13,7 +14,7 @@ describe.each(['two-phase', 'paxos'] as const)('a change over three sites, decid
   it('leaves nothing in doubt when the coordinator dies after any effect', () => {
     const seen = new Set<string | undefined>();
     for (let crashAfterEffects = 0; crashAfterEffects <= 14; crashAfterEffects++) {
-      for (let seed = 0; seed < 20; seed++) {
+      for (let seed = 0; seed < sweep(4, 20); seed++) {
         const { faults, outcomes } = runWorld({ seed, decision, crashAfterEffects, faults: false });
         expect(faults, `seed ${seed}, crash after ${crashAfterEffects} effects`).toEqual([]);
         seen.add(outcomes[0]);
@@ -40,7 +41,7 @@ describe.each(['two-phase', 'paxos'] as const)('a change over three sites, decid
 describe("the coordinator's site is permanently lost", () => {
   it('two-phase commit may wait for it; Paxos Commit never does', () => {
     let blocked = 0;
-    for (let seed = 0; seed < 300; seed++) {
+    for (let seed = 0; seed < sweep(50, 300); seed++) {
       blocked += runWorld({ seed, decision: 'two-phase', faults: false, lostSite: 'a' }).locks > 0 ? 1 : 0;
       const paxos = runWorld({ seed, decision: 'paxos', faults: false, lostSite: 'a' });
       expect(paxos.faults, `seed ${seed}`).toEqual([]);

@@ -4,7 +4,10 @@ import { RaftCoordinator } from '../../../../../../gateway/cluster/coordination/
 import { coordinatorContract } from '../../../../../contract/coordinator.ts';
 import { type RecipeCluster, recipesContract } from '../../../../../contract/recipes.ts';
 import { eventually } from '../../../../../support/eventually.ts';
+import { useFastClock } from '../../../../../support/fast-clock.ts';
 import { RaftSite } from '../../../../../support/raft-site.ts';
+
+useFastClock();
 
 /** Clients at two of three gateways, with real sockets and disks. The third gateway is the one to kill. */
 async function raftCluster(): Promise<RecipeCluster> {

@@ -3,8 +3,11 @@ import { GroupMachine } from '../../../../../../gateway/cluster/coordination/dri
 import {
   type Command,
   type CommandResult,
+  CoordinationMachine,
   encodeRequest,
+  STATE_LIMITS,
 } from '../../../../../../gateway/cluster/coordination/state/index.ts';
+import { sweep } from '../../../../../support/tier.ts';
 
 const LEASE = { type: 'lease-grant', leaseId: 'l', ttlMs: 1_000 } as const;
 const RENEWAL = { type: 'lease-renew', leaseId: 'l' } as const;
@@ -102,6 +105,12 @@ test('a leader compacts old history in time, and does not request it again after
 describe('a leader with large values', () => {
   const MIB = 1024 * 1024;
   const LARGE = 'x'.repeat(256 * 1024);
+  const SCALE = sweep(1 / 8, 1);
+
+  beforeEach(() => {
+    const storeBytesMax = SCALE * STATE_LIMITS.storeBytesMax;
+    Object.assign(machine, { state: new CoordinationMachine({ ...STATE_LIMITS, storeBytesMax }) });
+  });
 
   /** Applies the leader's due commands until none is left. */
   function lead(): void {
@@ -110,7 +119,7 @@ describe('a leader with large values', () => {
 
   test('compacts replaced values before they fill the KV store, and keeps the newest', () => {
     machine.begin(0);
-    for (let n = 0; n < 3_000; n++) {
+    for (let n = 0; n < SCALE * 3_000; n++) {
       expect(apply({ type: 'put', key: `k${n % 3}`, value: LARGE })).toMatchObject({ type: 'transaction' });
       lead();
     }
@@ -141,7 +150,7 @@ describe('a leader with large values', () => {
     apply({ type: 'put', key: 'small', value: '' });
     lead();
     expect(apply({ type: 'put', key: 'more', value: LARGE })).toMatchObject({ type: 'transaction' });
-    expect(stored).toBeGreaterThan(2_000);
+    expect(stored).toBeGreaterThan(SCALE * 2_000);
     expect(machine.state.bytes).toBeLessThan(2 * MIB);
   });
 
