@@ -7,11 +7,13 @@ import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { Laptop } from '../support/laptop.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { sweep } from '../support/tier.ts';
+import { command } from './engines/site.ts';
 
 const READINGS = 500;
 const SETTINGS = { broker: { wear: 'low' } };
 const TEXT = 'a\r\n# DDL\n\nb\u2028温度';
-const shell = new Laptop();
+const shell = new Laptop({ inProcess: true });
 let mesh: TestMesh;
 let kitchen: { password: string; topic: string };
 let stolen: { password: string };
@@ -20,8 +22,7 @@ let token: number;
 
 const json = (line: string) => shell.json(`${line} --data ${mesh.dataDir}`);
 const connect = (username: string, password: string) => connectClient({ data: mesh.dataDir, username, password });
-const fencingToken = async () =>
-  Number(await shell.output(`lock job --data ${mesh.dataDir} -- printenv LATTICE_FENCING_TOKEN`));
+const fencingToken = async () => Number(await command(mesh, 'lock job -- printenv LATTICE_FENCING_TOKEN'));
 const contents = async (): Promise<unknown[]> => [
   await queryStore(mesh.endpoints, 'SELECT * FROM reading'),
   await queryStore(mesh.endpoints, 'SHOW RETENTION POLICIES ON notes'),
@@ -33,7 +34,8 @@ const contents = async (): Promise<unknown[]> => [
 beforeAll(async () => {
   mesh = await TestMesh.prepare();
   mesh.configure(SETTINGS);
-  await mesh.up('--no-demo', '--stores', '2');
+  // Only `up` restores into several stores and gateways.
+  await mesh.up('--no-demo', '--stores', '2', ...sweep(['--brokers', '1', '--gateways', '2'], []));
   kitchen = await json('device add kitchen');
   stolen = await json('device add stolen');
   writeFileSync(join(shell.folder, 'firmware'), 'firmware');
@@ -115,6 +117,6 @@ it('takes changes on every gateway, and repeats no fencing token', async () => {
 
 it('keeps the file private, and overwrites neither a backup nor a data folder', async () => {
   expect(statSync(join(shell.folder, 'site.backup')).mode & 0o777).toBe(0o600);
-  for (const command of ['backup', 'restore'])
-    expect(await shell.run(`${command} site.backup --data ${mesh.dataDir}`)).toMatchObject({ code: 4 });
+  for (const verb of ['backup', 'restore'])
+    expect(await shell.run(`${verb} site.backup --data ${mesh.dataDir}`)).toMatchObject({ code: 4 });
 });

@@ -3,9 +3,11 @@ import { afterAll, describe, expect, it } from 'vitest';
 import type { MeshStatus } from '../../cli/commands/status/status.ts';
 import { FLOATING, FloatingSite, type SiteMachine } from '../support/floating-site.ts';
 import { patiently } from '../support/patiently.ts';
+import { sweep } from '../support/tier.ts';
 import { describeOnLan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 
-const PARTITION_MS = 60_000;
+/** Longer than a gateway waits before it takes over the shards of an unreachable one. */
+const PARTITION_MS = sweep(10_000, 60_000);
 const SLOW = { timeout: TEST_TIMEOUT_MS };
 
 function missingFrom(found: number[], wanted: number[]): number[] {
@@ -14,7 +16,7 @@ function missingFrom(found: number[], wanted: number[]): number[] {
 }
 
 describeOnLan('a site with a floating address and replicated acknowledgements', () => {
-  describe.concurrent.each([2, 3])('of %i nodes', (size) => {
+  describe.concurrent.each(sweep([3], [2, 3]))('of %i nodes', (size) => {
     const site = new FloatingSite();
     /** Messages that the cut-off holder of two acknowledged with one copy. */
     const atRisk = new Set<number>();
@@ -122,7 +124,7 @@ describeOnLan('a site with a floating address and replicated acknowledgements', 
       await expectNoLoss();
     });
 
-    step('loses nothing outside the stated risk when the holder is cut off for a minute, then wiped', async () => {
+    step('loses nothing outside the stated risk when the holder is cut off, then wiped', async () => {
       await flowing();
       const holder = await settledHolder();
       const earlier = [...acknowledged('reading'), ...acknowledged('order')];
@@ -157,21 +159,23 @@ describeOnLan('a site with a floating address and replicated acknowledgements', 
           else if (lost.length > 0) expect(delivery?.gaps, 'a loss must be reported').not.toEqual([]);
         },
         60_000,
-        1_000,
+        400,
       );
     });
 
-    step(`fails \`status\` when ${size === 3 ? 'two nodes hold' : 'no node holds'} the address`, async () => {
+    step('fails `status` when two nodes hold the address, or none', async () => {
       const holder = await site.holder();
       const status = (): Promise<string> => holder.shell('lattice status || echo "exit $?"');
+      const reports = (finding: string) =>
+        soon(async () => expect(await status()).toMatch(new RegExp(`${finding} the floating address.*exit 1`, 's')));
       expect(await status()).not.toContain('floating address');
-      const other = size === 3 && site.machines.find((each) => each !== holder);
-      if (other) other.namespace.ip(`address add ${FLOATING}/32 dev lo`);
-      else for (const { keepalived } of site.machines) await keepalived?.stop();
-      const finding = other ? 'each hold' : 'No reachable node holds';
-      await soon(async () =>
-        expect(await status()).toMatch(new RegExp(`${finding} the floating address.*exit 1`, 's')),
-      );
+      for (const { namespace } of site.machines.filter((each) => each !== holder)) {
+        namespace.ip(`address add ${FLOATING}/32 dev lo`);
+        await reports('each hold');
+        namespace.ip(`address delete ${FLOATING}/32 dev lo`);
+      }
+      await Promise.all(site.machines.map(({ keepalived }) => keepalived?.stop()));
+      await reports('No reachable node holds');
     });
   });
 }, ['keepalived']);

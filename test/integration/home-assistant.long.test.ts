@@ -3,7 +3,8 @@ import { readRetained } from '../../core/accounts/index.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { connect, type TestClient } from '../broker/support/harness.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, run, TestMesh } from '../support/mesh.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { lattice, run } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 
 const CONFIG = 'homeassistant/device/lattice_home_hall/config';
@@ -45,14 +46,13 @@ const shows = (client: TestClient, expected: object) =>
   eventually(async () => expect(await entities(client)).toEqual(expected), 60_000, 300);
 
 describeWithPeers('Home Assistant', ['/usr/lib/python3/dist-packages/jinja2'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
   const join = ({ username, password } = mesh.endpoints.reader as { username: string; password: string }) =>
     connect(mesh.broker(0).port, { username, password });
   const send = async (reading: object) =>
     (await join(mesh.endpoints)).mqtt.publishAsync('mesh/v1/home/hall/state', JSON.stringify(reading), { qos: 1 });
   beforeAll(async () => {
-    mesh = Object.assign(await TestMesh.prepare(), { command: 'serve' });
-    await mesh.up();
+    mesh = await TestNode.start();
   });
   afterAll(() => mesh?.destroy());
 

@@ -5,8 +5,9 @@ import { basicAuthHeader } from '../../core/auth/index.ts';
 import { json, kill, storedLevels } from '../server/served-node.ts';
 import { filesWith } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';
-import { lattice, run, TestMesh } from '../support/mesh.ts';
+import { lattice, run } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
+import { KillableNode } from './killable-node.ts';
 
 type Added = { url: string; token: string; settings: string };
 
@@ -27,7 +28,7 @@ async function curl(...args: string[]): Promise<string> {
 }
 
 describeWithPeers('HTTP uploads to `lattice serve`', ['curl'], () => {
-  let node: TestMesh;
+  let node: KillableNode;
   let logger: Added;
   const tokens: string[] = [];
   const loadedFile = (): string => `${node.dataDir}.loaded`;
@@ -53,11 +54,11 @@ describeWithPeers('HTTP uploads to `lattice serve`', ['curl'], () => {
     });
 
   beforeAll(async () => {
-    node = await TestMesh.prepare();
-    node.command = 'serve';
+    node = await KillableNode.prepare();
     writeFileSync(loadedFile(), '');
     node.env = { NODE_OPTIONS: `--import=data:text/javascript;base64,${btoa(hookOf(loadedFile()))}` };
-    await node.up();
+    await node.spawn();
+    node.env = {};
   });
   afterAll(async () => {
     await node.destroy();

@@ -19,7 +19,7 @@ export function describeOnLan(name: string, body: () => void, peers: readonly Pe
 }
 
 /** Retries `check` until it passes. Polls slowly, because each attempt starts a program. */
-export const soon = <T>(check: () => Promise<T>): Promise<T> => patiently(check, 180_000, 1_000);
+export const soon = <T>(check: () => Promise<T>): Promise<T> => patiently(check, 180_000, 400);
 
 /** A server and a device on one network, each in its own namespace. */
 export class Lan {

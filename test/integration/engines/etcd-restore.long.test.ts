@@ -1,13 +1,14 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { startEtcd } from '../../gateway/cluster/coordination/etcd-server.ts';
+import { TestNode } from '../../support/in-process/index.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
-import { command, newNode } from './site.ts';
+import { command } from './site.ts';
 
 describeWithPeers('a running node whose etcd is restored', ['etcd', 'etcdctl'], () => {
   it('reports the loss, alerts again, and keeps revocations and desired configuration', async () => {
-    const [etcd, node] = await Promise.all([startEtcd(), newNode()]);
+    const [etcd, node] = await Promise.all([startEtcd(), TestNode.prepare()]);
     onTestFinished(() => node.destroy().then(() => etcd.stop()));
     await node.up('--etcd', etcd.url);
     const token = async (): Promise<number> =>

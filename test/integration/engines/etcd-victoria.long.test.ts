@@ -5,10 +5,11 @@ import { type EtcdServer, startEtcd } from '../../gateway/cluster/coordination/e
 import { type CrashableVictoria, startCrashableVictoria } from '../../gateway/outputs/victoria/server.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePorts } from '../../support/free-port.ts';
+import { TestNode } from '../../support/in-process/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
-import { command, consoleApi, newNode, Readings } from './site.ts';
+import { command, consoleApi, Readings } from './site.ts';
 
 async function startEtcdCluster(): Promise<EtcdServer[]> {
   const peers = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
@@ -36,7 +37,12 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
   beforeAll(async () => {
     // Turn VictoriaMetrics' deduplication off, so that resent readings are stored twice.
     [etcd, victoria] = await Promise.all([startEtcdCluster(), startCrashableVictoria('-dedup.minScrapeInterval=0s')]);
-    [first, second, third, restored] = [await newNode(), await newNode(), await newNode(), await newNode()];
+    [first, second, third, restored] = [
+      await TestNode.prepare(),
+      await TestNode.prepare(),
+      await TestNode.prepare(),
+      await TestNode.prepare(),
+    ];
     nodes = [first, second, third, restored];
     await first.up('--store', victoria.url, '--etcd', etcd.map(({ url }) => url).join());
     for (const node of [second, third])

@@ -1,14 +1,18 @@
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { fullStatus } from '../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { lattice, type TestMesh } from '../../support/mesh.ts';
 
 export const DEVICES = 12;
 
-export const newNode = async (): Promise<TestMesh> => Object.assign(await TestMesh.prepare(), { command: 'serve' });
+/** Starts the node with these variables, which it reads only while it starts. */
+export async function upWithEnv(node: TestMesh, env: Record<string, string>, ...args: string[]): Promise<void> {
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+  await node.up(...args).finally(() => vi.unstubAllEnvs());
+}
 
 /** The output of a command that must end with this exit code. */
 export async function command(node: TestMesh, line: string, exit = 0): Promise<string> {
@@ -54,7 +58,7 @@ export class Readings {
         expect(status).toMatchObject({ ...expected, delivery: { counts: { stored: all, queued: 0 } } });
       },
       90_000,
-      1_000,
+      400,
     );
   }
 

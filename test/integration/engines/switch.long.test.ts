@@ -4,12 +4,14 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { type CrashableVictoria, startCrashableVictoria } from '../../gateway/outputs/victoria/server.ts';
 import { ask, PASSWORD, startInfluxd, USERNAME } from '../../store/servers.ts';
-import { lattice, type TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { lattice, latticeProcess, type TestMesh } from '../../support/mesh.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
-import { command, consoleApi, DEVICES, newNode, Readings } from './site.ts';
+import { command, consoleApi, DEVICES, Readings, upWithEnv } from './site.ts';
 
 const DAY_MS = 86_400_000;
+const LOGIN = { LATTICE_STORE_USERNAME: USERNAME, LATTICE_STORE_PASSWORD: PASSWORD };
 
 describeWithPeers(
   'an encrypted node that moves to influxd, then to VictoriaMetrics',
@@ -31,7 +33,7 @@ describeWithPeers(
         startInfluxd(),
         startCrashableVictoria('-dedup.minScrapeInterval=0s', '-retentionPeriod=1y'),
       ]);
-      [node, keys] = [await newNode(), await newNode()];
+      [node, keys] = [await TestNode.prepare(), await TestNode.prepare()];
       const keyFile = join(keys.dataDir, 'data.key');
       expect((await lattice('encryption', 'generate-key', keyFile)).code).toBe(0);
       await node.up('--encryption-key-file', keyFile);
@@ -53,9 +55,8 @@ describeWithPeers(
     });
 
     it('reports the missing history until it is copied, and shows no credentials', async () => {
-      node.env = { LATTICE_STORE_USERNAME: USERNAME, LATTICE_STORE_PASSWORD: PASSWORD };
       node.configure({ gateway: { retention: { readingsDays: 3 }, jobs: { retention: '0 0 1 1 *' } } });
-      await node.up('--store', influxd.url);
+      await upWithEnv(node, LOGIN, '--store', influxd.url);
       const { gateways, reader } = node.endpoints;
       expect(node.endpoints).toMatchObject({ store: { driver: 'influx', url: influxd.url }, stores: [] });
       const headers = { authorization: basicAuthHeader(reader?.username ?? '', reader?.password ?? '') };
@@ -69,7 +70,10 @@ describeWithPeers(
       // Delete the oldest readings, which the gateway resent from its buffer, to simulate a history longer than the buffer holds.
       await select(`DELETE FROM reading WHERE time < ${readings.startMs + 10_000}ms`);
       expect(await command(node, 'status', 1)).toMatch(/is missing 120 readings.*store migrate/);
-      expect(JSON.parse(await command(node, 'store migrate --json')).complete).toBe(true);
+      // A new process must load the encryption key itself.
+      const { code, stdout, stderr } = await latticeProcess('store', 'migrate', '--json', '--data', node.dataDir);
+      expect(code, stderr).toBe(0);
+      expect(JSON.parse(stdout).complete).toBe(true);
       readings.imported = 1;
       await readings.balanced(node);
       expect(await year()).toContainEqual([longAgoMs, 42]);
@@ -79,7 +83,6 @@ describeWithPeers(
       await readings.publish(node, 5);
       await influxd.kill();
       await node.interrupt();
-      node.env = {};
       await node.up();
       await readings.publish(node, 10);
       expect(await command(node, 'status', 1)).toContain(`Store    unavailable: ${influxd.url}`);
@@ -98,7 +101,7 @@ describeWithPeers(
             await lattice('jobs', 'run', 'rollups', '--data', node.dataDir);
             return (await select('SELECT sum(level_count) FROM "1m".reading'))?.[0][1];
           },
-          { interval: 2_000 },
+          { interval: 500 },
         )
         .toBe(readings.rounds * DEVICES);
       expect(await command(node, 'jobs run retention')).toContain('kept for 3 days');
@@ -120,8 +123,7 @@ describeWithPeers(
 
     it('does not migrate what was deleted or renamed on influxd', async () => {
       await node.interrupt();
-      node.env = { LATTICE_STORE_USERNAME: USERNAME, LATTICE_STORE_PASSWORD: PASSWORD };
-      await node.up('--store', influxd.url);
+      await upWithEnv(node, LOGIN, '--store', influxd.url);
       await command(node, 'data delete --device tank-0 --yes');
       await command(node, 'device rename shed barn --yes');
       await command(node, 'store migrate');

@@ -11,10 +11,11 @@ import {
   zooKeeperDriverTests,
 } from '../../gateway/cluster/coordination/zookeeper-driver.ts';
 import { Ensemble } from '../../gateway/cluster/coordination/zookeeper-server.ts';
+import { TestNode } from '../../support/in-process/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers, ZOOKEEPER_JAR } from '../../support/peers.ts';
-import { command, newNode, Readings } from './site.ts';
+import { command, Readings, upWithEnv } from './site.ts';
 
 // The driver's suites are here so that they share the ensemble.
 describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
@@ -36,9 +37,9 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
     let restored: TestMesh;
 
     beforeAll(async () => {
-      [first, second, restored] = [await newNode(), await newNode(), await newNode()];
-      first.env = { LATTICE_ZOOKEEPER_USERNAME: 'greenhouse', LATTICE_ZOOKEEPER_PASSWORD: 'secret' };
-      await first.up('--zookeeper', `${ensemble.endpoints.join()}/apps/lattice`);
+      [first, second, restored] = [await TestNode.prepare(), await TestNode.prepare(), await TestNode.prepare()];
+      const login = { LATTICE_ZOOKEEPER_USERNAME: 'greenhouse', LATTICE_ZOOKEEPER_PASSWORD: 'secret' };
+      await upWithEnv(first, login, '--zookeeper', `${ensemble.endpoints.join()}/apps/lattice`);
       await second.up('--join', JSON.parse(await command(first, 'token create --json')).token);
     });
     afterAll(() => Promise.all([first, second, restored].map((node) => node?.destroy())));
