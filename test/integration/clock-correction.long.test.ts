@@ -2,15 +2,21 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../support/clock-checks.ts';
 import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../support/fake-clock.ts';
-import { lattice, TestMesh } from '../support/mesh.ts';
+import { TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { describeWithPeers } from '../support/peers.ts';
+import { IS_FULL, sweep } from '../support/tier.ts';
 import { storedPoints, TimedDevices } from '../support/timed-devices.ts';
 
 const SLOW = { timeout: 240_000 };
 const BEHIND_MS = -3 * HOUR_MS;
 
-const BOOTS = { '3 hours behind': BEHIND_MS, 'in 1970': offsetTo1970Ms(), 'a year ahead': YEAR_MS };
+const BEHIND = { '3 hours behind': BEHIND_MS };
+const BOOTS = sweep<Record<string, number>>(BEHIND, {
+  ...BEHIND,
+  'in 1970': offsetTo1970Ms(),
+  'a year ahead': YEAR_MS,
+});
 
 for (const [name, wrongMs] of Object.entries(BOOTS)) {
   describeWithPeers(`three nodes that boot ${name}`, ['faketime'], () => correction(wrongMs));
@@ -22,18 +28,14 @@ function correction(wrongMs: number): void {
   const nodes: TestMesh[] = [];
   let first: TestMesh;
 
-  async function command(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await lattice(...args, '--data', first.dataDir);
-    expect(code, stderr).toBe(0);
-    return stdout;
-  }
-
   beforeAll(async () => {
     for (let count = 0; count < 3; count++) {
       const clock = new FakeClock(wrongMs);
       const node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: clock.env });
       clocks.push(clock);
       nodes.push(node);
+      // Keeps a sync round at one second while the clocks are stable.
+      if (count === 0 && !IS_FULL) node.configure({ gateway: { time: { stableBackoff: 1 } } });
       first ??= node;
       await node.up(...(count === 0 ? [] : ['--join', await token()]));
     }
@@ -44,7 +46,7 @@ function correction(wrongMs: number): void {
     for (const clock of clocks) clock.destroy();
   });
 
-  const token = async (): Promise<string> => JSON.parse(await command('token', 'create', '--json')).token;
+  const token = async (): Promise<string> => (await first.json('token create')).token;
 
   /** Waits until a new reading through each broker is stored at about the true time plus `offsetMs`. */
   async function storedAt(offsetMs: number): Promise<void> {
@@ -88,7 +90,7 @@ function correction(wrongMs: number): void {
       expect({ closed, storePoints }).toEqual({ closed: true, storePoints: devices.count });
     };
     await patiently(inEveryStore, 120_000, 500);
-    await patiently(() => command('jobs', 'run', 'repair'), 60_000, 500);
+    await patiently(() => first.cli('jobs run repair'), 60_000, 500);
     await patiently(inEveryStore, 60_000, 500);
   });
 }

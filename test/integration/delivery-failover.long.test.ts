@@ -3,6 +3,7 @@ import { fullStatus } from '../../cli/commands/status/status.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { assertShardsBalanced, kill, readmitGateway, statusOf, whileDown } from '../support/mesh-faults.ts';
+import { sweep } from '../support/tier.ts';
 import { ExpectedCounts, expectStoredOnce, settled } from './delivery.ts';
 
 /* Plain readings through two brokers and three gateways, while processes crash and lose their folders. */
@@ -20,9 +21,9 @@ afterAll(() => mesh?.destroy());
 
 it('stores each reading once when a gateway is killed, and when it takes its shards back', async () => {
   const devices = new CountingDevices(mesh, 'failover');
-  const stop = devices.flow(50, 5);
+  const stop = devices.flow(sweep(150, 50), 5);
   const storesMore = async (): Promise<void> => {
-    const target = devices.sent.length + 400;
+    const target = devices.sent.length + sweep(60, 400);
     await settled(async () => {
       const { stored, missing } = await devices.compare();
       expect(missing[0]?.v ?? stored).toBeGreaterThan(target);

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFailed } from 'vites
 import type { MeshStatus } from '../../cli/commands/status/status.ts';
 import { Capture } from '../support/capture.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
+import { IS_FULL, sweep } from '../support/tier.ts';
 import { describeOnLan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 import { Machine } from './machine.ts';
 
@@ -31,7 +32,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     lan.ip('link add switch0 up type bridge mcast_snooping 0');
     [a, b, c, laptop, sensor] = [new Machine(1), new Machine(2), new Machine(3), new Machine(100), new Machine(101)];
     // This machine joins, restarts and restores.
-    b.usesLauncher = true;
+    b.usesLauncher = IS_FULL;
     for (const machine of [a, b, c, laptop, sensor]) await machine.plugInto(lan);
     captures = {
       site: await Capture.start(lan, 'switch0', `not host ${sensor.address}`),
@@ -173,7 +174,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   });
 
   it('loses nothing in a rolling restart, and agrees with an independent count', SLOW, async () => {
-    for (const machine of [b, c, a]) {
+    for (const machine of sweep([b], [b, c, a])) {
       expect((await machine.node?.stop())?.code).toBe(0);
       await machine.serve();
       await flowing(a, b, c);
@@ -216,6 +217,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     const backedUp = (await stored(a)).filter((level) => level >= 0);
     await Promise.all([a, b, c].map((machine) => machine.wipe()));
     await lattice(b, 'restore', join(laptop.home, 'site.backup'));
+    b.usesLauncher = true;
     await b.serve('--listen', '0.0.0.0');
     await deviceReaches(b, b, -2);
     expect(missingFrom(await stored(b), backedUp)).toEqual([]);

@@ -14,15 +14,16 @@ import { ENTRY, isRunning, lattice, type TestMesh } from '../support/mesh.ts';
 import { assertShardsBalanced } from '../support/mesh-faults.ts';
 import { patiently } from '../support/patiently.ts';
 import { processOf } from '../support/process-of.ts';
+import { sweep } from '../support/tier.ts';
 import { prepareWithoutFarm } from './without-farm.ts';
 
 /*
- * Kills every process once while readings flow. The store must then hold exactly the readings acknowledged to the test's fleet.
+ * Kills each kind of process while readings flow. The store must then hold exactly the readings acknowledged to the test's fleet.
  * One fleet spans all kills, since a fleet per kill would dominate the test time.
  */
 const PREFIX = 'near';
-/** Forty devices with five readings a second each. */
-const READINGS_PER_S = 200;
+/** Each device sends five readings a second. */
+const READINGS_PER_S = sweep(50, 200);
 /** A tenth of the readings are published twice. */
 const TENTH_TWICE = { kind: 'duplicate', everyS: 9, durationS: 1 };
 let mesh: TestMesh;
@@ -42,17 +43,19 @@ describe('SIGKILL while readings flow', () => {
     await flows(0);
   });
 
-  it.each(['broker-1', 'broker-2', 'gateway-1', 'gateway-2', 'gateway-3', 'store', 'sim', 'shim'])(
-    'of %s: it restarts, and readings are stored as before',
-    async (name) => {
-      const pid = await pidOf(name);
-      process.kill(pid, 'SIGKILL');
-      await patiently(async () => expect([0, pid]).not.toContain(await pidOf(name)));
-      // Wait for recovery, since two gateways down at once would lose the quorum.
-      await patiently(() => assertShardsBalanced(mesh));
-      await flows(await patiently(countOf));
-    },
-  );
+  it.each([
+    ...sweep(['broker-1', 'gateway-1'], ['broker-1', 'broker-2', 'gateway-1', 'gateway-2', 'gateway-3']),
+    'store',
+    'sim',
+    'shim',
+  ])('of %s: it restarts, and readings are stored as before', async (name) => {
+    const pid = await pidOf(name);
+    process.kill(pid, 'SIGKILL');
+    await patiently(async () => expect([0, pid]).not.toContain(await pidOf(name)));
+    // Wait for recovery, since two gateways down at once would lose the quorum.
+    await patiently(() => assertShardsBalanced(mesh));
+    await flows(await patiently(countOf));
+  });
 
   it('has lost none of the readings that were acknowledged, and stored none twice', async () => {
     const { sent, acknowledged, dropped } = await fleet.end();

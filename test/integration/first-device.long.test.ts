@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { INSTALL_TIMEOUT_MS, installLattice } from '../support/installed-package.ts';
+import { sweep } from '../support/tier.ts';
 import { describeOnLan, LAN, Lan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 
 describeOnLan('a first device, with the installed package', () => {
@@ -13,7 +14,13 @@ describeOnLan('a first device, with the installed package', () => {
     await lan.connect();
     lan.executable = [process.execPath, await installLattice(join(lan.folder, 'installed'))];
 
-    const banner = await lan.up('--listen', '0.0.0.0', '--devices', '1');
+    const banner = await lan.up(
+      '--listen',
+      '0.0.0.0',
+      '--devices',
+      '1',
+      ...sweep(['--brokers', '1', '--gateways', '1'], []),
+    );
     expect(banner).toContain('lattice device add NAME');
     const printedUrl = (label: string): string => new URL(banner.match(`${label} +(http\\S+)`)?.[1] ?? '').origin;
     const add = async (name: string) => JSON.parse(await lan.lattice('device', 'add', name, '--json'));

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFailed } from 'vites
 import { seededRandom } from '../../core/random/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { SEED } from '../support/seed.ts';
+import { IS_FULL } from '../support/tier.ts';
 import { describeOnLan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 import type { Machine } from './machine.ts';
 import { BUFFER_BYTES, HUB_ADDRESS, RemoteSite, ServedSite, type Value } from './remote-site.ts';
@@ -36,8 +37,9 @@ async function crash(machine: Machine): Promise<void> {
 function scenario(): void {
   let hub: ServedSite;
   let farm: RemoteSite;
-  let shop: RemoteSite;
   let kiosk: RemoteSite;
+  /** The sites that go through an outage, and are never revoked. */
+  let lasting: RemoteSite[];
   let sites: RemoteSite[];
   let hasFailed = false;
 
@@ -69,7 +71,9 @@ function scenario(): void {
 
   beforeAll(async () => {
     hub = new ServedSite('hub');
-    sites = [farm, shop, kiosk] = [new RemoteSite('farm', 2), new RemoteSite('shop'), new RemoteSite('kiosk')];
+    [farm, kiosk] = [new RemoteSite('farm', 2), new RemoteSite('kiosk')];
+    lasting = IS_FULL ? [farm, new RemoteSite('shop')] : [farm];
+    sites = [...lasting, kiosk];
     const { namespace } = hub.machines[0];
     namespace.ip(`address add ${HUB_ADDRESS}/32 dev lo`);
     await atEach((site, at) => site.plugInto(namespace, at + 1));
@@ -132,9 +136,9 @@ function scenario(): void {
       // Only the comparison of digests can have sent what the buffer dropped.
       await soon(async () => expect((await site.api('8181/hub/uplink/history')).resent).toBeGreaterThan(0));
     }
-    const item = { kind: 'tile', site: 'shop', device: 'freezer' };
+    const item = { kind: 'tile', site: 'farm', device: 'freezer' };
     await soon(() => hub.api('8181/boards', '--json', JSON.stringify({ name: 'Freezers', item })));
-    await Promise.all([outage(farm, 'meat'), outage(shop, 'ice-cream')]);
+    await Promise.all(lasting.map((site) => outage(site, site === farm ? 'ice-cream' : 'meat')));
     const pins = [{ item: { ...item, device: 'ice-cream' } }];
     await soon(async () => expect(await hub.api('8181/boards')).toMatchObject({ boards: [{ pins }] }));
   });
@@ -153,7 +157,7 @@ function scenario(): void {
 
   it('ends equal to each site, value by value, and says so', SLOW, async () => {
     await storedAt(hub);
-    for (const site of [farm, shop]) {
+    for (const site of lasting) {
       await hubEquals(site);
       expect(await site.lostPackets()).toBeGreaterThan(0);
       await soon(async () => {
@@ -164,9 +168,9 @@ function scenario(): void {
     }
     const exported = (site: ServedSite, more = '') =>
       site.machines[0].shell(`lattice data export --device ice-cream ${more}`);
-    expect(await exported(hub, '--site shop')).toBe(await exported(shop));
+    expect(await exported(hub, '--site farm')).toBe(await exported(farm));
     expect((await hub.lattice('hub sites')).sites.at(-1)).toMatchObject({ name: 'kiosk', health: 'revoked' });
   });
 }
 
-describeOnLan(`three sites behind NAT, and their hub (seed ${SEED})`, scenario, ['nft']);
+describeOnLan(`sites behind NAT, and their hub (seed ${SEED})`, scenario, ['nft']);
