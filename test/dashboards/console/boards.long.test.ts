@@ -7,7 +7,8 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { OPERATIONS } from '../../../core/operations/index.ts';
 import { type BoardView, LINK_HEADER } from '../../../dashboards/console/model/boards.ts';
 import { APIS } from '../../docs/reference/routes.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { lattice } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { auditPage } from '../support/page-audit.ts';
@@ -17,7 +18,7 @@ const POLL = { timeout: 30_000, interval: 100 };
 const DEVICES = '/api/gateway/devices/home';
 
 describeWithPeers('a board and its link', ['chromium'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
   let browser: Browser;
   let page: Page;
   let wall: Page;
@@ -45,8 +46,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
 
   beforeAll(async () => {
     backups = mkdtempSync(join(tmpdir(), 'lattice-boards-'));
-    mesh = await TestMesh.prepare();
-    mesh.command = 'serve';
+    mesh = await TestNode.prepare();
     [, browser] = await Promise.all([mesh.up(), launchBrowser()]);
     api = await logIn(mesh);
     [page, wall] = [await browser.context.newPage(), await browser.context.newPage()];

@@ -3,7 +3,8 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { consoleCredentials } from '../../../core/auth/index.ts';
 import { readSecrets } from '../../../core/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { lattice } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { startTestConsole } from '../support/fleet.ts';
@@ -14,7 +15,7 @@ const POLL = { timeout: 20_000, interval: 100 };
 const GROWER = { username: 'grower', password: 'tomatoes in May' };
 
 describeWithPeers('logins and invitations', ['chromium'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
   let browser: Browser;
   let page: Page;
   let owner: ConsoleSession;
@@ -31,8 +32,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     eventually(async () => (await fetch(`${at}/api/session`, { headers: { cookie } })).status);
 
   beforeAll(async () => {
-    mesh = await TestMesh.prepare();
-    mesh.command = 'serve';
+    mesh = await TestNode.prepare();
     [, browser] = await Promise.all([mesh.up(), launchBrowser()]);
     [url, page] = [consoleUrlOf(mesh), await browser.context.newPage()];
     owner = await logIn(mesh, { username: 'operator', password: mesh.endpoints.password });

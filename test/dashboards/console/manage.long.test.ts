@@ -15,26 +15,21 @@ import { readSecrets } from '../../../core/local-mesh/index.ts';
 import type { TopicsView } from '../../../dashboards/console/feed/topic-watches.ts';
 import type { AuditEntry } from '../../../gateway/cluster/audit-log/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { type TestNode, TestSite } from '../../support/in-process/index.ts';
+import { lattice } from '../../support/mesh.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
 
-const POLL = { timeout: 20_000, interval: 200 };
 const DEVICES = '/api/gateway/devices/home';
 const DISCARD = '/api/gateway/dead-letters/discard';
 
-let mesh: TestMesh;
+let site: TestSite;
+let mesh: TestNode;
 let link: ConsoleSession;
 let ada: ConsoleSession;
 let bob: ConsoleSession;
 
-async function cli(...args: string[]) {
-  const { code, stdout, stderr } = await lattice(...args, '--data', mesh.dataDir, '--json');
-  expect(code, stderr).toBe(0);
-  return JSON.parse(stdout);
-}
-
 async function addUser(username: string, role: string): Promise<ConsoleSession> {
-  const { password } = await cli('user', 'add', username, '--role', role);
+  const { password } = await mesh.json('user', 'add', username, '--role', role);
   return eventually(() => logIn(mesh, { username, password }));
 }
 
@@ -59,16 +54,16 @@ async function listed(id: string) {
 }
 
 beforeAll(async () => {
-  mesh = await TestMesh.prepare();
-  mesh.command = 'serve';
-  mesh.configure({ broker: { acl: [{ users: ['bob'], access: 'subscribe', deny: 'private/#' }] } });
-  await mesh.up();
+  site = await TestSite.start({
+    settings: { broker: { acl: [{ users: ['bob'], access: 'subscribe', deny: 'private/#' }] } },
+  });
+  mesh = site.node;
   link = await logIn(mesh);
   ada = await addUser('ada', 'operator');
   bob = await addUser('bob', 'reader');
 }, 120_000);
 
-afterAll(() => mesh?.destroy());
+afterAll(() => site?.destroy());
 
 describe('the console acts as its user', () => {
   it('names the user and the role', async () => {
@@ -141,10 +136,10 @@ describe('devices', () => {
   it('adds one with the topics and settings of its firmware, and lists it before it reports', async () => {
     const { body } = await ada.send('POST', `${DEVICES}/plug`, { kind: 'tasmota' });
     expect(body.settings).toContain(`MqttUser plug; MqttPassword ${body.password}; Topic plug`);
-    await expect.poll(() => listed('plug'), POLL).toMatchObject({ readings: 0 });
+    await eventually(async () => expect(await listed('plug')).toMatchObject({ readings: 0 }));
     expect((await bob.send('GET', '/api/mesh')).body.overview.devices).toMatchObject({ total: 1, silent: 0 });
     await (await connect(body)).publishAsync('tele/plug/SENSOR', '{"AM2301":{"Temperature":21.5}}', { qos: 1 });
-    await expect.poll(async () => (await listed('plug')).values, POLL).toEqual({ temperature: 21.5 });
+    await eventually(async () => expect((await listed('plug')).values).toEqual({ temperature: 21.5 }));
     expect(await audited('device.add')).toEqual([
       { site: 'home', device: 'plug', kind: 'tasmota', by: 'ada', via: 'console' },
     ]);
@@ -173,10 +168,10 @@ describe('devices', () => {
 
   it('shares labels and locations with the CLI and with backups', async () => {
     await ada.send('POST', `${DEVICES}/plug/label`, { label: 'Kühlschrank <2>', location: 'Hall' });
-    await cli('device', 'set', 'plug', '--location', 'Cellar');
+    await mesh.json('device', 'set', 'plug', '--location', 'Cellar');
     const expected = { label: 'Kühlschrank <2>', location: 'Cellar' };
-    expect(await cli('device', 'list')).toContainEqual(expect.objectContaining({ device: 'plug', ...expected }));
-    await expect.poll(() => listed('plug'), POLL).toMatchObject(expected);
+    expect(await mesh.json('device', 'list')).toContainEqual(expect.objectContaining({ device: 'plug', ...expected }));
+    await eventually(async () => expect(await listed('plug')).toMatchObject(expected));
     const snapshot = await gatewayRequest(`${mesh.endpoints.gateways[0]?.http}/v1/admin/snapshot`, {
       account: mesh.endpoints,
       body: {},
@@ -209,7 +204,7 @@ describe('devices', () => {
     await connect(second);
     expect((await ada.send('DELETE', `${DEVICES}/fan`)).status).toBe(200);
     await expect(connect(second)).rejects.toThrow(/refused/);
-    await expect.poll(() => listed('fan'), POLL).toBeUndefined();
+    await eventually(async () => expect(await listed('fan')).toBeUndefined());
     expect([...(await audited('device.rotate')), ...(await audited('device.remove'))]).toMatchObject([
       { by: 'ada' },
       { by: 'ada' },
@@ -224,25 +219,31 @@ describe('metric settings', () => {
       client.publishAsync('mesh/v1/home/cold-room/state', JSON.stringify({ temperature }), { qos: 1 });
     const views = async () => (await bob.send('GET', '/api/gateway/device-metrics?device=cold-room')).body;
     await publish(21.7);
-    await expect.poll(views, POLL).toMatchObject([{ value: 21.7 }]);
-    await cli('metric', 'set', 'cold-room', 'temperature', '--offset', '-0.7');
+    await eventually(async () => expect(await views()).toMatchObject([{ value: 21.7 }]));
+    await mesh.json('metric', 'set', 'cold-room', 'temperature', '--offset', '-0.7');
     const range = { metric: 'temperature', min: -50 };
     expect((await bob.send('POST', `${DEVICES}/cold-room/metrics`, range)).status).toBe(403);
     await ada.send('POST', `${DEVICES}/cold-room/metrics`, range);
     await publish(-127);
     await publish(22.7);
     const settings = { offset: -0.7, min: -50 };
-    await expect.poll(views, POLL).toMatchObject([{ value: 22, raw: 22.7, outOfRange: 1, settings }]);
-    await expect.poll(async () => (await listed('cold-room')).values, POLL).toEqual({ temperature: 22 });
+    await eventually(async () =>
+      expect(await views()).toMatchObject([{ value: 22, raw: 22.7, outOfRange: 1, settings }]),
+    );
+    await eventually(async () => expect((await listed('cold-room')).values).toEqual({ temperature: 22 }));
     const query = `SELECT "temperature", "temperature~raw" FROM "reading" WHERE "device" = 'cold-room'`;
     const stored = async () => (await queryStore(mesh.endpoints, query))[0]?.values.map((row) => row.slice(1));
-    await expect.poll(stored, POLL).toEqual([
-      [21.7, null],
-      [null, -127],
-      [22, 22.7],
-    ]);
+    await eventually(async () =>
+      expect(await stored()).toEqual([
+        [21.7, null],
+        [null, -127],
+        [22, 22.7],
+      ]),
+    );
     expect(await audited('metric.set')).toMatchObject([{ offset: -0.7 }, { min: -50, by: 'ada' }]);
-    expect((await cli('metric', 'clear', 'cold-room', 'temperature', '--min')).settings).toEqual({ offset: -0.7 });
+    expect((await mesh.json('metric', 'clear', 'cold-room', 'temperature', '--min')).settings).toEqual({
+      offset: -0.7,
+    });
   });
 
   it('compute metrics, also for a virtual device, and are audited', async () => {
@@ -252,8 +253,8 @@ describe('metric settings', () => {
     const views = async () => (await bob.send('GET', '/api/gateway/device-metrics?device=yard')).body;
     await publish('polytunnel', { temperature: 25, humidity: 10 });
     await publish('yard', { temperature: 5 });
-    await expect.poll(views, POLL).toMatchObject([{ value: 5 }]);
-    const added = await cli(
+    await eventually(async () => expect(await views()).toMatchObject([{ value: 5 }]));
+    const added = await mesh.json(
       'metric',
       'add',
       'polytunnel',
@@ -266,12 +267,12 @@ describe('metric settings', () => {
     expect((await bob.send('POST', `${DEVICES}/garden/metrics/add`, gain)).status).toBe(403);
     expect((await ada.send('POST', `${DEVICES}/garden/metrics/add`, gain)).body).toMatchObject({ value: 20 });
     await publish('polytunnel', { temperature: 50, humidity: 90 });
-    const stored = (metric: string) => async () =>
+    const stored = async (metric: string) =>
       (await queryStore(mesh.endpoints, `SELECT last("${metric}") FROM "reading"`))[0]?.values[0]?.[1];
-    await expect.poll(stored('dew'), POLL).toBe(47.9);
-    await expect.poll(stored('gain'), POLL).toBe(45);
-    await cli('metric', 'remove', 'polytunnel', 'dew');
-    expect(await cli('metric', 'list', 'polytunnel')).toMatchObject([
+    await eventually(async () => expect(await stored('dew')).toBe(47.9));
+    await eventually(async () => expect(await stored('gain')).toBe(45));
+    await mesh.json('metric', 'remove', 'polytunnel', 'dew');
+    expect(await mesh.json('metric', 'list', 'polytunnel')).toMatchObject([
       { metric: 'humidity' },
       { metric: 'temperature' },
     ]);
@@ -285,18 +286,22 @@ describe('imported history', () => {
   it('is listed and charted without counting as a reading, until the device reports', async () => {
     const [file, atMs] = [join(mesh.dataDir, 'old.lp'), Date.now() - 5_000];
     writeFileSync(file, `temperature,sensor=shed value=4 ${atMs}000000\n`);
-    await cli('store', 'import', file);
+    await mesh.json('store', 'import', file);
     const history = { importedUntilMs: atMs, values: { temperature: 4 } };
-    await expect.poll(() => listed('shed'), POLL).toMatchObject({ ...history, lastSeenMs: null, state: 'silent' });
+    await eventually(async () =>
+      expect(await listed('shed')).toMatchObject({ ...history, lastSeenMs: null, state: 'silent' }),
+    );
     expect((await bob.send('GET', '/api/devices?ids=shed&show=silent')).body.rows).toEqual([]);
     const { points } = (await bob.send('GET', '/api/history?device=shed&metric=temperature')).body;
     expect(points).toEqual([[expect.any(Number), 4]]);
-    expect(await cli('device', 'show', 'shed')).toMatchObject({ importedUntilMs: atMs, metrics: history.values });
+    expect(await mesh.json('device', 'show', 'shed')).toMatchObject({ importedUntilMs: atMs, metrics: history.values });
     // The gateways must not know a device that was only imported. Alert rules read only their state, so none can fire for it.
     expect((await bob.send('GET', `${DEVICES}/shed`)).status).toBe(404);
     const client = await connect((await link.send('POST', `${DEVICES}/shed`, {})).body);
     await client.publishAsync('mesh/v1/home/shed/state', '{"temperature":5}', { qos: 1 });
-    await expect.poll(() => listed('shed'), POLL).toMatchObject({ values: { temperature: 5 }, state: 'online' });
+    await eventually(async () =>
+      expect(await listed('shed')).toMatchObject({ values: { temperature: 5 }, state: 'online' }),
+    );
     expect(await listed('shed')).not.toHaveProperty('importedUntilMs');
   }, 60_000);
 });
@@ -308,7 +313,7 @@ describe('topics', () => {
   };
 
   it("shows only what the user's ACL allows, and which topics are stored", async () => {
-    await cli('user', 'acl', 'bob', '--deny', 'hidden/#');
+    await mesh.json('user', 'acl', 'bob', '--deny', 'hidden/#');
     const client = await connect(mesh.endpoints);
     const publishAll = async (retain: boolean, last: string): Promise<void> => {
       for (const topic of ['private/a', 'hidden/a', 'tele/lamp/LWT', last])
@@ -316,17 +321,19 @@ describe('topics', () => {
     };
     await publishAll(true, 'notes/retained');
     const common = { 'tele/lamp/LWT': 'tasmota', 'notes/retained': null };
-    await expect.poll(() => topicsOf(ada), POLL).toMatchObject({ ...common, 'private/a': null, 'hidden/a': null });
-    await expect.poll(() => topicsOf(bob), POLL).toMatchObject(common);
+    await eventually(async () =>
+      expect(await topicsOf(ada)).toMatchObject({ ...common, 'private/a': null, 'hidden/a': null }),
+    );
+    await eventually(async () => expect(await topicsOf(bob)).toMatchObject(common));
     await publishAll(false, 'notes/live');
-    await expect.poll(() => topicsOf(bob), POLL).toHaveProperty(['notes/live']);
+    await eventually(async () => expect(await topicsOf(bob)).toHaveProperty(['notes/live']));
     expect(Object.keys(await topicsOf(bob)).filter((topic) => /^(private|hidden|lattice\/v1)/.test(topic))).toEqual([]);
   });
 
   it("keeps the account records from operators too, though the console's own account reads them", async () => {
     const client = await connect(mesh.endpoints);
     await client.publishAsync('lattice/other', 'x', { qos: 1, retain: true });
-    await expect.poll(() => topicsOf(ada, 'lattice/#'), POLL).toHaveProperty(['lattice/other']);
+    await eventually(async () => expect(await topicsOf(ada, 'lattice/#')).toHaveProperty(['lattice/other']));
     expect(Object.keys(await topicsOf(ada, 'lattice/#'))).toEqual(['lattice/other']);
     expect((await ada.send('GET', '/api/topics?filter=$share/g/a')).status).toBe(400);
   });
@@ -345,12 +352,12 @@ describe('unread topics', () => {
   const metricsOf = async (device: string) => (await link.send('GET', `${DEVICES}/${device}`)).body.metrics;
 
   it('are listed, and stored from the next message on', async () => {
-    const client = await connect(await cli('device', 'add', 'boiler', '--publish', 'boiler/#'));
+    const client = await connect(await mesh.json('device', 'add', 'boiler', '--publish', 'boiler/#'));
     await client.publishAsync('boiler/flow', '131', { qos: 1 });
     const row = { topic: 'boiler/flow', account: 'boiler', count: 1, lastMs: expect.any(Number) };
     const [status, shown] = await Promise.all([
       lattice('status', '--data', mesh.dataDir),
-      cli('device', 'show', 'boiler'),
+      mesh.json('device', 'show', 'boiler'),
     ]);
     expect(status.stdout).toContain('Unread   not stored: boiler/flow (boiler)');
     expect(shown.unread).toEqual([{ ...row, sample: '131' }]);
@@ -359,12 +366,12 @@ describe('unread topics', () => {
     expect((await bob.send('POST', '/api/gateway/inputs/add', request)).body.code).toBe('OPERATOR_REQUIRED');
     expect((await ada.send('POST', '/api/gateway/inputs/add', request)).body.rule.metric).toBe('flow');
 
-    const added = await cli('input', 'add', 'boiler/flow', '--metric', 'temperature', '--unit', 'temperature=°F');
+    const added = await mesh.json('input', 'add', 'boiler/flow', '--metric', 'temperature', '--unit', 'temperature=°F');
     expect(added.previews).toMatchObject([
       { result: { devices: [{ device: 'boiler', fields: { temperature: 55 } }] } },
     ]);
     await client.publishAsync('boiler/flow', '140', { qos: 1 });
-    await expect.poll(() => metricsOf('boiler'), POLL).toEqual({ temperature: 60 });
+    await eventually(async () => expect(await metricsOf('boiler')).toEqual({ temperature: 60 }));
     expect((await bob.send('GET', '/api/gateway/inputs')).body).toMatchObject({ rules: { length: 1 }, unread: [] });
     expect(await audited('input.add')).toMatchObject([{ topic: 'boiler/flow', format: 'value', by: 'operator' }]);
 
@@ -378,10 +385,10 @@ describe('unread topics', () => {
     const unread = async () => (await ada.send('GET', '/api/gateway/inputs')).body.unread.filter(isOfDtu);
     const isOfDtu = ({ account }: { account: string }): boolean => account === 'dtu';
     for (const topic of ['dtu/power', 'dtu/spare']) await client.publishAsync(topic, '7', { qos: 1 });
-    await expect.poll(unread, POLL).toHaveLength(2);
+    await eventually(async () => expect(await unread()).toHaveLength(2));
     const config = { stat_t: 'dtu/power', uniq_id: 'p', dev_cla: 'power', unit_of_meas: 'W' };
     await client.publishAsync('homeassistant/sensor/dtu/power/config', JSON.stringify(config), { qos: 1 });
-    await expect.poll(unread, POLL).toMatchObject([{ topic: 'dtu/spare', sample: '7' }]);
+    await eventually(async () => expect(await unread()).toMatchObject([{ topic: 'dtu/spare', sample: '7' }]));
   });
 });
 
@@ -391,10 +398,10 @@ describe('a session follows its account', () => {
     const { records } = await (await gatewayRequest(accounts, { account: mesh.endpoints })).json();
     const record = { ...Object.fromEntries(records)['ada'], role: 'reader', updatedMs: Date.now() };
     await gatewayRequest(accounts, { account: mesh.endpoints, body: { name: 'ada', record } });
-    await expect.poll(async () => (await ada.send('GET', '/api/session')).body.role, POLL).toBe('reader');
+    await eventually(async () => expect((await ada.send('GET', '/api/session')).body.role).toBe('reader'));
     expect((await ada.send('POST', DISCARD, { ids: 'all' })).body.code).toBe('OPERATOR_REQUIRED');
-    await cli('user', 'remove', 'ada', '--yes');
-    await expect.poll(async () => (await ada.send('GET', '/api/gateway/status')).status, POLL).toBe(401);
+    await mesh.json('user', 'remove', 'ada', '--yes');
+    await eventually(async () => expect((await ada.send('GET', '/api/gateway/status')).status).toBe(401));
   });
 });
 
@@ -405,11 +412,12 @@ describe('after a restart', () => {
     await client.publishAsync(topic, '{"humidity":70}', { qos: 1 });
     await client.publishAsync(topic, '{"temperature":9}', { qos: 1, retain: true });
     const values = { humidity: 70, temperature: 9 };
-    await expect.poll(async () => (await link.send('GET', `${DEVICES}/cellar`)).body.metrics, POLL).toEqual(values);
+    await eventually(async () => expect((await link.send('GET', `${DEVICES}/cellar`)).body.metrics).toEqual(values));
     await mesh.interrupt();
+    await site.clock.advance(1_000);
     const stoppedMs = Date.now();
     await mesh.up();
-    await expect.poll(() => listed('cellar'), POLL).toMatchObject({ values, state: 'online' });
+    await eventually(async () => expect(await listed('cellar')).toMatchObject({ values, state: 'online' }));
     expect((await listed('cellar')).lastSeenMs).toBeLessThan(stoppedMs);
     expect(await listed('fan')).toBeUndefined();
   }, 120_000);

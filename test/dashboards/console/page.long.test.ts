@@ -18,8 +18,8 @@ import {
 } from '../support/fleet.ts';
 import { type Influxd, startInfluxd } from '../support/influxd.ts';
 import { brokerHealth, SITE, startBroker, startGateway, type TestBroker, type TestGateway } from '../support/mesh.ts';
+import { saveScreenshot } from '../support/page-audit.ts';
 
-const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
 const DEVICES = 26;
 
 describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
@@ -318,7 +318,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.goBack();
     await chart.getByText('Means of 2 s').waitFor();
     expect(page.url()).toBe(before);
-    await page.screenshot({ path: `${ARTIFACTS}console-explore.png` });
+    await saveScreenshot(page, 'explore');
     await openOverview();
   });
 
@@ -332,12 +332,12 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     });
     expect(await page.getAttribute('.node[aria-label^="broker-2"]', 'data-state')).toBe('up');
     expect(await page.textContent('#state')).toContain('broker-2 is draining');
-    await page.screenshot({ path: `${ARTIFACTS}console-draining.png` });
+    await saveScreenshot(page, 'draining');
     await page.setViewportSize({ width: 390, height: 844 });
     await eventually(async () =>
       expect(await page.locator('.edge-label').allTextContents()).toEqual(['<1 ms', '1,234']),
     );
-    await page.locator('#map').screenshot({ path: `${ARTIFACTS}console-phone-map.png` });
+    await saveScreenshot(page, 'phone-map');
     await page.setViewportSize({ width: 1280, height: 800 });
     secondBroker = {};
     await eventually(async () =>
@@ -367,7 +367,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       expect(await page.getAttribute('.node[aria-label^="Store"]', 'data-state')).toBe('down');
     });
     expect(await page.textContent('.verdict')).toContain('Using the last report from gateway-3');
-    await page.screenshot({ path: `${ARTIFACTS}console-trouble.png` });
+    await saveScreenshot(page, 'trouble');
   });
 
   it('sent requests only to the console, and logged no error', () => {

@@ -9,8 +9,10 @@ import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { meshTopic, type TopicKind } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { lattice } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { sweep } from '../../support/tier.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { hasFocus, press, tabTo } from '../support/keyboard.ts';
 import { auditPage } from '../support/page-audit.ts';
@@ -35,7 +37,7 @@ const PAGES = [
 ] as const;
 
 describeWithPeers('the pages of the console, on a real site', ['chromium'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
   let client: MqttClient;
   let browser: Browser;
   let page: Page;
@@ -48,6 +50,13 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   });
 
   const visit = (path: string) => page.goto(new URL(path, mesh.endpoints.console).href);
+  /** Changes the page as the back button does, which is much cheaper than loading the console again. */
+  const route = (path: string) =>
+    page.evaluate((to) => {
+      history.pushState(null, '', to);
+      dispatchEvent(new PopStateEvent('popstate'));
+    }, path);
+  const show = sweep<(path: string) => Promise<unknown>>(route, visit);
   const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
   const publish = (device: string, kind: TopicKind, payload: string) =>
     client.publishAsync(meshTopic(mesh.endpoints.site, device, kind), payload, { qos: 1 });
@@ -61,9 +70,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
 
   beforeAll(async () => {
     await once(webhook.listen(0, '127.0.0.1'), 'listening');
-    mesh = await TestMesh.prepare();
-    mesh.command = 'serve';
-    await mesh.up();
+    mesh = await TestNode.start();
     const { username, password } = mesh.endpoints;
     client = await mqtt.connectAsync({ host: mesh.broker(0).host, port: mesh.broker(0).port, username, password });
     browser = await launchBrowser();
@@ -104,7 +111,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   it('navigates by keyboard, with a title, the focus on the heading, and a back button', async () => {
     for (const name of ['Devices', 'Home', 'Explore', 'Alerts', 'System']) {
       const link = page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name });
-      await press(link);
+      await press(link, { isWholeWay: true });
       await expect.poll(() => page.title()).toBe(`${name} · home · Lattice`);
       const heading = page.getByRole('heading', { level: 1, name });
       await heading.waitFor();
@@ -154,7 +161,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   });
 
   it.each(PAGES)('has no serious accessibility fault and no overflow on %s', async (path, loaded) => {
-    await visit(path);
+    await show(path);
     await page.locator(loaded).first().waitFor();
     await audit(path);
     expect(await page.locator('main img, main b b').count()).toBe(0);
@@ -241,7 +248,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await client.publishAsync('stat/element/POWER', 'OFF', { qos: 1 });
     await visit('/devices');
     for (const device of ['boiler', 'element']) await page.locator('tbody').getByText(device).first().waitFor();
-    await visit('/automations');
+    await show('/automations');
     await press(button('New automation'));
     await press(button('Custom'));
     await page.getByText('Advanced').click();
@@ -262,7 +269,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   });
 
   it("adds a contact, an escalation and a recurring silence, and acknowledges on the alert's page", async () => {
-    await visit('/alerts');
+    await show('/alerts');
     await press(button('New contact'));
     await type('Name', 'owner');
     await type('Webhook URL', `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/secret`);
@@ -279,7 +286,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await type('Devices', 'chest');
     await page.keyboard.press('Enter');
     await page.getByText('Silenced for chest 06:00-06:30 every day').waitFor();
-    await visit('/alerts/warm');
+    await show('/alerts/warm');
     await press(button('Acknowledge warm on freezer'));
     await type('Comment', '<b>On my way</b>');
     await audit('alert');
@@ -300,12 +307,12 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.keyboard.press('Enter');
     await page.locator('#state').waitFor();
     for (const [path, loaded] of PAGES.filter(([path]) => /^\/(alerts|cluster)/.test(path))) {
-      await visit(path);
+      await show(path);
       await page.locator('button[title="rita (reader)"]').waitFor();
       await page.locator(loaded).first().waitFor();
       expect(await page.locator('main button').allTextContents(), path).toEqual([]);
     }
-    await visit('/');
+    await show('/');
     await page.locator('button[title="rita (reader)"]').waitFor();
     await page.locator('article[data-key=plug]').waitFor();
     expect(await page.getByRole('switch').count()).toBe(0);
@@ -324,16 +331,16 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await press(button('Remove rule'));
     await page.getByText('No rules yet').waitFor();
 
-    await visit('/');
+    await show('/');
     await page.locator('#attention', { hasText: 'Rejected readings need review' }).waitFor();
-    await visit('/cluster/dead-letters');
+    await show('/cluster/dead-letters');
     await press(button('Replay'));
     await page.getByText('0 stored. 1 rejected again').waitFor();
     await press(button('Discard all'));
     await press(page.getByRole('dialog').getByRole('button', { name: 'Discard' }));
     await page.getByText('No dead letters.').waitFor();
 
-    await visit('/cluster');
+    await show('/cluster');
     await press(button('Set weight of gateway-1'));
     await page.getByLabel('Weight', { exact: true }).fill('2');
     await page.keyboard.press('Enter');

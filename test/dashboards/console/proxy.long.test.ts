@@ -1,12 +1,11 @@
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import mqtt from 'mqtt';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePort } from '../../support/free-port.ts';
-import { ENTRY, lattice, ROOT, TestMesh } from '../../support/mesh.ts';
+import { TestCommand, TestNode } from '../../support/in-process/index.ts';
+import { ROOT } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { startNginx } from '../support/nginx.ts';
@@ -23,7 +22,7 @@ const PEOPLE = {
 };
 
 describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
   let browser: Browser;
   let page: Page;
   let origin: string;
@@ -38,11 +37,6 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
     expect.poll(async () => (await page.goto(target))?.text(), POLL).toContain(html);
   const session = async () => (await page.goto(`${url}/api/session`))?.json();
 
-  async function cli(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await lattice(...args, '--data', mesh.dataDir);
-    expect(code, stderr).toBe(0);
-    return stdout;
-  }
   async function publish(device: string, temperature: number): Promise<void> {
     const [{ username, password }, { host, port }] = [mesh.endpoints, mesh.broker(0)];
     const client = await mqtt.connectAsync({ host, port, username, password });
@@ -55,7 +49,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
   }
   async function setPublicPath(path: string): Promise<void> {
     url = origin + path;
-    await cli('site', 'set', '--public-url', url);
+    await mesh.cli('site set --public-url', url);
     await forgetLogins();
     await opens(url, `action="${path}/login"`);
   }
@@ -75,8 +69,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
   }
 
   beforeAll(async () => {
-    mesh = await TestMesh.prepare();
-    mesh.command = 'serve';
+    mesh = await TestNode.prepare();
     [, browser] = await Promise.all([mesh.up(), launchBrowser({ ignoreHTTPSErrors: true })]);
     const port = await freePort();
     origin = `https://${HOST}:${port}`;
@@ -149,18 +142,13 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
 
   it("gives a provider's person their group's role and scope, and never a local account", async () => {
     const flags = ['--client-id', CLIENT.client_id, '--client-secret-stdin', '--name', 'Farm <ID>', '--json'];
-    const set = promisify(execFile)(process.execPath, [
-      ENTRY,
-      'sso',
-      'set',
-      provider.issuer,
-      ...flags,
-      '--data',
-      mesh.dataDir,
-    ]);
-    set.child.stdin?.end(CLIENT.client_secret);
-    expect((await set).stdout).not.toContain(CLIENT.client_secret);
-    expect(await cli('sso', 'allow', 'growers', '--role', 'staff', '--device', 'fr*')).toMatch(/growers +staff/);
+    const set = await new TestCommand(
+      ['sso', 'set', provider.issuer, ...flags, '--data', mesh.dataDir],
+      CLIENT.client_secret,
+    ).ended;
+    expect(set.code, set.stderr).toBe(0);
+    expect(set.stdout).not.toContain(CLIENT.client_secret);
+    expect(await mesh.cli('sso allow growers --role staff --device fr*')).toMatch(/growers +staff/);
     await logInAs('stranger');
     await shows(/None of your groups/);
     await auditPage(page, 'login-sso');
@@ -174,13 +162,13 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
   });
 
   it('refuses a removed person until they are readmitted, and ends the sessions of a disallowed group', async () => {
-    await cli('user', 'remove', 'operator@sso', '--yes');
+    await mesh.cli('user remove operator@sso --yes');
     await logInAs('namesake');
     await shows(/has removed your account/);
-    await cli('sso', 'readmit', 'operator@sso');
+    await mesh.cli('sso readmit operator@sso');
     await logInAs('namesake');
     await shows(/fridge/);
-    await cli('sso', 'disallow', 'growers');
+    await mesh.cli('sso disallow growers');
     await page.getByLabel('Username').waitFor();
   });
 

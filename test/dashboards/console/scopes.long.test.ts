@@ -4,8 +4,9 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { admitsScope, basicAuthHeader } from '../../../core/auth/index.ts';
 import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';
 import { APIS } from '../../docs/reference/routes.ts';
+import { TestNode } from '../../support/in-process/index.ts';
 import { Laptop } from '../../support/laptop.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { lattice } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { SITE_WIDE } from '../../support/site-wide-routes.ts';
 import { TasmotaPlug } from '../../support/tasmota-plug.ts';
@@ -18,7 +19,7 @@ const GROWER = { username: 'grower', password: 'grower-password' };
 const TRACES = /freezer|Cold.room|-77\.125|borrowed/i;
 
 describeWithPeers('staff who are limited to a location', ['chromium'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
   let browser: Browser;
   let page: Page;
   let client: MqttClient;
@@ -57,8 +58,7 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
   }
 
   beforeAll(async () => {
-    mesh = await TestMesh.prepare();
-    mesh.command = 'serve';
+    mesh = await TestNode.prepare();
     [, browser] = await Promise.all([mesh.up(), launchBrowser()]);
     owner = await logIn(mesh);
     const [{ username, password }, { host, port }] = [mesh.endpoints, mesh.broker(0)];
@@ -181,7 +181,7 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
   });
 
   it('switches and exports from the command line, and is not told that the site is down', async () => {
-    const laptop = new Laptop();
+    const laptop = new Laptop({ inProcess: true });
     onTestFinished(() => laptop.destroy());
     const env = { LATTICE_PASSWORD: GROWER.password };
     await laptop.run(`login ${mesh.endpoints.gateways[0]!.http} --username grower`, { env });

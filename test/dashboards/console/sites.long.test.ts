@@ -4,7 +4,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LINK_HEADER } from '../../../dashboards/console/model/boards.ts';
 import { eventually } from '../../support/eventually.ts';
-import { TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { auditPage } from '../support/page-audit.ts';
@@ -16,12 +16,12 @@ const SERIES = 'device=cold-room&metric=temperature';
 const HUB_TRACES = /Potatoes|-17\.5|Frost|Defrosted/;
 
 describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
-  let hub: TestMesh;
-  let shop: TestMesh;
+  let hub: TestNode;
+  let shop: TestNode;
   let browser: Browser;
   let page: Page;
   let board: string;
-  const owners = new Map<TestMesh, ConsoleSession>();
+  const owners = new Map<TestNode, ConsoleSession>();
   const faults: string[] = [];
 
   const click = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
@@ -30,7 +30,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
   const shows = (pattern: RegExp | string, selector?: string) => expect.poll(() => text(selector)).toMatch(pattern);
   const get = async (path: string, mesh = hub) => (await owners.get(mesh)!.send('GET', `/api${path}`)).body;
 
-  async function open(mesh: TestMesh, path: string, session = owners.get(mesh)!): Promise<void> {
+  async function open(mesh: TestNode, path: string, session = owners.get(mesh)!): Promise<void> {
     const [name = '', value = ''] = session.cookie.split('=');
     await page.goto('about:blank');
     await browser.context.addCookies([{ name, value, url: consoleUrlOf(mesh) }]);
@@ -42,13 +42,13 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     await expect.poll(() => page.getByRole('dialog').allInnerTexts()).toEqual([]);
   }
 
-  async function change(mesh: TestMesh, path: string, body: object) {
+  async function change(mesh: TestNode, path: string, body: object) {
     const response = await owners.get(mesh)!.send('POST', `/api/gateway${path}`, body);
     expect(response, JSON.stringify(response.body)).toMatchObject({ status: 200 });
     return response.body;
   }
 
-  async function publish(mesh: TestMesh, reading: object): Promise<void> {
+  async function publish(mesh: TestNode, reading: object): Promise<void> {
     const [{ username, password }, { host, port }] = [mesh.endpoints, mesh.broker(0)];
     const client = await mqtt.connectAsync({ host, port, username, password });
     await client.publishAsync('mesh/v1/home/cold-room/state', JSON.stringify(reading), { qos: 1 });
@@ -56,15 +56,14 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     await eventually(async () => expect(await get('/gateway/devices', mesh)).toHaveLength(1));
   }
 
-  async function serve(mesh: TestMesh): Promise<void> {
-    mesh.command = 'serve';
+  async function serve(mesh: TestNode): Promise<void> {
     mesh.configure({ gateway: { uplink: { intervalMs: 1_000 } } });
     await mesh.up();
     owners.set(mesh, await logIn(mesh, { username: 'operator', password: mesh.endpoints.password }));
   }
 
   beforeAll(async () => {
-    [hub, shop] = [await TestMesh.prepare(), await TestMesh.prepare()];
+    [hub, shop] = [await TestNode.prepare(), await TestNode.prepare()];
     [browser] = await Promise.all([launchBrowser(), serve(hub), serve(shop)]);
     page = await browser.context.newPage();
     page.on('pageerror', (error) => faults.push(error.message));

@@ -2,9 +2,13 @@ import { readFileSync } from 'node:fs';
 import type axe from 'axe-core';
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
+import { IS_FULL } from '../../support/tier.ts';
 
-export const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
+const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
 const AXE = readFileSync(new URL(import.meta.resolve('axe-core/axe.min.js')), 'utf8');
+const SAVES_SCREENSHOTS = Boolean(process.env['LATTICE_SCREENSHOTS']);
+const PHONE = { colorScheme: 'dark', width: 360 } as const;
+const DESKTOP = { colorScheme: 'light', width: 1280 } as const;
 
 type LoadedAxe = typeof axe & { _audit: { rules: axe.Rule[] } };
 
@@ -24,28 +28,31 @@ async function seriousViolations(): Promise<string[]> {
   return violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`);
 }
 
+/** With LATTICE_SCREENSHOTS=1, saves a view in .artifacts/. */
+export async function saveScreenshot(page: Page, name: string, fullPage = false): Promise<void> {
+  if (SAVES_SCREENSHOTS)
+    await page.screenshot({ fullPage, path: `${ARTIFACTS}console-${name.replace(/\W+/g, '-')}.png` });
+}
+
 /**
- * Audits the page for accessibility and overflow, in dark mode at phone width and in light mode at desktop width. With
- * LATTICE_SCREENSHOTS=1, it saves both views in .artifacts/.
+ * Checks for overflow on a phone and on a desktop, and audits accessibility on the one that the page is sized for. The full tier
+ * audits both. The phone is in dark mode.
  */
 export async function auditPage(page: Page, name: string, screenshot: 'window' | 'page' = 'window'): Promise<void> {
   if (!(await page.evaluate(() => 'axe' in window))) await loadAxe(page);
-  for (const [colorScheme, width] of [
-    ['dark', 360],
-    ['light', 1280],
-  ] as const) {
-    await page.emulateMedia({ colorScheme });
+  const size = page.viewportSize()!;
+  const [own, other] = size.width < 800 ? [PHONE, DESKTOP] : [DESKTOP, PHONE];
+  for (const { colorScheme, width } of [other, own]) {
+    const isAudited = width === own.width || IS_FULL || SAVES_SCREENSHOTS;
+    if (isAudited) await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 800 });
     const overflow = (): Promise<number[]> =>
       page.evaluate(() =>
         [...document.querySelectorAll('html, dialog')].map((box) => box.scrollWidth - box.clientWidth).filter(Boolean),
       );
     await expect.poll(overflow, { message: `${name} overflows at ${width} px` }).toEqual([]);
-    expect.soft(await page.evaluate(seriousViolations), `${name}, ${colorScheme}`).toEqual([]);
-    if (!process.env['LATTICE_SCREENSHOTS']) continue;
-    await page.screenshot({
-      fullPage: screenshot === 'page',
-      path: `${ARTIFACTS}console-${name.split('?')[0]!.replace(/\W+/g, '-')}-${colorScheme}.png`,
-    });
+    if (isAudited) expect.soft(await page.evaluate(seriousViolations), `${name}, ${colorScheme}`).toEqual([]);
+    await saveScreenshot(page, `${name.split('?')[0]}-${colorScheme}`, screenshot === 'page');
   }
+  await page.setViewportSize(size);
 }
