@@ -13,8 +13,9 @@ import { collect } from '../core/history/collect.ts';
 import { dayWithBurst, steady } from '../core/history/means/memory-series.ts';
 import * as servers from '../store/servers.ts';
 import { eventually } from '../support/eventually.ts';
+import { TestNode } from '../support/in-process/index.ts';
 import { Laptop } from '../support/laptop.ts';
-import { ENTRY, run, TestMesh } from '../support/mesh.ts';
+import { ENTRY, run } from '../support/mesh.ts';
 import { ARE_PEERS_REQUIRED, describeWithPeers, findDuckDb, isInstalled } from '../support/peers.ts';
 
 const MINUTE_MS = 60_000;
@@ -126,12 +127,13 @@ describeWithPeers('an export from VictoriaMetrics', ['victoria-metrics'], () => 
 });
 
 describe('lattice data, logged in as a reader', () => {
-  const laptop = new Laptop();
+  const laptop = new Laptop({ inProcess: true });
   const duckdb = findDuckDb();
-  let node: TestMesh;
+  let node: TestNode;
 
   beforeAll(async () => {
-    node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: 'Europe/Berlin' } });
+    node = await TestNode.prepare();
+    node.configure({ gateway: { timeZone: 'Europe/Berlin' } });
     await node.up();
     const { store, username, password, gateways, reader } = node.endpoints;
     const door = [0, 1].map((ns) =>

@@ -118,8 +118,8 @@ describeWithPeers('a card', ['mcopy', 'fsck.fat', 'sfdisk', 'xz'], () => {
     expect(fatFiles(card).sort()).toEqual([...paths, 'kernel8.img', 'lattice/flash.json'].sort());
     const { files } = JSON.parse(fatFile(card, 'lattice/flash.json').toString());
     for (const path of paths) expect(sha256(fatFile(card, path)), path).toBe(files[path]);
-    expect(execFileSync('gzip', ['-dc'], { input: fatFile(card, 'lattice/node.gz') })).toEqual(
-      readFileSync(at('node')),
+    expect(sha256(execFileSync('gzip', ['-dc'], { input: fatFile(card, 'lattice/node.gz') }))).toBe(
+      sha256(readFileSync(at('node'))),
     );
     expect(fatFile(card, 'cmdline.txt').toString().match(/\n/g)).toHaveLength(1);
     const password = /password: (\S+)/.exec(fatFile(card, 'lattice/shim.yaml').toString())?.[1] as string;

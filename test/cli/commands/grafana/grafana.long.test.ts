@@ -1,22 +1,24 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
 import { PASSWORD, startInfluxd, startVictoriaMetrics, type TestServer, USERNAME } from '../../../store/servers.ts';
+import { TestNode } from '../../../support/in-process/index.ts';
 import { Laptop } from '../../../support/laptop.ts';
-import { TestMesh } from '../../../support/mesh.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { type DataSource, MockGrafana, TOKENS } from './mock-grafana.ts';
 
-let mesh: TestMesh;
+let mesh: TestNode;
 let laptop: Laptop;
 
 function withSite(prepare: () => Promise<string[]>, stop?: () => Promise<void>): void {
   beforeAll(async () => {
-    [mesh, laptop] = [await TestMesh.prepare(), new Laptop()];
-    mesh.command = 'serve';
-    await mesh.up(...(await prepare()));
+    [mesh, laptop] = [await TestNode.prepare(), new Laptop({ inProcess: true })];
+    const args = await prepare();
+    if (args.includes('--store'))
+      vi.stubEnv('LATTICE_STORE_USERNAME', USERNAME).stubEnv('LATTICE_STORE_PASSWORD', PASSWORD);
+    await mesh.up(...args).finally(() => vi.unstubAllEnvs());
   });
   afterAll(async () => {
     await Promise.all([mesh.destroy(), laptop.destroy()]);
@@ -173,13 +175,11 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
 });
 
 let server: TestServer;
-const WRITER = { LATTICE_STORE_USERNAME: USERNAME, LATTICE_STORE_PASSWORD: PASSWORD };
 
 describeWithPeers('lattice grafana, with InfluxDB', ['influxd'], () => {
   withSite(
     async () => {
       server = await startInfluxd();
-      mesh.env = WRITER;
       return ['--store', server.url];
     },
     () => server.stop(),
@@ -199,7 +199,6 @@ describeWithPeers('lattice grafana, with VictoriaMetrics behind a password', ['v
   withSite(
     async () => {
       server = await startVictoriaMetrics(`-httpAuth.username=${USERNAME}`, `-httpAuth.password=${PASSWORD}`);
-      mesh.env = WRITER;
       return ['--store', server.url];
     },
     () => server.stop(),
