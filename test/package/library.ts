@@ -5,8 +5,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { json } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
+import { TestNode } from '../support/in-process/index.ts';
 import { runAsUser, USER_NODE } from '../support/installed-package.ts';
-import { ROOT, TestMesh } from '../support/mesh.ts';
+import { ROOT } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 
 /** The library's tests, which share the package test's installation in `project`. They run on the user's Node.js. */
@@ -36,12 +37,11 @@ export function describeLibrary(project: string): void {
   }
 
   describe('the library', () => {
-    let node: TestMesh;
+    let node: TestNode;
     let url: string;
 
     beforeAll(async () => {
-      node = Object.assign(await TestMesh.prepare(), { command: 'serve' });
-      await node.up();
+      node = await TestNode.start();
       const [greenhouse, cellar, reader] = await Promise.all([
         json<{ url: string }>(node, 'device add greenhouse'),
         json(node, 'device add cellar'),

@@ -6,6 +6,7 @@ import { VERSION } from '../../core/version.ts';
 import { loadAssets, loadScript } from '../../dashboards/console/http/assets.ts';
 import { BOOT_FILES, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { eventually } from '../support/eventually.ts';
+import { TestCommand } from '../support/in-process/index.ts';
 import {
   copyCheckout,
   INSTALL_TIMEOUT_MS,
@@ -16,6 +17,7 @@ import {
 } from '../support/installed-package.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
+import { IS_FULL } from '../support/tier.ts';
 import { describeLibrary } from './library.ts';
 
 vi.setConfig({ testTimeout: INSTALL_TIMEOUT_MS, hookTimeout: INSTALL_TIMEOUT_MS });
@@ -26,13 +28,13 @@ const project = join(folder, 'a project');
 const installed = join(project, 'node_modules/lattice-mesh');
 let tarball: string;
 let lattice: string;
-let sourceHash: string | undefined;
 
 const output = async (program: string, ...args: string[]): Promise<string> =>
   (await runAsUser(project, program, ...args)).stdout;
 
 beforeAll(async () => {
-  tarball = await packTarball(folder);
+  // `npm ci` has built the checkout with the script that `npm pack` would run.
+  tarball = await packTarball(folder, { reuseBuild: !IS_FULL });
   lattice = await installLattice(project, { spec: tarball });
   // The package must not depend on the build directory.
   rmSync(join(folder, 'source'), { recursive: true });
@@ -46,8 +48,7 @@ async function expectWorking(executable: string): Promise<void> {
   const sim = ['sim', 'device-sim/scenarios/demo.yaml', '--dry-run', '--readings', '50', '--hash'];
   const hash = await output(executable, ...sim);
   expect(hash).toMatch(/[0-9a-f]{64}/);
-  sourceHash ??= await output(process.execPath, join(ROOT, 'lattice.ts'), ...sim);
-  expect(hash).toBe(sourceHash);
+  expect(hash).toBe((await new TestCommand(sim).ended).stdout);
 }
 
 test('ships the data files and licenses, and neither tests nor TypeScript source', () => {
@@ -73,15 +74,10 @@ test('installs few packages, and no bundler', () => {
 test('every part exports the same names as its source', async () => {
   const files = globSync(['*/index.ts', 'core/*/index.ts'], { cwd: ROOT });
   expect(files).toContain('broker/index.ts');
-  const names = (specifiers: string[]): Promise<string> =>
-    output(
-      process.execPath,
-      '-e',
-      'for (const it of process.argv.slice(1)) console.log(...Object.keys(await import(it)))',
-      ...specifiers,
-    );
-  expect(await names(files.map((file) => `lattice-mesh/${dirname(file)}`))).toBe(
-    await names(files.map((file) => join(ROOT, file))),
+  const script = 'for (const it of process.argv.slice(1)) console.log(...Object.keys(await import(it)))';
+  const sources = await Promise.all(files.map((file) => import(join(ROOT, file))));
+  expect(await output(process.execPath, '-e', script, ...files.map((file) => `lattice-mesh/${dirname(file)}`))).toBe(
+    sources.map((source) => `${Object.keys(source).join(' ')}\n`).join(''),
   );
 });
 
@@ -174,12 +170,13 @@ function removeTests(checkout: string): void {
   writeFileSync(file, JSON.stringify(manifest));
 }
 
-test('runs from a git URL', async () => {
-  const repository = join(folder, 'repository');
-  await copyCheckout(repository);
-  removeTests(repository);
-  const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
-  for (const command of ['init -q', 'add -A', 'commit -qm test'])
-    await runAsUser(repository, 'git', ...git, ...command.split(' '));
-  await expectWorking(await installLattice(join(folder, 'from-git'), { spec: `git+file://${repository}` }));
-});
+if (IS_FULL)
+  test('runs from a git URL', async () => {
+    const repository = join(folder, 'repository');
+    await copyCheckout(repository);
+    removeTests(repository);
+    const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
+    for (const command of ['init -q', 'add -A', 'commit -qm test'])
+      await runAsUser(repository, 'git', ...git, ...command.split(' '));
+    await expectWorking(await installLattice(join(folder, 'from-git'), { spec: `git+file://${repository}` }));
+  });
