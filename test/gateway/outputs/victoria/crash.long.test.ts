@@ -1,8 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
+import { kill } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { TestNode } from '../../../support/in-process/index.ts';
 import { lattice, run, TestMesh } from '../../../support/mesh.ts';
-import { whileDown } from '../../../support/mesh-faults.ts';
+import { assertShardsBalanced } from '../../../support/mesh-faults.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { startCrashableVictoria } from './server.ts';
 
@@ -14,10 +16,19 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
   it('has every reading once after SIGKILLs of the store, alone and with a gateway', { timeout: 300_000 }, async () => {
     const victoria = await startCrashableVictoria();
     onTestFinished(() => victoria.stop());
-    const mesh = await TestMesh.prepare();
-    onTestFinished(() => mesh.destroy());
-    mesh.configure({ gateway: { store: { driver: 'victoriametrics', url: victoria.url } } });
-    await mesh.up('--no-demo', '--brokers', '1', '--gateways', '3');
+    const [mesh, killed] = [await TestNode.prepare(), await TestMesh.prepare()];
+    killed.command = 'serve';
+    const nodes = [mesh, killed, await TestNode.prepare()];
+    onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.destroy()))));
+    for (const node of nodes) {
+      node.configure({ gateway: { store: { driver: 'victoriametrics', url: victoria.url } } });
+      await node.up(
+        '--roles',
+        'broker,gateway',
+        ...(node === mesh ? [] : ['--join', (await mesh.json('token create')).token]),
+      );
+    }
+    await eventually(() => assertShardsBalanced(nodes[2]!));
     const startMs = Date.now() - 60_000;
     let sent = 0;
     const isComplete = (): Promise<void> =>
@@ -46,11 +57,11 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
     await isComplete();
 
     await publishRound();
-    await whileDown(mesh, ['gateway-2'], async () => {
-      await victoria.crash();
-      // Only the new owners of gateway-2's shards can resend its readings.
-      await isComplete();
-    });
+    await kill(killed);
+    await victoria.crash();
+    // Only the new owners of gateway-2's shards can resend its readings.
+    await isComplete();
+    await killed.up('--roles', 'broker,gateway');
 
     await eventually(
       async () => {
@@ -62,7 +73,7 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
       2_000,
     );
     // Readings counted as stored survive a crash with no gateway running.
-    await mesh.interrupt();
+    await Promise.all(nodes.map((node) => node.interrupt()));
     await victoria.crash();
     await isComplete();
   });
