@@ -1,7 +1,6 @@
-import { afterAll, beforeAll, vi } from 'vitest';
+import { afterAll, beforeAll } from 'vitest';
 import { systemClock } from '../../core/time/index.ts';
 import { TestClock } from './in-process/clock.ts';
-import { Patches } from './in-process/patches.ts';
 
 const STEP_MS = 10;
 
@@ -10,21 +9,8 @@ const STEP_MS = 10;
  * real time. Call it before any other hook. Nothing may wait for another process or thread, or for `setTimeout`.
  */
 export function useFastClock(): void {
-  const patches = new Patches();
-  beforeAll(() => {
-    const clock = TestClock.install();
-    // All of this clock's time is idle time. By the real figure, every clock probe would be refused for lag.
-    patches.assign(performance, {
-      eventLoopUtilization: () => ({ idle: clock.monotonicMs(), active: 0, utilization: 0 }),
-    });
-    void keepAdvancing(clock);
-  });
-  afterAll(() => {
-    // Vitest restores spies again after the file, which would put this clock's methods back on `systemClock`.
-    vi.restoreAllMocks();
-    patches.undo();
-    TestClock.current?.uninstall();
-  });
+  beforeAll(() => void keepAdvancing(TestClock.install()));
+  afterAll(() => TestClock.current?.uninstall());
 }
 
 /** Waits on the TestClock if one is installed, and otherwise in real time. */
