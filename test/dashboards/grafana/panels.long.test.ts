@@ -4,6 +4,7 @@ import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { describeWithPeers, isInstalled } from '../../support/peers.ts';
+import { sweep } from '../../support/tier.ts';
 import { DashboardView, gapsOf, type Line, type Range, shown } from '../support/grafana-view.ts';
 import { PANEL_CHECKS } from '../support/panel-checks.ts';
 import {
@@ -45,6 +46,35 @@ const SENSORS = [
   ['tank', 'probe'],
   ['freezer', 'DS18B20-1.temperature'],
 ] as const;
+type Span = keyof typeof RANGES;
+const SPANS = Object.keys(RANGES) as Span[];
+/** Each range and each sensor at least once. The full tier has every pair. */
+const DEVICE_CASES = sweep<[Span, device: string, metric: string][]>(
+  [
+    ['15 minutes', FAST, 'temperature'],
+    ['15 minutes', 'tank', 'probe'],
+    ['15 minutes', 'attic', 'temperature'],
+    ['6 hours', 'door', 'contact'],
+    ['6 hours', 'freezer', 'DS18B20-1.temperature'],
+    ['30 days', SLOW, 'temperature'],
+    ['a year', 'attic', 'temperature'],
+    ['an imported hour', 'logger', 'valve_open'],
+    ['parts of imported minutes', 'logger', 'temperature'],
+    ['an expired day', 'attic', 'contact'],
+    ['an expired hour', 'attic', 'temperature'],
+  ],
+  SPANS.flatMap((span) => SENSORS.map((sensor): [Span, string, string] => [span, ...sensor])),
+);
+const FLEET_CASES = sweep<[Span, metric: string][]>(
+  [
+    ['15 minutes', 'contact'],
+    ['30 days', 'temperature'],
+    ['parts of imported minutes', 'temperature'],
+    ['an expired day', 'contact'],
+  ],
+  SPANS.flatMap((span) => ['temperature', 'contact'].map((metric): [Span, string] => [span, metric])),
+);
+const RECENT_SPANS = Object.keys(RECENT) as Span[];
 const NODE_BOARDS = ['gateways', 'brokers', 'time'];
 const RELEASED: Dashboard[] = JSON.parse(
   gunzipSync(
@@ -59,8 +89,11 @@ const [embedded, influx, victoria] = [
   new SeededSite('influx'),
   new SeededSite('victoriametrics'),
 ];
-// Starts early, since it mostly waits for writes to become visible. Its suite reports a failure.
-beforeAll(() => void (isInstalled('victoria-metrics') && victoria.start().catch(() => {})));
+// These start early, since they mostly wait for writes to become visible. Their suites report a failure.
+beforeAll(() => {
+  if (isInstalled('influxd')) influx.start().catch(() => {});
+  if (isInstalled('victoria-metrics')) victoria.start().catch(() => {});
+});
 afterAll(() => Promise.all([embedded, influx, victoria].map((site) => site.stop())));
 
 describe('dashboards over the embedded store', () => suite(embedded));
@@ -117,22 +150,23 @@ function suite(site: SeededSite): void {
 
   it('has no dashboard without checks', () => expect(names).toEqual([...Object.keys(PANEL_CHECKS), ...NODE_BOARDS]));
 
-  it.each(Object.entries(RANGES))('Fleet shows the exported figures over %s', async (_, range) => {
-    for (const metric of ['temperature', 'contact']) await compare('fleet', range, { metric });
-  });
+  it.each(FLEET_CASES)('Fleet shows the exported figures over %s, for %s', (span, metric) =>
+    compare('fleet', RANGES[span], { metric }),
+  );
 
-  it.each(Object.entries(RANGES))('Device shows the exported figures over %s', async (_, range) => {
-    for (const [device, metric] of SENSORS) await compare('device', range, { device, metric });
-  });
+  it.each(DEVICE_CASES)('Device shows the exported figures over %s, for %s %s', (span, device, metric) =>
+    compare('device', RANGES[span], { device, metric }),
+  );
 
-  it.each([5, 30, 365])('Daily shows the exported figures over %i days', async (count) => {
+  it.each(sweep([30], [5, 30, 365]))('Daily shows the exported figures over %i days', async (count) => {
     expect(consumption).toContainEqual(expect.objectContaining({ device: 'meter', ts: midnight(3), consumption: 12 }));
     expect(consumption.find(({ device }) => device === 'heater')?.note).toContain('unknown-kind');
     expect(consumption.find(({ device }) => device === 'grid')?.export).toBeGreaterThan(0);
     await compare('daily', { fromMs: midnight(count), toMs: NOW_MS }, { metric: 'temperature' });
   });
 
-  it.each(Object.entries(RECENT))('has node health and alerts over %s', async (_, range) => {
+  it.each(sweep<Span[]>(['30 days'], RECENT_SPANS))('has node health and alerts over %s', async (span) => {
+    const range = RANGES[span];
     await expectData(NODE_BOARDS, range);
     for (const name of names) {
       const markers = (await (await open(name, range)).annotations()).map((all) =>
@@ -143,11 +177,15 @@ function suite(site: SeededSite): void {
     expect((await (await open('device', range, { device: SLOW })).annotations()).flat()).toEqual([]);
   });
 
-  it.each(Object.entries(RECENT))("has data for every query of 0.3.0's dashboards over %s", async (_, range) => {
-    await expectData(names, range, RELEASED);
-    const rows = await (await open('fleet', range, {}, RELEASED)).rows('Current values');
-    expect(rows).toContainEqual(expect.objectContaining({ device: 'plug', label: '101', co2: 400, power: 0 }));
-  });
+  it.each(sweep<Span[]>(['30 days'], RECENT_SPANS))(
+    "has data for every query of 0.3.0's dashboards over %s",
+    async (span) => {
+      const range = RANGES[span];
+      await expectData(names, range, RELEASED);
+      const rows = await (await open('fleet', range, {}, RELEASED)).rows('Current values');
+      expect(rows).toContainEqual(expect.objectContaining({ device: 'plug', label: '101', co2: 400, power: 0 }));
+    },
+  );
 
   it("shows a node's outage as one gap in every chart", async () => {
     let checked = 0;
@@ -170,7 +208,7 @@ function suite(site: SeededSite): void {
     expect(rates.toSorted()[Math.floor(rates.length / 2)]).toBe(10);
   });
 
-  it.each([6 * HOUR, 2 * DAY, 30 * DAY, 365 * DAY])(
+  it.each(sweep([6 * HOUR, 30 * DAY], [6 * HOUR, 2 * DAY, 30 * DAY, 365 * DAY]))(
     'draws an hourly sensor as a line, and an outage of days as a gap, over %i ms',
     async (spanMs) => {
       for (const [name, title] of [

@@ -2,11 +2,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { EDITS } from '../../../core/operations/edits.ts';
 import { HEALTH_INTERVAL_MS, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/outputs/index.ts';
 import { encodePoint } from '../../../gateway/outputs/line-protocol/encode.ts';
-import { command, newNode } from '../../integration/engines/site.ts';
 import {
   ask,
   PASSWORD,
@@ -16,7 +17,7 @@ import {
   type TestServer,
   USERNAME,
 } from '../../store/servers.ts';
-import type { TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
 import { patiently } from '../../support/patiently.ts';
 import type { Range, Store } from './grafana-view.ts';
 import { SITE } from './mesh.ts';
@@ -168,7 +169,7 @@ export class SeededSite {
   /** Where the hourly rollups before NOW_MS end. On InfluxDB, an hour gets its rollup only 3 minutes after it has ended. */
   rolledUpMs = 0;
   #started: Promise<void> | undefined;
-  #node!: TestMesh;
+  #node!: TestNode;
   #server: TestServer | undefined;
   #store!: TimeSeriesStore;
 
@@ -189,7 +190,7 @@ export class SeededSite {
         ? startInfluxd()
         : startVictoriaMetrics('-retentionPeriod=2y', '-search.disableCache'));
     const external = this.#server && { driver, url: this.#server.url, username: USERNAME, password: PASSWORD };
-    this.#node = await newNode();
+    this.#node = await TestNode.prepare();
     // Only #age makes rollups, so that they do not change during the comparisons.
     this.#node.configure({ gateway: { timeZone: NEPAL.name, store: external, jobs: { rollups: '0 0 29 2 *' } } });
     await this.#node.up();
@@ -223,6 +224,8 @@ export class SeededSite {
     await this.#publish([state('tank', NOW_MS - 1_000, { probe: 600, ...units({ probe: 'L' }) })]);
     if (canEdit) await this.run(`device rename ${freezer} freezer`);
     await this.until(async () => {
+      const { edits } = canEdit ? await callGateways(this.#node.endpoints, EDITS.list) : { edits: [] };
+      expect(edits.filter((edit) => edit.state !== 'done')).toEqual([]);
       this.readings = await this.exported(`export --to ${new Date(NOW_MS + HOUR).toISOString()}`);
       expect(this.readings.findLast(({ device, metric }) => device === 'tank' && metric === 'probe')?.value).toBe(700);
     });
@@ -275,7 +278,7 @@ export class SeededSite {
   }
 
   run(line: string): Promise<string> {
-    return command(this.#node, line);
+    return this.#node.cli(line);
   }
 
   async exported(line: string): Promise<Exported[]> {
