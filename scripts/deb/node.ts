@@ -36,8 +36,8 @@ export async function addNode(
   return `Node.js v${/nodejs_([\d.]+)/.exec(globSync(`${work}/unpacked/nodejs_*`).join())?.[1]} from Debian ${SUITE}`;
 }
 
-/** Unpacks nodejs and each dependency into a folder of its own. apt verifies them, and keeps its state in `work`. */
-function downloadFromDebian(architecture: string, work: string): void {
+/** Unpacks nodejs and each dependency into its own folder in `work`/unpacked. apt verifies them, and keeps its state in `work`. */
+export function downloadFromDebian(architecture: string, work: string): void {
   for (const folder of ['lists', 'archives', 'unpacked']) mkdirSync(join(work, folder));
   const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
   writeFileSync(join(work, 'sources.list'), `deb [signed-by=${keyring}] http://deb.debian.org/debian ${SUITE} main\n`);

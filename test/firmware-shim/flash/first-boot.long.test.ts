@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { systemClock } from '../../../core/time/index.ts';
@@ -17,11 +16,10 @@ import { PlainBroker } from '../../support/plain-broker.ts';
 import { siteCertificate, tlsFront } from '../../support/tls-front.ts';
 import { FakeSysfs } from '../fake-sysfs.ts';
 import { SocketClient } from '../socket-client.ts';
-import { arm64Node } from './arm64-node.ts';
+import { arm64NodeRoot } from './arm64-node.ts';
 import { BOOT_FILES } from './pi-image.ts';
 
 const PSK = 'f42c6fc52df0ebef9ebb4b90b38a5f902e83fe1b135a70e23aed762e9710a12e';
-const ARM_LIBRARIES = '/usr/aarch64-linux-gnu';
 /** The length of the simulated outage. `npm run evidence:shim` makes it five minutes. */
 const OUTAGE_S = Number(process.env['LATTICE_OUTAGE_S'] ?? 2);
 
@@ -29,7 +27,7 @@ const OUTAGE_S = Number(process.env['LATTICE_OUTAGE_S'] ?? 2);
 const meshAt: MeshAt = (monotonicMs) => ({ ms: 1e12 + monotonicMs, uncertaintyMs: 0.5, kind: 'relative' });
 const meshNow = (): number => meshAt(systemClock.monotonicMs()).ms;
 
-describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/lib/libstdc++.so.6`], () => {
+describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
   let folder: string;
   let broker: PlainBroker;
   let front: Awaited<ReturnType<typeof tlsFront>>;
@@ -60,9 +58,6 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     const { ca, cert, key } = await siteCertificate();
     front = await tlsFront({ cert, key }, broker.port);
     const brokers = [`mqtts://127.0.0.1:${front.port}`];
-    // Compressing all of Node.js takes seconds, so the payload is made from its start, and then gets all of it at level 0.
-    const node = readFileSync(arm64Node());
-    writeFileSync(at('node'), node.subarray(0, 1024));
     const { files } = planFiles({
       identity: {
         node: 'kitchen',
@@ -76,7 +71,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
         sshKeys: [],
         releaseKeys: [],
       },
-      payload: { ...(await makePayload(at('cache'), at('node'))), 'node.gz': gzipSync(node, { level: 0 }) },
+      payload: await makePayload(at('cache'), join(arm64NodeRoot(), 'usr/bin/node')),
       overlays: [],
       read: (path) => BOOT_FILES['cloud-init'][path],
     });
@@ -137,7 +132,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
       .replaceAll('/opt/lattice', at('root/opt/lattice'))
       .replace('/etc/lattice/shim.yaml', at('shim.yaml'))
       .split(' ');
-    const command = ['-L', ARM_LIBRARIES, node, '--import', at('in-1970.mjs'), ...rest];
+    const command = ['-L', arm64NodeRoot(), node, '--import', at('in-1970.mjs'), ...rest];
     const child = spawn('qemu-aarch64-static', command, { stdio: ['ignore', 'pipe', 'pipe'] });
     shim = child;
     const output: string[] = [];
