@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { entryOf } from '../../bin/launcher/entry.js';
 import { eventually } from '../support/eventually.ts';
 import { freeze } from '../support/freeze.ts';
 import { isRunning, TestMesh } from '../support/mesh.ts';
@@ -13,7 +14,7 @@ export const SESSION = { clientId: 'display', topic: 'homeassistant/display', pa
 /** Archives a killed mesh that has lost its third broker's disk. That broker's readings and session are left only in journal copies. */
 export async function recordCopies(checkout: string, archive: string): Promise<void> {
   const mesh = await TestMesh.prepare();
-  mesh.entry = join(checkout, 'lattice.ts');
+  mesh.entry = entryOf(checkout);
   mesh.configure({ broker: { ack: 'replicated' } });
   try {
     await mesh.up('--brokers', '3', '--gateways', '1', '--no-demo');

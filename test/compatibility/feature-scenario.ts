@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { entryOf } from '../../bin/launcher/entry.js';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import type { TestMesh } from '../support/mesh.ts';
@@ -26,8 +27,8 @@ export interface FeatureSite extends RecordedSite {
   fields: string[];
 }
 
-/** One hysteresis for a temperature and a power, which only 0.3.0 accepts. */
-const UNLIKE = `--when 'temperature < 55 and power@solar > 2000' --hysteresis 300 --device tank`;
+/** In the fixtures of 0.3.0, these rules also have `--hysteresis 300`, which later releases refuse for unlike quantities. */
+const UNLIKE = `--when 'temperature < 55 and power@solar > 2000' --device tank`;
 const SETTINGS = [
   `metric set greenhouse temperature --offset -0.5 --min -50 --max 80 --label 'Luft süd'`,
   'metric set meter v --scale 2 --unit cm',
@@ -123,7 +124,7 @@ export async function featureFields(node: TestMesh): Promise<string[]> {
 
 /** Sets up the site with the release's checkout, backs it up, kills it under load with the fan on, and archives its folder. */
 export async function recordFeatures(checkout: string, release: string): Promise<void> {
-  const node = await prepareNode(join(checkout, 'lattice.ts'));
+  const node = await prepareNode(entryOf(checkout));
   const peers = await startPeers(215);
   const untilStored = (device: string, count: number): Promise<void> =>
     eventually(async () =>

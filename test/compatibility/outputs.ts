@@ -1,7 +1,7 @@
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { tryParseJson } from '../../core/bytes/index.ts';
-import { run, type TestMesh } from '../support/mesh.ts';
-import { connectTo } from './scenario.ts';
+import type { TestMesh } from '../support/mesh.ts';
+import { connectTo, tryCommand } from './scenario.ts';
 import { publishAs, type RecordedSite } from './serve-scenario.ts';
 
 /* A running site's CLI, HTTP and MQTT outputs, as lines of source, JSON field path and type. */
@@ -70,9 +70,9 @@ export class Outputs {
 
   /** Runs the commands and requests whose name passes the filter. */
   async sample(isWanted: (source: string) => boolean = () => true): Promise<void> {
-    const { entry, dataDir, endpoints } = this.#node;
+    const { endpoints } = this.#node;
     for (const line of COMMANDS.filter((name) => isWanted(`lattice ${name} `))) {
-      const { stdout } = await run(process.execPath, [entry, ...line.split(' '), '--json', '--data', dataDir]);
+      const { stdout } = await tryCommand(this.#node, ...line.split(' '));
       for (const text of stdout.split(/\n(?=[{[])/)) this.#add(tryParseJson(Buffer.from(text)), `lattice ${line} `);
     }
     const headers = { authorization: basicAuthHeader(endpoints.username, endpoints.password) };

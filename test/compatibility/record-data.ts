@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
+import { entryOf } from '../../bin/launcher/entry.js';
 import { gatewayStatus } from '../../cli/clients/gateway-api.ts';
 import { derivedPassword, issuedPassword } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
@@ -32,7 +33,7 @@ const READ_COMMANDS = ['kv get app/ --prefix', 'shadow get pump', 'artifact ls',
 /** Runs the checkout's mesh and shim, kills them with readings at every hop, and archives the data folder. Needs GNU tar. */
 export async function recordData(checkout: string, archive: string): Promise<void> {
   const mesh = await TestMesh.prepare();
-  mesh.entry = join(checkout, 'lattice.ts');
+  mesh.entry = entryOf(checkout);
   try {
     await mesh.up('--brokers', '2', '--gateways', '2', '--no-demo');
     const recorded = credentialsOf(mesh);

@@ -2,8 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { gzipSync } from 'node:zlib';
+import { entryOf } from '../../bin/launcher/entry.js';
 import { recordCopies } from './copies-scenario.ts';
 import { recordFeatures } from './feature-scenario.ts';
+import { recordHub } from './hub-scenario.ts';
 import { Outputs } from './outputs.ts';
 import { recordData } from './record-data.ts';
 import { extractData, fixturePath, RELEASES } from './releases.ts';
@@ -47,11 +50,16 @@ async function recordSurface(file: string): Promise<void> {
   writeFileSync(file, `${JSON.stringify(surface, null, 2)}\n`);
 }
 
+async function recordDashboards(file: string): Promise<void> {
+  const dashboardsOf = await exported<(language: string) => object[]>('dashboardsOf');
+  writeFileSync(file, gzipSync(JSON.stringify(['influxql', 'metricsql'].flatMap(dashboardsOf))));
+}
+
 /** Keeps only the lines common to two runs, since some fields depend on timing. */
 async function recordOutputs(release: string, file: string): Promise<void> {
   const runs: Set<string>[] = [];
   while (runs.length < 2) {
-    const node = await prepareNode(join(checkout, 'lattice.ts'));
+    const node = await prepareNode(entryOf(checkout));
     try {
       extractData(release, node.dataDir, 'serve.tar.gz');
       await node.up();
@@ -82,6 +90,9 @@ if (!existsSync(fixturePath(release, 'serve-encrypted.tar.gz'))) await recordSer
 if (!existsSync(fixturePath(release, 'features.tar.gz'))) await recordFeatures(checkout, release);
 const copies = fixturePath(release, 'copies.tar.gz');
 if (!existsSync(copies)) await recordCopies(checkout, copies);
+const dashboards = fixturePath(release, 'dashboards.json.gz');
+if (!existsSync(dashboards)) await recordDashboards(dashboards);
 copyFileSync(join(checkout, 'library', 'api.d.ts'), fixturePath(release, 'library.d.ts'));
 const outputs = fixturePath(release, 'outputs.json');
 if (!existsSync(outputs)) await recordOutputs(release, outputs);
+if (!existsSync(fixturePath(release, 'shop.tar.gz'))) await recordHub(checkout, release);

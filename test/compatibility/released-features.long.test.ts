@@ -102,7 +102,7 @@ describe.each(CASES)('%s of %s', (file, release) => {
     await expect.poll(() => fan.toggles.at(-1)).toBe('ON');
   });
 
-  it('uses the default hysteresis in an automation and an alert that have one for unlike quantities', async () => {
+  it('uses the default hysteresis in an automation and an alert on unlike quantities', async () => {
     const heater = await plugIn(node, site, 'plug-heat');
     await report(node, site, 'solar', { power: 3_000 });
     await report(node, site, 'tank', { temperature: 40 });

@@ -1,16 +1,19 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 
 /** The commit of each release, oldest first. */
 export const RELEASES: Record<string, string> = {
   '0.1.0': '2870be8',
   '0.2.0': 'ed01b6fe',
   '0.3.0': 'dbc86dfd',
+  '0.4.0': 'fa452130',
 };
 
-export type Archive = `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies'}.tar.gz`;
-type Fixture = Archive | 'surface.json' | 'outputs.json' | 'site.backup' | 'features.backup' | 'library.d.ts';
+export type Archive = `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop'}.tar.gz`;
+type Fixture = Archive | 'surface.json' | 'outputs.json' | 'site.backup' | 'features.backup' | 'library.d.ts' | 'dashboards.json.gz';
 
 /** Files left out of the archive, because they are rewritten at each start or specific to the recording machine. */
 const EXCLUDED = ['./cache', './logs', './config', './mesh.json', './shim.sock', './firmware.bin', 'lock-*'];
@@ -22,6 +25,11 @@ export function releases(file: Fixture = 'data.tar.gz'): string[] {
 
 export function fixturePath(release: string, file: Fixture): string {
   return join(import.meta.dirname, 'releases', release, file);
+}
+
+/** The dashboards that the release pushed to Grafana, in both query languages. */
+export function releasedDashboards(release: string): Dashboard[] {
+  return JSON.parse(gunzipSync(readFileSync(fixturePath(release, 'dashboards.json.gz'))).toString());
 }
 
 /** Extracts the release's data folder into an existing directory. */

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type IClientOptions, type MqttClient } from 'mqtt';
 import { queryStore } from '../../cli/clients/store-query.ts';
-import { run, type TestMesh } from '../support/mesh.ts';
+import { ENTRY, lattice, run, type TestMesh } from '../support/mesh.ts';
 
 /* What the recorder writes and the tests expect. Recorded fixtures depend on these values: add, but do not change. */
 
@@ -52,9 +52,15 @@ export interface Recorded {
   outputs: Record<string, unknown[]>;
 }
 
+/** Runs a command of the mesh's own version, with --json. */
+export function tryCommand({ entry, dataDir }: TestMesh, ...args: string[]): ReturnType<typeof run> {
+  const all = [...args, '--json', '--data', dataDir];
+  return entry === ENTRY ? lattice(...all) : run(process.execPath, [entry, ...all]);
+}
+
 /** Runs a command with --json and returns the values that it printed. Throws when it fails. */
 export async function command(mesh: TestMesh, ...args: string[]): Promise<unknown[]> {
-  const { code, stdout, stderr } = await run(process.execPath, [mesh.entry, ...args, '--json', '--data', mesh.dataDir]);
+  const { code, stdout, stderr } = await tryCommand(mesh, ...args);
   if (code !== 0) throw new Error(`lattice ${args.join(' ')} exited with ${code}: ${stdout}${stderr}`);
   return stdout
     .split(/\n(?=[{[])/)

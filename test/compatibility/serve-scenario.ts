@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { entryOf } from '../../bin/launcher/entry.js';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
@@ -70,7 +71,7 @@ export async function rows(node: TestMesh, query: string): Promise<unknown[][]> 
 
 /** Sets up a site with the release's checkout, backs up the plain one, kills it under load and archives its folder. */
 export async function recordServe(checkout: string, release: string, isEncrypted: boolean): Promise<void> {
-  const node = await prepareNode(join(checkout, 'lattice.ts'));
+  const node = await prepareNode(entryOf(checkout));
   const scratch = await startNode(node, isEncrypted);
   try {
     const site = await addAccounts(node);

@@ -1,8 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { gunzipSync } from 'node:zlib';
-import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { releasedDashboards, releases } from '../../compatibility/releases.ts';
 import { describeWithPeers, isInstalled } from '../../support/peers.ts';
 import { DashboardView, gapsOf, type Line, type Range, shown } from '../support/grafana-view.ts';
 import { PANEL_CHECKS } from '../support/panel-checks.ts';
@@ -46,11 +44,9 @@ const SENSORS = [
   ['freezer', 'DS18B20-1.temperature'],
 ] as const;
 const NODE_BOARDS = ['gateways', 'brokers', 'time'];
-const RELEASED: Dashboard[] = JSON.parse(
-  gunzipSync(
-    readFileSync(new URL('../../compatibility/releases/0.3.0/dashboards.json.gz', import.meta.url)),
-  ).toString(),
-);
+const RELEASED = releasedDashboards('0.3.0');
+/** Unlike those of 0.3.0, their panels have the definitions in PANEL_CHECKS. */
+const LATER_RELEASES = releases('dashboards.json.gz').slice(1);
 
 const known = ({ values }: Line): unknown[] => values.filter((value) => value !== null);
 
@@ -85,8 +81,8 @@ function suite(site: SeededSite): void {
     );
   }
 
-  async function compare(name: string, range: Range, picks: Record<string, string>): Promise<void> {
-    const view = await open(name, range, picks);
+  async function compare(name: string, range: Range, picks: Record<string, string>, dashboards = current): Promise<void> {
+    const view = await open(name, range, picks, dashboards);
     for (const [variable, value] of Object.entries(picks)) expect(view.choices[variable]).toContain(value);
     const { readings, rolledUpMs } = site;
     for (const { title = '' } of view.panels) {
@@ -147,6 +143,18 @@ function suite(site: SeededSite): void {
     await expectData(names, range, RELEASED);
     const rows = await (await open('fleet', range, {}, RELEASED)).rows('Current values');
     expect(rows).toContainEqual(expect.objectContaining({ device: 'plug', label: '101', co2: 400, power: 0 }));
+  });
+
+  it.each(LATER_RELEASES)('shows the exported figures in the dashboards of %s', async (release) => {
+    const released = releasedDashboards(release);
+    const metric = 'temperature';
+    await compare('fleet', RANGES['6 hours'], { metric }, released);
+    await compare('fleet', RANGES['an expired day'], { metric: 'contact' }, released);
+    await compare('device', RANGES['6 hours'], { device: FAST, metric }, released);
+    await compare('device', RANGES['6 hours'], { device: 'door', metric: 'contact' }, released);
+    await compare('device', RANGES['an expired day'], { device: 'attic', metric }, released);
+    await compare('daily', { fromMs: midnight(30), toMs: NOW_MS }, { metric }, released);
+    await expectData(NODE_BOARDS, RECENT['15 minutes'], released);
   });
 
   it("shows a node's outage as one gap in every chart", async () => {
