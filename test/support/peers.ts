@@ -55,7 +55,6 @@ const PEERS = {
   '/usr/lib/python3/dist-packages/configobj': 'python3-configobj',
   '/usr/lib/python3/dist-packages/jsonpatch.py': 'python3-jsonpatch',
   'qemu-aarch64-static': 'qemu-user-static',
-  '/usr/aarch64-linux-gnu/lib/libstdc++.so.6': 'libstdc++6-arm64-cross',
 } as const;
 
 export type Peer = keyof typeof PEERS;
