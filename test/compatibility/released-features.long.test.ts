@@ -1,23 +1,24 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../support/eventually.ts';
-import { lattice, type TestMesh } from '../support/mesh.ts';
+import { TestNode } from '../support/in-process/index.ts';
+import { lattice } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { type Peers, startPeers } from './feature-peers.ts';
 import { call, cli, DAY, type FeatureSite, featureFields, plugIn, report, upload } from './feature-scenario.ts';
 import { extractData, fixturePath, releases } from './releases.ts';
-import { HISTORY, prepareNode, publishAs, recordedSite, rows } from './serve-scenario.ts';
+import { HISTORY, publishAs, recordedSite, rows } from './serve-scenario.ts';
 
 const FIXTURES = ['features.tar.gz', 'features.backup'] as const;
 const CASES = FIXTURES.flatMap((file) => releases(file).map((release) => [file, release] as const));
 
 describe.each(CASES)('%s of %s', (file, release) => {
   const site = recordedSite<FeatureSite>(release, 'features.tar.gz');
-  let node: TestMesh;
+  let node: TestNode;
   let peers: Peers;
 
   beforeAll(async () => {
     peers = await startPeers(300);
-    node = await prepareNode();
+    node = await TestNode.prepare();
     if (file === 'features.tar.gz') extractData(release, node.dataDir, file);
     else
       expect(await lattice('restore', fixturePath(release, file), '--data', node.dataDir)).toMatchObject({ code: 0 });

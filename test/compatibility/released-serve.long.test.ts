@@ -1,6 +1,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../support/eventually.ts';
+import { TestNode } from '../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { Outputs } from './outputs.ts';
@@ -26,11 +27,13 @@ describe.each(CASES)('%s of %s under lattice serve', (file, release) => {
   let keyFolder: string;
 
   beforeAll(async () => {
-    node = await prepareNode();
+    const isEncrypted = file === 'serve-encrypted.tar.gz';
+    // An encryption key applies to the whole process.
+    node = await (isEncrypted ? prepareNode() : TestNode.prepare());
     if (file !== 'site.backup') extractData(release, node.dataDir, file);
     else
       expect(await lattice('restore', fixturePath(release, file), '--data', node.dataDir)).toMatchObject({ code: 0 });
-    keyFolder = await startNode(node, file === 'serve-encrypted.tar.gz');
+    keyFolder = await startNode(node, isEncrypted);
   });
   afterAll(async () => {
     await node.destroy();
