@@ -36,12 +36,18 @@ export const PUBLIC_URL = 'https://farm.example/lattice';
 export const LAPTOP = 'laptop';
 
 const DEVICES = ['freezer', 'greenhouse', 'weather-1', 'house', 'meter'];
-const USERS = ['grower --role staff --location Greenhouse --device weather-*', 'cook --device freezer', 'keeper --role staff'];
+const USERS = [
+  'grower --role staff --location Greenhouse --device weather-*',
+  'cook --device freezer',
+  'keeper --role staff',
+];
 const SETTINGS = [
   `site set --time-zone Europe/Berlin --units us --retention 90d --public-url ${PUBLIC_URL} --trusted-proxy 192.0.2.5 --yes`,
   'device set greenhouse --location Greenhouse',
   'device set freezer --label Tiefkühler',
-  ...['owner', 'plumber'].map((name) => `alert contact add ${name} --webhook http://127.0.0.1:${PORTS.webhook}/${name}`),
+  ...['owner', 'plumber'].map(
+    (name) => `alert contact add ${name} --webhook http://127.0.0.1:${PORTS.webhook}/${name}`,
+  ),
   `alert add hot --when 'temperature > 30' --severity warning --contact owner --repeat 1h --escalate 15m:plumber`,
   'alert silence hot --device freezer --for 7d --reason repair',
   'alert silence hot --device greenhouse --between 09:30-11:00 --days sat --reason airing',
@@ -80,7 +86,8 @@ export async function recordHub(checkout: string, release: string): Promise<void
     };
     for (const name of DEVICES) await add(shop, `device add ${name}`);
     for (const line of USERS) await add(shop, `user add ${line}`);
-    for (const line of ['device add office', 'user add shopkeeper --site shop', 'user add clerk --device *']) await add(hub, line);
+    for (const line of ['device add office', 'user add shopkeeper --site shop', 'user add clerk --device *'])
+      await add(hub, line);
     const [invited] = await cli<{ token: string }>(hub, 'hub invite shop --series-max 500');
     await cli(shop, `hub connect ${invited!.token}`);
     for (const line of ['hub invite sold', 'hub revoke sold']) await cli(hub, line);
@@ -89,7 +96,9 @@ export async function recordHub(checkout: string, release: string): Promise<void
     await report(shop, site, 'freezer', ...READINGS);
     await report(shop, site, 'house', ...READINGS.map(({ ts }, index) => ({ ts, energy: 100 + index / 2 })));
     for (const device of ['greenhouse', 'weather-1']) await report(shop, site, device, { temperature: 20 });
-    await patiently(async () => assert.equal((await rows(hub, `SELECT * FROM reading WHERE site = 'shop'`)).length, 38));
+    await patiently(async () =>
+      assert.equal((await rows(hub, `SELECT * FROM reading WHERE site = 'shop'`)).length, 38),
+    );
     for (const line of SETTINGS) await cli(shop, line);
     await addSignOn(shop);
     const logins = await addLogins(shop, site.passwords['grower']!);

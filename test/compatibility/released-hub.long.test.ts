@@ -12,7 +12,17 @@ import { FakeClock } from '../support/fake-clock.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { call, cli, report } from './feature-scenario.ts';
-import { LAPTOP, PORTS, PUBLIC_URL, prepareAt, READINGS, RECORDED_MS, START_MS, type Shop, submit } from './hub-scenario.ts';
+import {
+  LAPTOP,
+  PORTS,
+  PUBLIC_URL,
+  prepareAt,
+  READINGS,
+  RECORDED_MS,
+  type Shop,
+  START_MS,
+  submit,
+} from './hub-scenario.ts';
 import { extractData, releasedDashboards, releases } from './releases.ts';
 import { connectTo } from './scenario.ts';
 import { HOUR_MS, recordedSite, rows } from './serve-scenario.ts';
@@ -28,9 +38,9 @@ for (const release of releases('hub.tar.gz'))
 
 function suite(release: string): void {
   const site = recordedSite<Shop>(release, 'shop.tar.gz');
-  const notified: unknown[] = [];
+  const notified: { contact: string }[] = [];
   const webhook = createServer(async (request, response) => {
-    notified.push({ contact: request.url, ...((await json(request)) as object) });
+    notified.push({ contact: request.url!, ...((await json(request)) as object) });
     response.end();
   });
   let clock: FakeClock;
@@ -55,7 +65,9 @@ function suite(release: string): void {
   const loginOf = (username: string) => ({ username, password: site.passwords[username]! });
   const session = (cookie: string) => fetch(new URL('/api/session', shop.endpoints.console), { headers: { cookie } });
   const atHub = async (device: string, field: string) =>
-    (await rows(hub, `SELECT ${field} FROM reading WHERE site = 'shop' AND device = '${device}'`)).map(([, value]) => value);
+    (await rows(hub, `SELECT ${field} FROM reading WHERE site = 'shop' AND device = '${device}'`)).map(
+      ([, value]) => value,
+    );
 
   /** The status of a GET from the gateway, or of a POST if there is a body. */
   async function statusFor(username: string, node: TestMesh, path: string, body?: object): Promise<number> {
@@ -66,7 +78,10 @@ function suite(release: string): void {
   }
 
   async function thermometersFor(username: string, { endpoints }: TestMesh): Promise<unknown[]> {
-    const series = await queryStore({ ...endpoints, ...loginOf(username) }, 'SELECT temperature FROM reading GROUP BY device');
+    const series = await queryStore(
+      { ...endpoints, ...loginOf(username) },
+      'SELECT temperature FROM reading GROUP BY device',
+    );
     return series.map(({ tags }) => tags?.['device']);
   }
 
@@ -75,12 +90,16 @@ function suite(release: string): void {
     it('has its sites, with their readings, labels and quota', async () => {
       expect(await atHub('freezer', 'temperature')).toEqual(READINGS.map(({ temperature }) => temperature));
       expect(await atHub('meter', 'v')).toEqual([]);
-      await expect.poll(() => get(hub, '/hub/sites')).toMatchObject({ sites: [{ name: 'shop' }, { name: 'sold', health: 'revoked' }] });
+      await expect
+        .poll(() => get(hub, '/hub/sites'))
+        .toMatchObject({ sites: [{ name: 'shop' }, { name: 'sold', health: 'revoked' }] });
       expect(await get(hub, '/hub/sites/shop')).toMatchObject({
         timeZone: 'Europe/Berlin',
         devices: expect.arrayContaining([expect.objectContaining({ device: 'freezer', label: 'Tiefkühler' })]),
       });
-      expect(await cli(hub, 'hub quota shop --values-per-day-max 9000000')).toMatchObject([{ quota: { seriesMax: 500 } }]);
+      expect(await cli(hub, 'hub quota shop --values-per-day-max 9000000')).toMatchObject([
+        { quota: { seriesMax: 500 } },
+      ]);
     });
 
     it('shows a site only to the users whose scope names it', async () => {
@@ -102,7 +121,13 @@ function suite(release: string): void {
 
     it('has its settings, and those of single sign-on', async () => {
       expect(await get(shop, '/settings')).toMatchObject({
-        settings: { timeZone: 'Europe/Berlin', units: 'us', retentionDays: 90, publicUrl: PUBLIC_URL, trustedProxies: ['192.0.2.5'] },
+        settings: {
+          timeZone: 'Europe/Berlin',
+          units: 'us',
+          retentionDays: 90,
+          publicUrl: PUBLIC_URL,
+          trustedProxies: ['192.0.2.5'],
+        },
       });
       expect(await get(shop, '/sso')).toMatchObject({
         provider: { clientId: 'lattice', name: 'Farm ID', groupsClaim: 'teams' },
@@ -113,13 +138,23 @@ function suite(release: string): void {
     it('has its prices and its note', async () => {
       expect(await get(shop, '/prices')).toMatchObject({
         prices: [
-          { quantity: 'electricity', from: '2054-01-01', amount: 0.3, per: 'kWh', rates: [{ from: '22:00', to: '02:00', amount: 0.1 }] },
+          {
+            quantity: 'electricity',
+            from: '2054-01-01',
+            amount: 0.3,
+            per: 'kWh',
+            rates: [{ from: '22:00', to: '02:00', amount: 0.1 }],
+          },
           { device: 'house', metric: 'energy', from: '2054-02-01', amount: 0.5 },
         ],
       });
       // 3 kWh before 02:00 in Berlin, and 5.5 kWh after.
-      expect(await cli(shop, 'data consumption --device house --cost --every 1w --from 2054-01-01 --to 2054-01-02')).toMatchObject([{ consumption: 8.5, cost: 1.95, currency: 'EUR' }]);
-      expect(await get(shop, '/notes?device=freezer')).toMatchObject([{ text: 'Tür offen', atMs: START_MS + HOUR_MS, by: 'operator' }]);
+      expect(
+        await cli(shop, 'data consumption --device house --cost --every 1w --from 2054-01-01 --to 2054-01-02'),
+      ).toMatchObject([{ consumption: 8.5, cost: 1.95, currency: 'EUR' }]);
+      expect(await get(shop, '/notes?device=freezer')).toMatchObject([
+        { text: 'Tür offen', atMs: START_MS + HOUR_MS, by: 'operator' },
+      ]);
     });
 
     it.each([
@@ -160,22 +195,30 @@ function suite(release: string): void {
       expect(JSON.parse(stdout)).toMatchObject({ text: 'Watered', by: 'grower' });
     });
 
-    it('notifies its contact, except during a silence', async () => {
+    it('notifies its contacts of the outage, and of alerts that are not silenced', async () => {
       const { rules, contacts } = await get<AlertsView>(shop, '/alerts');
       expect(contacts).toMatchObject(['owner', 'plumber'].map((name) => ({ name, rules: ['hot'] })));
       expect(rules).toMatchObject([
         {
           repeatMs: HOUR_MS,
           escalations: [{ afterMs: HOUR_MS / 4, contact: 'plumber' }],
-          silences: [{ device: 'freezer', reason: 'repair', untilMs: rules[0]!.silences[0]!.sinceMs! + 7 * 24 * HOUR_MS }],
+          silences: [
+            { device: 'freezer', reason: 'repair', untilMs: rules[0]!.silences[0]!.sinceMs! + 7 * 24 * HOUR_MS },
+          ],
           recurringSilences: [{ device: 'greenhouse', reason: 'airing', between: '09:30-11:00', days: ['sat'] }],
         },
       ]);
+      // The day since the recording is an outage, which is long enough to escalate.
+      await expect
+        .poll(() => notified.toSorted((a, b) => a.contact.localeCompare(b.contact)))
+        .toMatchObject(['/owner', '/plumber'].map((contact) => ({ contact, device: 'site', isPast: true })));
       for (const device of THERMOMETERS) await report(shop, site, device, { temperature: 35 });
       const silenced = async () =>
         Object.fromEntries((await get<AlertsView>(shop, '/alerts')).active.map((one) => [one.device, one.isSilenced]));
       await expect.poll(silenced).toEqual({ freezer: true, greenhouse: true, 'weather-1': false });
-      await expect.poll(() => notified).toMatchObject([{ contact: '/owner', devices: ['weather-1'], state: 'firing', severity: 'warning' }]);
+      await expect
+        .poll(() => notified.slice(2))
+        .toMatchObject([{ contact: '/owner', devices: ['weather-1'], state: 'firing', severity: 'warning' }]);
     });
 
     it("shows its history in the release's dashboards", async () => {
@@ -183,7 +226,9 @@ function suite(release: string): void {
       const range = { fromMs: START_MS, toMs: START_MS + 12 * HOUR_MS };
       const drawn = async (name: string, title: string) => {
         const dashboard = releasedDashboards(release).find(({ uid }) => uid === `lattice-${name}`)!;
-        const view = await DashboardView.open(dashboard, { url: store.url, username, password }, range, { device: 'freezer' });
+        const view = await DashboardView.open(dashboard, { url: store.url, username, password }, range, {
+          device: 'freezer',
+        });
         return (await view.drawn(title)).flatMap(({ values }) => values);
       };
       await expect.poll(() => drawn('device', 'Minimum')).toEqual([-40]);

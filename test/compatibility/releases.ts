@@ -13,7 +13,14 @@ export const RELEASES: Record<string, string> = {
 };
 
 export type Archive = `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop'}.tar.gz`;
-type Fixture = Archive | 'surface.json' | 'outputs.json' | 'site.backup' | 'features.backup' | 'library.d.ts' | 'dashboards.json.gz';
+type Fixture =
+  | Archive
+  | 'surface.json'
+  | 'outputs.json'
+  | 'site.backup'
+  | 'features.backup'
+  | 'library.d.ts'
+  | 'dashboards.json.gz';
 
 /** Files left out of the archive, because they are rewritten at each start or specific to the recording machine. */
 const EXCLUDED = ['./cache', './logs', './config', './mesh.json', './shim.sock', './firmware.bin', 'lock-*'];

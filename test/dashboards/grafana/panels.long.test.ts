@@ -81,7 +81,12 @@ function suite(site: SeededSite): void {
     );
   }
 
-  async function compare(name: string, range: Range, picks: Record<string, string>, dashboards = current): Promise<void> {
+  async function compare(
+    name: string,
+    range: Range,
+    picks: Record<string, string>,
+    dashboards = current,
+  ): Promise<void> {
     const view = await open(name, range, picks, dashboards);
     for (const [variable, value] of Object.entries(picks)) expect(view.choices[variable]).toContain(value);
     const { readings, rolledUpMs } = site;
