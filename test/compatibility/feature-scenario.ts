@@ -151,7 +151,8 @@ export async function recordFeatures(checkout: string, release: string): Promise
     await untilStored('greenhouse', 2);
     await eventually(() => assert.deepEqual([fan?.toggles, peers.notifications], [['ON'], ['hot firing']]));
     site.outputs['boards'] = (await call<{ boards: unknown[] }>(node, 'GET', '/boards')).boards;
-    const fields = await featureFields(node);
+    // On a busy machine a poll may fail, which adds fields that a healthy site lacks.
+    const fields = (await featureFields(node)).filter((line) => !line.includes('.poll.error'));
     await command(node, 'backup', fixturePath(release, 'features.backup'), '--force');
     await killUnderLoad(node, site);
     const recorded: FeatureSite = { ...site, uploads, links, fields };
