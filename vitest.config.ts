@@ -43,8 +43,18 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
 
 const SHARED = {
   globalSetup: ['test/support/install-peers.ts', 'test/support/startup-snapshot.ts'],
-  setupFiles: ['test/support/seed.ts', 'test/support/compile-cache.ts', 'test/support/short-lived.cjs', 'test/support/in-process/threads.ts'],
-  execArgv: [...LARGE_HEAP, '--no-flush-bytecode', '--heap-growing-percent=200', '--invocation-count-for-turbofan=15000'],
+  setupFiles: [
+    'test/support/seed.ts',
+    'test/support/compile-cache.ts',
+    'test/support/short-lived.cjs',
+    'test/support/in-process/threads.ts',
+  ],
+  execArgv: [
+    ...LARGE_HEAP,
+    '--no-flush-bytecode',
+    '--heap-growing-percent=200',
+    '--invocation-count-for-turbofan=15000',
+  ],
   // Timeouts only end a test that hangs; they leave room for a busy machine.
   testTimeout: 180_000,
   hookTimeout: 180_000,

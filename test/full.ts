@@ -19,7 +19,9 @@ program
   .addHelpText('after', '\nExample:\n  $ npm run test:full -- gateway consensus')
   .action((parts: string[]) => {
     const options = { stdio: 'inherit', env: { ...process.env, LATTICE_TEST_FULL: '1' } } as const;
-    const failed = parts.filter((part) => spawnSync(process.execPath, ['bin/run.js', ...PARTS[part]!], options).status !== 0);
+    const failed = parts.filter(
+      (part) => spawnSync(process.execPath, ['bin/run.js', ...PARTS[part]!], options).status !== 0,
+    );
     if (failed.length > 0) program.error(`Failed parts: ${failed.join(', ')}`);
   })
   .parse();

@@ -1,10 +1,10 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { ownKey } from '../command/io.ts';
 import { LatticeError } from '../errors/index.ts';
 import { isWildcard } from '../net/index.ts';
 import { PortSocket } from './port-socket.ts';
 import type { RowWrite } from './rows.ts';
 import { WriteDeferral } from './write-deferral.ts';
-import { ownKey } from '../command/io.ts';
 
 export type LocalRequest =
   | { type: 'deferral'; state: Int32Array }

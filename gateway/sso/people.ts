@@ -71,7 +71,10 @@ export async function admit(editor: Editor, settings: SsoSettings, person: Perso
   if (access === undefined) {
     if (known?.isRemoved === false) await lapse(editor, known.username, sso);
     if (unverified.length > 0)
-      throw new LatticeError('SSO_FAILED', `The provider has not verified ${unverified[0]}. Verify it, or ask an operator.`);
+      throw new LatticeError(
+        'SSO_FAILED',
+        `The provider has not verified ${unverified[0]}. Verify it, or ask an operator.`,
+      );
     const cause =
       groups.length === 0 ? 'The provider lists no groups for you' : 'None of your groups may use this site';
     throw new LatticeError('SSO_FAILED', `${cause}. Ask an operator for access.`);

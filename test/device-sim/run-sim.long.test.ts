@@ -5,9 +5,11 @@ import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { RunSimOptions, Summary } from '../../device-sim/index.ts';
+import { ENTRY } from '../support/entry.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePort } from '../support/free-port.ts';
 import { PlainBroker } from '../support/plain-broker.ts';
+import { shortLivedNode } from '../support/startup-snapshot.ts';
 
 interface Run {
   child: ChildProcess;
@@ -15,10 +17,15 @@ interface Run {
   ended: Promise<{ code: number | null; output: string }>;
 }
 
-const ENTRY = new URL('sim-entry.ts', import.meta.url).pathname;
+const SCRIPT = new URL('sim-entry.ts', import.meta.url).pathname;
+/** From the build, if that is up to date. */
+const SIMULATOR = ENTRY.replace(/lattice(?=\.[jt]s$)/, 'device-sim/index');
 
 function run(options: RunSimOptions): Run {
-  const child = fork(ENTRY, [JSON.stringify(options)], { stdio: ['ignore', 'pipe', 'ignore', 'ipc'] });
+  const child = fork(SCRIPT, [SIMULATOR, JSON.stringify(options)], {
+    execArgv: shortLivedNode().slice(1),
+    stdio: ['ignore', 'pipe', 'ignore', 'ipc'],
+  });
   const messages: unknown[] = [];
   let output = '';
   child.stdout?.on('data', (chunk) => {

@@ -1,9 +1,10 @@
-import { codeOf } from '../../core/errors/index.ts';
-import { runSim } from '../../device-sim/index.ts';
+/* Runs the simulator of the module in the first argument, with the options in the second. */
+const [module = '', options = ''] = process.argv.slice(2);
+const { runSim }: typeof import('../../device-sim/index.ts') = await import(module);
 
 try {
-  process.exitCode = await runSim(JSON.parse(process.argv[2] as string));
+  process.exitCode = await runSim(JSON.parse(options));
 } catch (error) {
-  process.stdout.write(codeOf(error));
+  process.stdout.write(String(Object(error).code));
   process.exitCode = 9;
 }

@@ -8,6 +8,7 @@ import { readArchive } from '../../cli/commands/backup/archive.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { ENTRY, ROOT, run } from '../support/mesh.ts';
+import { shortLivedNode } from '../support/startup-snapshot.ts';
 
 /** Each `sh` block, and the output that the page promises after it. The installation is no such block, and is not run. */
 const STEPS = [
@@ -20,9 +21,12 @@ it('leads from an empty folder to a sensor, an alert, a fan and a backup', { tim
   const home = mkdtempSync(join(tmpdir(), 'lattice-tutorial-'));
   onTestFinished(() => rmSync(home, { recursive: true, force: true }));
   mkdirSync(join(home, '.local/bin'), { recursive: true });
-  const launcher = `#!/bin/sh\nexec '${process.execPath}' '${ENTRY}' "$@"\n`;
+  const launcher = `#!/bin/sh\nexec '${[...shortLivedNode(), ENTRY].join("' '")}' "$@"\n`;
   writeFileSync(join(home, '.local/bin/lattice'), launcher, { mode: 0o755 });
-  const options = { cwd: home, env: { PATH: process.env['PATH'], HOME: home } };
+  const options = {
+    cwd: home,
+    env: { PATH: process.env['PATH'], HOME: home, NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] },
+  };
   const steps = [...STEPS];
   const next = () => steps.shift() ?? expect.unreachable('the page has fewer steps');
   const preamble = next().lines;

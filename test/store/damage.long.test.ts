@@ -4,10 +4,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
+import { TestNode } from '../support/in-process/index.ts';
 import { lattice } from '../support/mesh.ts';
 import { chunkFiles, flipBit, spoilFirstChunk } from './damage-support.ts';
 import { expectBalanced, publishReadings, READINGS, select, storeFolder } from './served-readings.ts';
-import { TestNode } from '../support/in-process/index.ts';
 
 let node: TestNode;
 let left: number;

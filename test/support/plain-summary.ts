@@ -17,9 +17,7 @@ export default class PlainSummary implements Reporter {
     );
     const lines = this.#vitest.config.testNamePattern ? [] : skippedLines(skipped);
     if (!this.#vitest.projects.some(({ name }) => name.startsWith('long'))) {
-      lines.push(
-        'Not run: the slow tests (npm run test:long) and the sweeps (npm run test:full).',
-      );
+      lines.push('Not run: the slow tests (npm run test:long) and the sweeps (npm run test:full).');
     }
     lines.push(`${passed.length} passed, ${failed.length + broken.length} failed, ${skipped.length} skipped`);
     process.stdout.write(`\n${lines.join('\n')}\n`);

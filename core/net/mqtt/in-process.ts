@@ -1,9 +1,9 @@
 import type { Duplex } from 'node:stream';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { connect, type IClientOptions, MqttClient } from 'mqtt';
+import { ownKey } from '../../command/io.ts';
 import type { FeedRequest, FeedResult } from '../../protocol/index.ts';
 import { pipeOver, pipePair } from './pipe.ts';
-import { ownKey } from '../../command/io.ts';
 
 /*
  * Connections to a broker in the same process, modelled on nats-server's InProcessConn. They carry ordinary MQTT, so logins, ACLs

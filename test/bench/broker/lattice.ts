@@ -1,17 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { connectAsync } from 'mqtt';
 import { stringify } from 'yaml';
 import { eventually } from '../../../cli/clients/eventually.ts';
 import { hashPassword } from '../../../core/auth/index.ts';
 import { BROKER_SEMI_SPACE_MIB, Supervised } from '../../../core/process/index.ts';
+import { ENTRY } from '../../support/entry.ts';
 import { endWithParent } from '../processes.ts';
 import { BROKER_CORE, pin } from './pin.ts';
 import { ACCOUNT, type Route, type Running, runningOf, type Side, type Started } from './side.ts';
 
-const ENTRY = fileURLToPath(new URL('../../../lattice.ts', import.meta.url));
 /** Kill the broker at once: its data folder is deleted afterwards, so it needs no graceful stop. */
 const STOP_TIMEOUT_MS = 0;
 const SITE_KEY = randomBytes(16).toString('hex');

@@ -6,10 +6,10 @@ import { filterMatches, parseShareFilter } from '../../../core/protocol/index.ts
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SEED } from '../../support/seed.ts';
+import { sweep } from '../../support/tier.ts';
 import { connect, SITE_KEY, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 import { federate, newBench, portOf, QUICK } from './mesh.ts';
-import { sweep } from '../../support/tier.ts';
 
 const SEQUENCES = sweep(10, 50);
 const STEPS = 10;

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SEED } from '../../support/seed.ts';
-import { Mesh, newBench } from './mesh.ts';
 import { sweep } from '../../support/tier.ts';
+import { Mesh, newBench } from './mesh.ts';
 
 const bench = newBench();
 const ROUNDS = sweep(100, 500);

@@ -4,8 +4,8 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { HlcClock, VirtualClock } from '../../../core/time/index.ts';
 import { ShiftedClock } from '../../support/shifted-clock.ts';
-import { FakeNetwork } from './fake-network.ts';
 import { cases } from '../../support/tier.ts';
+import { FakeNetwork } from './fake-network.ts';
 
 const TIMEOUT_MS = 500;
 

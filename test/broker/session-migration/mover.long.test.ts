@@ -8,8 +8,8 @@ import { SessionExporter } from '../../../broker/session-migration/session-expor
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { delay, VirtualClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { type FakeCluster, FakeNetwork } from './fake-network.ts';
 import { cases } from '../../support/tier.ts';
+import { type FakeCluster, FakeNetwork } from './fake-network.ts';
 
 const ID = 'x';
 

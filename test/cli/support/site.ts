@@ -1,3 +1,4 @@
+import assert from 'node:assert';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -5,6 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { HttpSite, OPERATOR } from '../../gateway/cluster/coordination/http-cluster.ts';
+import { eventually } from '../../support/eventually.ts';
+import { TestClock, TestCommand } from '../../support/in-process/index.ts';
 import { ENTRY, lattice } from '../../support/mesh.ts';
 
 type Tail<List extends unknown[]> = List extends [unknown?, ...infer Rest] ? Rest : never;
@@ -37,9 +40,22 @@ export class CliSite {
     return new CliSite(gateways, data);
   }
 
-  /** Runs a command to completion. */
-  run(command: string, ...args: string[]): ReturnType<typeof lattice> {
-    return lattice(...command.split(' '), '--data', this.data, ...args);
+  /** Like `start`, on a TestClock that lasts until `stop`. */
+  static startOnTestClock(...parts: Parameters<typeof CliSite.start>): Promise<CliSite> {
+    const clock = TestClock.install();
+    return CliSite.start(...parts).catch((error) => {
+      clock.uninstall();
+      throw error;
+    });
+  }
+
+  /** Runs a command to completion. A TestClock advances through its retries and timeouts. */
+  async run(command: string, ...args: string[]): ReturnType<typeof lattice> {
+    const words = [...command.split(' '), '--data', this.data, ...args];
+    if (TestClock.current === undefined) return lattice(...words);
+    const running = new TestCommand(words);
+    await eventually(() => assert(running.hasEnded, `lattice ${command} is still running`), 180_000);
+    return running.ended;
   }
 
   /** Starts a long-running command. Its output so far is in `stdout`. */
@@ -72,7 +88,7 @@ export class CliSite {
 
   async stop(): Promise<void> {
     for (const child of this.#running) child.kill('SIGKILL');
-    await this.gateways.stop();
+    await this.gateways.stop().finally(() => TestClock.current?.uninstall());
     await rm(this.data, { recursive: true, force: true });
   }
 }

@@ -3,9 +3,9 @@ import { exportEvents } from '../../../core/history/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { type Report, reportHtml, sectionOf } from '../../../core/report/index.ts';
 import { displayUnit, type UnitSystem } from '../../../core/units/index.ts';
+import { sweep } from '../../support/tier.ts';
 import { collect } from '../history/collect.ts';
 import { memorySeries, type Reading, type Storage, steady } from '../history/means/memory-series.ts';
-import { sweep } from '../../support/tier.ts';
 
 const [STEP_MS, HOUR_MS, DAY_MS] = [600_000, 3_600_000, 86_400_000];
 const month = (timeZone: string, from: string, to: string) => ({

@@ -4,8 +4,8 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
 import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
-import { endOfFrames, payloadOf, readAll } from './support.ts';
 import { sweep } from '../../support/tier.ts';
+import { endOfFrames, payloadOf, readAll } from './support.ts';
 
 /*
  * Truncates a megabyte of log at any byte. Opening reads every segment, so small segments keep a million opens affordable.

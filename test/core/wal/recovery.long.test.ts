@@ -7,8 +7,8 @@ import { encodeFrame } from '../../../core/wal/frame.ts';
 import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
 import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
-import { endOfFrames, payloadOf, positionsOf, readAll } from './support.ts';
 import { sweep } from '../../support/tier.ts';
+import { endOfFrames, payloadOf, positionsOf, readAll } from './support.ts';
 
 const SEGMENT_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 20;

@@ -6,7 +6,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { rows } from '../../compatibility/serve-scenario.ts';
 import { eventually } from '../../support/eventually.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { lattice } from '../../support/mesh.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
@@ -16,7 +17,7 @@ import { loginLinkOf } from '../support/session.ts';
 const HOUR_MS = 3_600_000;
 
 describeWithPeers('kinds of meter, on the command line and in the console', ['chromium'], () => {
-  let mesh: TestMesh;
+  let mesh: TestNode;
   let client: MqttClient;
   let browser: Browser;
   let page: Page;
@@ -37,9 +38,7 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
   const visit = (device: string) => page.goto(new URL(`/devices/${device}`, mesh.endpoints.console).href);
 
   beforeAll(async () => {
-    mesh = await TestMesh.prepare();
-    mesh.command = 'serve';
-    await mesh.up();
+    mesh = await TestNode.start();
     const { username, password } = mesh.endpoints;
     client = await mqtt.connectAsync({ host: mesh.broker(0).host, port: mesh.broker(0).port, username, password });
     browser = await launchBrowser();

@@ -6,8 +6,10 @@ import { DEVICES } from '../../../core/operations/devices.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { connect } from '../../server/served-node.ts';
-import { lattice, TestMesh } from '../../support/mesh.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { lattice } from '../../support/mesh.ts';
 import { TasmotaPlug } from '../../support/tasmota-plug.ts';
+import { sweep } from '../../support/tier.ts';
 import { type Browser, launchBrowser } from './browser.ts';
 import { calendarAt, FARM_DEVICES, historyOf, type Metrics, type Reading, sensorsAt } from './farm-history.ts';
 import { auditPage } from './page-audit.ts';
@@ -15,6 +17,8 @@ import { type ConsoleSession, consoleUrlOf, logIn } from './session.ts';
 
 /** A phone and a desktop, in pixels. */
 export const WIDTHS = [360, 1280] as const;
+/** For a scenario that is the same at both widths. */
+export const SWEPT_WIDTHS = sweep<readonly number[]>([WIDTHS[0]], WIDTHS);
 const REPORT_INTERVAL_MS = 10_000;
 const ZIGBEE = ['door', 'leak'];
 const POLL = { timeout: 60_000, interval: 100 };
@@ -22,7 +26,7 @@ const POLL = { timeout: 60_000, interval: 100 };
 /** One `lattice serve` with the devices of FARM_DEVICES, and one Chromium. A test must undo what it saves. */
 export class Farm {
   readonly calendar = calendarAt(Date.now());
-  mesh!: TestMesh;
+  mesh!: TestNode;
   /** The operator's session. */
   api!: ConsoleSession;
   fan!: TasmotaPlug;
@@ -70,11 +74,8 @@ export class Farm {
     return page;
   }
 
-  /** Audits the page at both widths. With LATTICE_SCREENSHOTS=1, it saves both views in .artifacts/. */
-  async check(page: Page, name: string): Promise<void> {
-    const size = page.viewportSize()!;
-    await auditPage(page, name, 'page');
-    await page.setViewportSize(size);
+  check(page: Page, name: string): Promise<void> {
+    return auditPage(page, name, 'page');
   }
 
   call<Op extends Operation>(op: Op, call?: Call<Op>) {
@@ -103,8 +104,7 @@ export class Farm {
   }
 
   async #startSite(): Promise<void> {
-    this.mesh = this.#cleanup.adopt(await TestMesh.prepare(), (mesh) => mesh.destroy());
-    this.mesh.command = 'serve';
+    this.mesh = this.#cleanup.adopt(await TestNode.prepare(), (mesh) => mesh.destroy());
     await this.mesh.up();
     const devices = Object.keys(FARM_DEVICES);
     await vi.waitFor(() => this.call(SETTINGS.set, { body: { timeZone: this.calendar.timeZone } }), POLL);

@@ -4,15 +4,32 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { build } from 'rolldown';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { chunkHash } from '../../../core/device/artifacts/index.ts';
 import { runningVersion, stepUpdate, type UpdateEvent } from '../../../core/device/updates/index.ts';
 import { startOf } from '../../../core/files/index.ts';
 import { ReleaseFolder } from '../../../firmware-shim/updates/release-folder.ts';
 import { eventually } from '../../support/eventually.ts';
 import { run } from '../../support/mesh.ts';
+import { withSnapshot } from '../../support/startup-snapshot.ts';
 
 const BLOCK = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);';
+
+/** Bundled, as on a device, since it starts several times faster. */
+const LAUNCHER = join(tmpdir(), `lattice-launcher-${process.pid}.mjs`);
+beforeAll(async () => {
+  const input = fileURLToPath(new URL('launch-entry.ts', import.meta.url));
+  const treeshake = { moduleSideEffects: (id: string) => !id.includes('/core/') };
+  await build({
+    input,
+    platform: 'node',
+    treeshake,
+    logLevel: 'silent',
+    output: { file: LAUNCHER, codeSplitting: false },
+  });
+});
+afterAll(() => rm(LAUNCHER, { force: true }));
 
 let directory: string;
 let folder: ReleaseFolder;
@@ -36,9 +53,9 @@ async function confirm(): Promise<void> {
   await take({ type: 'well' });
   await take({ type: 'well' });
 }
-const LAUNCHER = fileURLToPath(new URL('launch-entry.ts', import.meta.url));
 /** By default, as under systemd's watchdog. */
-const launch = (variable = 'WATCHDOG_USEC=1') => run('env', [variable, process.execPath, LAUNCHER, directory]);
+const launch = (variable = 'WATCHDOG_USEC=1') =>
+  run('env', [variable, process.execPath, LAUNCHER, directory], undefined, { env: withSnapshot() });
 
 it('starts the factory version, and then the confirmed release in its place', async () => {
   expect(await launch()).toMatchObject({ code: 0, stdout: 'as it came\n' });
@@ -115,7 +132,7 @@ it.each([
   await install(1, `console.log(process.pid); ${program}`);
   await confirm();
   const start = async () => {
-    const launcher = spawn(process.execPath, [LAUNCHER, directory]);
+    const launcher = spawn(process.execPath, [LAUNCHER, directory], { env: withSnapshot() });
     onTestFinished(() => void launcher.kill());
     const pid = Number(String(await once(launcher.stdout, 'data')));
     await eventually(async () => expect((await folder.loadLaunched())?.child?.pid).toBe(pid));

@@ -11,6 +11,7 @@ import { RELEASES } from '../../compatibility/releases.ts';
 import { UpdatingSite } from '../../gateway/devices/rollouts/updating-site.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ROOT } from '../../support/mesh.ts';
+import { withSnapshot } from '../../support/startup-snapshot.ts';
 
 const COMMIT = RELEASES['0.3.0'] as string;
 /** Writes a cache file, and fails to parse it at the next start. */
@@ -28,7 +29,11 @@ async function startShim(site: UpdatingSite, device: string, flashed: string, pr
   const config = { ...login, dataDir: cwd, intervalMs: 500, updates, time: { mode: 'system' } };
   await writeFile(join(cwd, 'shim.yaml'), JSON.stringify(config));
   await writeFile(join(cwd, 'shim.mjs'), flashed);
-  const shim = spawn(process.execPath, ['shim.mjs', '--config', 'shim.yaml'], { cwd, stdio: 'ignore' });
+  const shim = spawn(process.execPath, ['shim.mjs', '--config', 'shim.yaml'], {
+    cwd,
+    env: withSnapshot(),
+    stdio: 'ignore',
+  });
   cleanup(async () => void (shim.kill() && (await once(shim, 'exit'))));
   await eventually(async () =>
     expect(await site.ask(`/devices/${SITE}/${device}`)).toMatchObject({ availability: 'online' }),

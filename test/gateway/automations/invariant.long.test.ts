@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { FLAGS } from '../../../gateway/series/index.ts';
-import { Site } from './site.ts';
 import { sweep } from '../../support/tier.ts';
+import { Site } from './site.ts';
 
 /*
  * A seeded simulation of a heater with several inputs. A plain model says when the heater may start and stay on. An input that is
@@ -39,7 +39,10 @@ const [STALE_MS, TIMER_MS] = [10_000, 20_000];
 /** How long a switch may lag its inputs, and how long a start or a takeover may take. */
 const SLACK_MS = { command: 3_000, takeover: 17_000 };
 const FIRST_SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
-const SEEDS = Array.from({ length: Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(2, 6)) }, (_, at) => FIRST_SEED + at);
+const SEEDS = Array.from(
+  { length: Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(2, 6)) },
+  (_, at) => FIRST_SEED + at,
+);
 
 test.each(SEEDS)('a switch is on only while fresh inputs justify it (seed %i)', async (seed) => {
   const random = seededRandom(`heater-${seed}`);

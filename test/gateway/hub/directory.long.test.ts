@@ -1,35 +1,38 @@
 import { expect, it } from 'vitest';
 import { StateSender } from '../../../core/hub/state-sender.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { ABOUT, TestHub } from './directory-fixture.ts';
 import { sweep } from '../../support/tier.ts';
+import { ABOUT, TestHub } from './directory-fixture.ts';
 
 const DEVICE = { state: 'online', staleAfterMs: 240_000, types: { temperature: 'number' } };
 const ALERT = { rule: 'warm', device: 'cold', sinceMs: 1, isSilenced: false, severity: 'critical', text: 'Too warm' };
 
-it.each(sweep([1, 2], [1, 2, 3, 4, 5]))('converges through lost requests, restarts and a restored hub (seed %i)', (seed) => {
-  const random = seededRandom(`state-${seed}`);
-  const items = new Map([['about', JSON.stringify(ABOUT)]]);
-  let [hub, sender] = [new TestHub(), new StateSender()];
-  for (let round = 0; round < 40; round++) {
-    const isRestored = random.below(5) === 0;
-    for (let step = 0; step < 15; step++) {
-      const key = `device/d${random.below(12)}`;
-      if (random.below(3) === 0) items.delete(key);
-      else items.set(key, JSON.stringify({ ...DEVICE, label: `L${random.below(2)}` }));
-      if (random.below(15) === 0) sender = new StateSender();
-      if (isRestored && random.below(8) === 0) hub = new TestHub();
-      const piece = sender.next(items, random.below(400));
-      const ack = piece && random.below(4) > 0 && hub.receive('shop', 'a', piece.body);
-      if (ack && random.below(4) > 0) piece.onAck(ack);
+it.each(sweep([1, 2], [1, 2, 3, 4, 5]))(
+  'converges through lost requests, restarts and a restored hub (seed %i)',
+  (seed) => {
+    const random = seededRandom(`state-${seed}`);
+    const items = new Map([['about', JSON.stringify(ABOUT)]]);
+    let [hub, sender] = [new TestHub(), new StateSender()];
+    for (let round = 0; round < 40; round++) {
+      const isRestored = random.below(5) === 0;
+      for (let step = 0; step < 15; step++) {
+        const key = `device/d${random.below(12)}`;
+        if (random.below(3) === 0) items.delete(key);
+        else items.set(key, JSON.stringify({ ...DEVICE, label: `L${random.below(2)}` }));
+        if (random.below(15) === 0) sender = new StateSender();
+        if (isRestored && random.below(8) === 0) hub = new TestHub();
+        const piece = sender.next(items, random.below(400));
+        const ack = piece && random.below(4) > 0 && hub.receive('shop', 'a', piece.body);
+        if (ack && random.below(4) > 0) piece.onAck(ack);
+      }
+      for (let piece = sender.next(items, 300, isRestored ? {} : undefined); piece; piece = sender.next(items, 300))
+        piece.onAck(hub.receive('shop', 'a', piece.body));
+      const found = [...hub.directory.devices('shop')].map(([name, item]) => [`device/${name}`, JSON.stringify(item)]);
+      expect(found.sort()).toEqual([...items].slice(1).sort());
+      expect(hub.describe('shop').site.health).toBe('ok');
     }
-    for (let piece = sender.next(items, 300, isRestored ? {} : undefined); piece; piece = sender.next(items, 300))
-      piece.onAck(hub.receive('shop', 'a', piece.body));
-    const found = [...hub.directory.devices('shop')].map(([name, item]) => [`device/${name}`, JSON.stringify(item)]);
-    expect(found.sort()).toEqual([...items].slice(1).sort());
-    expect(hub.describe('shop').site.health).toBe('ok');
-  }
-});
+  },
+);
 
 it('rates a site by its worst fact, and never as OK without a current state', () => {
   const hub = new TestHub();

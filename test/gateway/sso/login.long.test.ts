@@ -21,7 +21,11 @@ async function logIn(origin: string, subject: string): Promise<string> {
 it('gives the role of an e-mail address only to the person for whom the provider verified it', async () => {
   const { node } = await startSite();
   const { origin } = new URL(node.endpoints.console);
-  const people = { owner: { email, email_verified: true }, unverified: { email, email_verified: false }, unstated: { email } };
+  const people = {
+    owner: { email, email_verified: true },
+    unverified: { email, email_verified: false },
+    unstated: { email },
+  };
   const provider = await startProvider(`${origin}/login/sso/callback`, people);
   onTestFinished(provider.stop);
   await node.cli('site set --public-url', origin);
@@ -33,7 +37,8 @@ it('gives the role of an e-mail address only to the person for whom the provider
   const users = async () => (await node.cli('user list')).match(/\S+@sso +\w+/g)?.map((row) => row.split(/ +/));
 
   await logIn(origin, 'owner');
-  for (const subject of ['unverified', 'unstated']) expect(await logIn(origin, subject)).toContain(`has not verified ${email}`);
+  for (const subject of ['unverified', 'unstated'])
+    expect(await logIn(origin, subject)).toContain(`has not verified ${email}`);
   expect(await users()).toEqual([['owner@sso', 'operator']]);
 
   people.owner.email_verified = false;

@@ -2,8 +2,8 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { SlewedClock } from '../../../core/clock-sync/mesh-time/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { Master } from '../../../gateway/clock-sync/core/master.ts';
-import { SCENARIOS, scenarioOf, simulateClock } from './index.ts';
 import { sweep } from '../../support/tier.ts';
+import { SCENARIOS, scenarioOf, simulateClock } from './index.ts';
 
 const SEEDS = sweep(1, 4);
 
@@ -25,12 +25,15 @@ describe.each(SCENARIOS)('gateways that agree on time: %s', (scenario) => {
   });
 });
 
-it.each(sweep([1], [1, 2, 3, 4]))('keeps all clocks within 1 ms of each other during master failovers (seed %i)', (seed) => {
-  const { counts } = simulateClock({ seed, scenario: 'masterKilled' });
-  expect(counts['masters']).toBeGreaterThan(20);
-  expect(counts['looks']).toBeGreaterThan(50);
-  expect(counts['spreadMaxUs']).toBeLessThan(1_000);
-});
+it.each(sweep([1], [1, 2, 3, 4]))(
+  'keeps all clocks within 1 ms of each other during master failovers (seed %i)',
+  (seed) => {
+    const { counts } = simulateClock({ seed, scenario: 'masterKilled' });
+    expect(counts['masters']).toBeGreaterThan(20);
+    expect(counts['looks']).toBeGreaterThan(50);
+    expect(counts['spreadMaxUs']).toBeLessThan(1_000);
+  },
+);
 
 it('accepts the forward step on the first sample of a reference', () => {
   const lines: string[] = [];

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
+import { sweep } from '../../support/tier.ts';
 import type { Fault } from '../world/faults/index.ts';
 import { simulate } from './index.ts';
 import type { Scenario } from './scenario.ts';
-import { sweep } from '../../support/tier.ts';
 
 /** Hours of virtual time, each with its own seed. */
 const HOURS = Number(process.env['LATTICE_SIM_HOURS'] ?? sweep(1, 2));

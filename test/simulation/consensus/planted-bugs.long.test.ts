@@ -1,8 +1,8 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
+import { sweep } from '../../support/tier.ts';
 import { simulate } from './index.ts';
 import { PLANTED_BUGS } from './planted-bugs/index.ts';
-import { sweep } from '../../support/tier.ts';
 
 const SEEDS_MAX = Number(process.env['LATTICE_SIM_SEEDS'] ?? 60);
 const TIMEOUT_MS = 120_000;

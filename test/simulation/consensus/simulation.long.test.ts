@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { sweep } from '../../support/tier.ts';
 import { profileOf } from '../parts.ts';
 import { simulate } from './index.ts';
 import { RESTLESS } from './scenario.ts';
-import { sweep } from '../../support/tier.ts';
 
 /** `npm run simulate` runs more seeds. */
 const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(30, 150));

@@ -1,9 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { type MembershipScenario, SCENARIOS, type ScenarioName, scenarioOf, simulateMembership } from './index.ts';
 import { sweep } from '../../support/tier.ts';
+import { type MembershipScenario, SCENARIOS, type ScenarioName, scenarioOf, simulateMembership } from './index.ts';
 
 /** Seeds per scenario, limited by test time. `npm run simulate:membership` runs more. */
-const SEEDS: Partial<Record<ScenarioName, number>> = sweep({ small: 4, refused: 4, faults: 2 }, { small: 20, refused: 20, faults: 6 });
+const SEEDS: Partial<Record<ScenarioName, number>> = sweep(
+  { small: 4, refused: 4, faults: 2 },
+  { small: 20, refused: 20, faults: 6 },
+);
 const SHORTER: Partial<Record<ScenarioName, Partial<MembershipScenario>>> = {
   lossy: { gateways: 30, endMs: 6_000 },
   slow: { endMs: 12_000 },

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { type Delta, NO_FLOOR, State } from '../../../gateway/cluster/crdt/core/index.ts';
 import { Stability } from '../../../gateway/cluster/crdt/sync/stability.ts';
+import { sweep } from '../../support/tier.ts';
 import { profileOf } from '../parts.ts';
 import { type StateRunOptions, simulateState } from './simulation.ts';
-import { sweep } from '../../support/tier.ts';
 
 const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(8, 30));
 const FAILED_ONCE: [seed: number, why: string][] = [

@@ -13,9 +13,9 @@ import { newKeyFile } from '../../support/encryption.ts';
 import { eventually } from '../../support/eventually.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
 import { SEED } from '../../support/seed.ts';
+import { sweep } from '../../support/tier.ts';
 import { tempFolder } from '../servers.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
-import { sweep } from '../../support/tier.ts';
 
 const FLIPS = Number(process.env['LATTICE_FLIPS'] ?? sweep(20, 150));
 const MS_PER_FLIP_MAX = 500;

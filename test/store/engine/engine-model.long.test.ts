@@ -2,9 +2,9 @@ import { cpSync, mkdirSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import type { Engine, FieldValue } from '../../../store/engine/index.ts';
+import { sweep } from '../../support/tier.ts';
 import { tempFolder } from '../servers.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
-import { sweep } from '../../support/tier.ts';
 
 /*
  * Checks the engine against a map of points under random operations: writes, rewrites, late points, deletions, drops, flushes,

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
-import { ask, sendLines, startEmbedded, type TestServer } from '../servers.ts';
 import { cases } from '../../support/tier.ts';
+import { ask, sendLines, startEmbedded, type TestServer } from '../servers.ts';
 
 /** Berlin changes its offset on the third day. */
 const START_MS = Date.parse('2026-03-27');

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { sweep } from '../../support/tier.ts';
 import { ask, sendLines, startEmbeddedProcess, startInfluxd, type TestServer } from '../servers.ts';
 import { type Answer, askAll, isAlike } from './answers.ts';
 import { EXCEPTIONS } from './exceptions.ts';
@@ -10,7 +11,6 @@ import { LINES } from './lines.ts';
 import { generatePoints } from './points.ts';
 import { ORACLE_LINES, STATEMENTS } from './statements.ts';
 import { groupLines, hasDoubleBackslashInName, hasTextBehindQuote, readLines, writeLines } from './written-lines.ts';
-import { sweep } from '../../support/tier.ts';
 
 const SEED = process.env['LATTICE_TEST_SEED'] ?? '1';
 const STATEMENT_COUNT = Number(process.env['LATTICE_ORACLE_STATEMENTS'] ?? sweep(300, 1_000));

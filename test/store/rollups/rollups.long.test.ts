@@ -6,9 +6,9 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { executeStatement, parseQuery, RunningQueries } from '../../../store/influxql/index.ts';
 import { RollupChecker } from '../../../store/rollups/checker.ts';
+import { sweep } from '../../support/tier.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
-import { sweep } from '../../support/tier.ts';
 
 /* After any sequence of writes, rewrites, deletions and rollups, queries must return what the raw readings give. */
 const MINUTE_MS = 60_000;

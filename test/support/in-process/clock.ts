@@ -1,4 +1,5 @@
 import os from 'node:os';
+import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CommandIo, io, withIo } from '../../../core/command/io.ts';
 import { type Clock, systemClock, type Timer } from '../../../core/time/index.ts';
@@ -61,7 +62,9 @@ export class TestClock implements Clock {
     this.#patches.assign(AbortSignal, { timeout: (delayMs) => this.#timeout(delayMs) });
     this.#patches.assign(os, { uptime: () => this.#nowMs / 1_000 });
     // All of this clock's time is idle time. By the real figure, every clock probe would be refused for lag.
-    this.#patches.assign(performance, { eventLoopUtilization: () => ({ idle: this.#nowMs, active: 0, utilization: 0 }) });
+    this.#patches.assign(performance, {
+      eventLoopUtilization: () => ({ idle: this.#nowMs, active: 0, utilization: 0 }),
+    });
     void this.#keepPace();
   }
 

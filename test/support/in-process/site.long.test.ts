@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { connectToBroker } from '../../../cli/clients/mqtt.ts';
+import { localStoreAt } from '../../../core/store-client/local-store.ts';
 import { connect, storedLevels } from '../../server/served-node.ts';
 import { eventually } from '../eventually.ts';
 import { lattice } from '../mesh.ts';
 import { startSite, type TestNode } from './index.ts';
-import { connectToBroker } from '../../../cli/clients/mqtt.ts';
-import { localStoreAt } from '../../../core/store-client/local-store.ts';
 
 const TOPIC = 'mesh/v1/home/tank/state';
 

@@ -45,6 +45,8 @@ export const runningNodes = new Set<object>();
 
 threads.Worker = new Proxy(threads.Worker, {
   construct: (Worker, [url, options]) =>
-    ALWAYS.test(url) || (runningNodes.size > 0 && OF_NODES.test(url)) ? new InlineWorker(url, options) : new Worker(url, options),
+    ALWAYS.test(url) || (runningNodes.size > 0 && OF_NODES.test(url))
+      ? new InlineWorker(url, options)
+      : new Worker(url, options),
 });
 syncBuiltinESMExports();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { SimMesh } from './sim-mesh.ts';
 import { sweep } from '../../../support/tier.ts';
+import { SimMesh } from './sim-mesh.ts';
 
 /** Set this to replay a failed seed. */
 const GIVEN_SEED = process.env['LATTICE_SIM_SEED'];

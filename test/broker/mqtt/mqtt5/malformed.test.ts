@@ -1,10 +1,10 @@
 import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
+import { sweep } from '../../../support/tier.ts';
 import { startBroker } from '../../support/harness.ts';
 import { connectPacket, PacketClient, publishPacket } from '../../support/packet-client.ts';
 import { field, packet } from '../validation/bytes.ts';
-import { sweep } from '../../../support/tier.ts';
 
 const publish = (...properties: number[]): Buffer => packet(0x30, field('t'), properties.length, properties);
 const subscribe = (filter: string, options: number, ...properties: number[]): Buffer =>

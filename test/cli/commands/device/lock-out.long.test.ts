@@ -6,7 +6,7 @@ import { CliSite } from '../../support/site.ts';
 const broker = new PlainBroker();
 let site: CliSite;
 beforeAll(async () => {
-  [site] = await Promise.all([CliSite.start(), broker.start()]);
+  [site] = await Promise.all([CliSite.startOnTestClock(), broker.start()]);
   const brokers = [{ id: 'b1', host: '127.0.0.1', port: broker.port, wsPort: 1, pid: 1 }];
   await saveEndpoints(site.data, { ...loadEndpoints(site.data), brokers });
 });

@@ -3,19 +3,20 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { digests } from '../../../compatibility/format-edits.ts';
-import { command, connectTo } from '../../../compatibility/scenario.ts';
+import { connectTo } from '../../../compatibility/scenario.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 import { filesWith, newKeyFile } from '../../../support/encryption.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { ENTRY, lattice, run, TestMesh } from '../../../support/mesh.ts';
+import { TestNode } from '../../../support/in-process/index.ts';
+import { ENTRY, lattice, latticeProcess, run, TestMesh } from '../../../support/mesh.ts';
 import { patiently } from '../../../support/patiently.ts';
 
 const MARKER = 'marker-7f3a9c51e2d84b60';
 const TIMEOUT_MS = 60_000;
 const SMALL = ['--no-demo', '--brokers', '1', '--gateways', '1'];
 
-async function prepared(how: 'up' | 'serve' = 'up'): Promise<TestMesh> {
-  const mesh = Object.assign(await TestMesh.prepare(), { command: how });
+async function prepared(kind: Pick<typeof TestMesh, 'prepare'> = TestMesh): Promise<TestMesh> {
+  const mesh = await kind.prepare();
   onTestFinished(() => mesh.destroy());
   return mesh;
 }
@@ -32,22 +33,18 @@ async function plant(mesh: TestMesh): Promise<void> {
   await fetch(`${store.url}/write?db=${store.db}`, { method: 'POST', headers, body: `other,tag=${MARKER} v=1` });
   const artifact = join(await scratchFolder(), 'firmware');
   writeFileSync(artifact, MARKER);
-  await command(mesh, 'kv', 'put', 'app/key', MARKER);
-  await command(mesh, 'shadow', 'set', 'pump', 'note', MARKER);
-  await command(mesh, 'artifact', 'put', 'firmware', artifact);
-  await expectPlanted(mesh, ['dead-letter', 'list']);
-  await command(mesh, 'store', 'compact');
+  await mesh.cli('kv put app/key', MARKER);
+  await mesh.cli('shadow set pump note', MARKER);
+  await mesh.cli('artifact put firmware', artifact);
+  await expectPlanted(mesh, 'dead-letter list');
+  await mesh.cli('store compact');
 }
 
-async function expectPlanted(mesh: TestMesh, ...more: string[][]): Promise<void> {
+async function expectPlanted(mesh: TestMesh, ...more: string[]): Promise<void> {
   const stored = async (): Promise<string> => JSON.stringify(await queryStore(mesh.endpoints, 'SELECT * FROM reading'));
   await eventually(async () => expect(await stored()).toContain(MARKER), TIMEOUT_MS);
-  const reads = [
-    ['kv', 'get', 'app/key'],
-    ['shadow', 'get', 'pump'],
-  ];
-  for (const args of [...reads, ...more]) {
-    await patiently(async () => expect(JSON.stringify(await command(mesh, ...args))).toContain(MARKER), TIMEOUT_MS);
+  for (const line of ['kv get app/key', 'shadow get pump', ...more]) {
+    await patiently(async () => expect(await mesh.cli(line, '--json')).toContain(MARKER), TIMEOUT_MS);
   }
 }
 
@@ -79,8 +76,8 @@ it('hides the marker and the passwords of an `up` folder, which shows them witho
   expect(statSync(key).mode & 0o777).toBe(0o600);
   expect((await lattice('encryption', 'generate-key', key)).code).toBe(4);
   await mesh.up('--no-demo', '--encryption-key-file', key);
-  await expectPlanted(mesh, ['dead-letter', 'list']);
-  await command(mesh, 'device', 'add', 'kitchen');
+  await expectPlanted(mesh, 'dead-letter list');
+  await mesh.cli('device add kitchen');
   await mesh.interrupt();
   expectHidden(mesh.dataDir, secrets);
 
@@ -91,7 +88,9 @@ it('hides the marker and the passwords of an `up` folder, which shows them witho
   renameSync(key, `${key}.moved`);
   expect(await lattice(...up)).toMatchObject(refusal('ENCRYPTION_KEY_MISSING'));
   for (const args of [['status'], ['device', 'add', 'hall'], ['store', 'check'], ['backup', `${key}.backup`]]) {
-    expect(await lattice(...args, '--data', mesh.dataDir), args[0]).toMatchObject(refusal('ENCRYPTION_KEY_MISSING'));
+    expect(await latticeProcess(...args, '--data', mesh.dataDir), args[0]).toMatchObject(
+      refusal('ENCRYPTION_KEY_MISSING'),
+    );
   }
   expect(digests(mesh.dataDir)).toEqual(before);
   const env = { ...process.env, LATTICE_ENCRYPTION_KEY_FILE: `${key}.moved` };
@@ -102,15 +101,17 @@ it('hides the marker and the passwords of an `up` folder, which shows them witho
 it('encrypts a node from its first start, a joining node with its own key, and backups', {
   timeout: 10 * TIMEOUT_MS,
 }, async () => {
-  const [node, second, restored] = [await prepared('serve'), await prepared('serve'), await prepared('serve')];
+  const [node, second, restored] = [await prepared(TestNode), await prepared(TestNode), await prepared()];
+  // A process of its own has to find the key, and pass it to its threads.
+  restored.command = 'serve';
   const [key, backupKey, folder] = [newKeyFile(), newKeyFile(), await scratchFolder()];
   await node.up('--encryption-key-file', key);
   await plant(node);
   const secrets = await secretsOf(node);
 
   const [local, remote, plain] = [join(folder, 'local'), join(folder, 'remote'), join(folder, 'plain')];
-  expect(await command(node, 'backup', local)).toMatchObject([{ encrypted: true }]);
-  expect(await command(node, 'backup', plain, '--unencrypted')).toMatchObject([{ encrypted: false }]);
+  expect(await node.json('backup', local)).toMatchObject({ encrypted: true });
+  expect(await node.json('backup', plain, '--unencrypted')).toMatchObject({ encrypted: false });
   const env = { ...process.env, XDG_CONFIG_HOME: folder, LATTICE_PASSWORD: node.endpoints.password };
   for (const args of [
     ['login', node.endpoints.gateways[0]!.http],
@@ -119,7 +120,7 @@ it('encrypts a node from its first start, a joining node with its own key, and b
     expect(await run(process.execPath, [ENTRY, ...args], '', { env })).toMatchObject({ code: 0 });
   }
 
-  const [{ token }] = (await command(node, 'token', 'create')) as [{ token: string }];
+  const { token } = await node.json('token create');
   await second.up('--join', token, '--encryption-key-file', newKeyFile());
   await expectPlanted(second);
   await Promise.all([second.interrupt(), node.interrupt()]);
@@ -127,7 +128,7 @@ it('encrypts a node from its first start, a joining node with its own key, and b
   expectHidden(second.dataDir, secrets);
 
   const restore = async (file: string, ...args: string[]): Promise<string> =>
-    (await lattice('restore', file, '--data', restored.dataDir, ...args)).stderr;
+    (await latticeProcess('restore', file, '--data', restored.dataDir, ...args)).stderr;
   expect(await restore(plain, '--dry-run')).toBe('');
   expect(await restore(local, '--dry-run', '--encryption-key-file', key)).toBe('');
   expect(await restore(remote)).toContain('ENCRYPTION_KEY_MISSING');

@@ -6,7 +6,7 @@ import { CliSite } from '../../support/site.ts';
 
 let site: CliSite;
 beforeAll(async () => {
-  site = await CliSite.start();
+  site = await CliSite.startOnTestClock();
 });
 afterAll(() => site?.stop());
 

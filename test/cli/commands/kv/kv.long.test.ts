@@ -3,12 +3,13 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { OPERATOR } from '../../../gateway/cluster/coordination/http-cluster.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { TestCommand } from '../../../support/in-process/index.ts';
 import { ENTRY, run } from '../../../support/mesh.ts';
 import { CliSite } from '../../support/site.ts';
 
 let site: CliSite;
 beforeAll(async () => {
-  site = await CliSite.start();
+  site = await CliSite.startOnTestClock();
 });
 afterAll(() => site?.stop());
 
@@ -35,7 +36,7 @@ describe('lattice kv', () => {
   it('reads a value from a file or a pipe, and refuses non-text bytes', async () => {
     const value = `${'long '.repeat(40_000)}\n`;
     const put = (input: string | Buffer) =>
-      run(process.execPath, [ENTRY, 'kv', 'put', 'piped', '--file', '-', '--data', site.data], input);
+      new TestCommand(['kv', 'put', 'piped', '--file', '-', '--data', site.data], input).ended;
     expect((await put(value)).code).toBe(0);
     expect(await put(Buffer.from([0xff, 0xfe]))).toMatchObject({
       code: 2,
@@ -64,15 +65,14 @@ describe('lattice kv', () => {
   it('keeps watching when the leader dies, and misses nothing', async () => {
     const { coordinator } = await site.gateways.raft.leader();
     const { revision } = await coordinator.put('w/before', '0');
-    const watch = site.begin(`kv watch w/ --prefix --from ${revision}`);
-    await eventually(() => expect(watch.stdout).toContain('w/before\t0'));
+    const watch = new TestCommand(['kv', 'watch', 'w/', '--prefix', '--from', String(revision), '--data', site.data]);
+    await eventually(() => expect(watch.printed.stdout).toContain('w/before\t0'));
     const killed = await site.killLeader();
     for (let n = 1; n <= 5; n++) expect((await site.run(`kv put w/n ${n}`)).code).toBe(0);
     const lines = ['w/before\t0', ...[1, 2, 3, 4, 5].map((n) => `w/n\t${n}`)];
     const expected = lines.map((line, at) => `${revision + at}\tput\t${line}\n`).join('');
-    await eventually(() => expect(watch.stdout).toBe(expected));
-    watch.kill('SIGINT');
-    expect(await watch.ended).toBe(0);
+    await eventually(() => expect(watch.printed.stdout).toBe(expected));
+    expect((await watch.interrupt()).code).toBe(0);
     await site.gateways.startAgain(killed);
   });
 });

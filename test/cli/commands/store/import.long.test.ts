@@ -3,12 +3,14 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectTo } from '../../../compatibility/scenario.ts';
 import { sample } from '../../../core/data-files/read.ts';
-import { lattice, TestMesh } from '../../../support/mesh.ts';
+import { TestNode } from '../../../support/in-process/index.ts';
+import { lattice } from '../../../support/mesh.ts';
 import { patiently } from '../../../support/patiently.ts';
 
-let node: TestMesh;
+let node: TestNode;
 beforeAll(async () => {
-  node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: 'Europe/Berlin' } });
+  node = await TestNode.prepare();
+  node.configure({ gateway: { timeZone: 'Europe/Berlin' } });
   await node.up();
 });
 afterAll(() => node?.destroy());

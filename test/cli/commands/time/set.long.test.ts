@@ -11,7 +11,7 @@ let isReferenceHeard = true;
 let asked: [string, TimeTarget][];
 
 beforeAll(async () => {
-  site = await CliSite.start((name) => ({
+  site = await CliSite.startOnTestClock((name) => ({
     status: () => {
       const { master: _, ...rest } = clockStatus();
       return master === undefined ? rest : { ...rest, master };

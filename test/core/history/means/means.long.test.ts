@@ -3,9 +3,9 @@ import { chartMeans, exportMeans } from '../../../../core/history/means/index.ts
 import { periodsOf } from '../../../../core/history/periods.ts';
 import { type Random, seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
+import { sweep } from '../../../support/tier.ts';
 import { collect } from '../collect.ts';
 import { dayWithBurst, memorySeries, type Reading, steady } from './memory-series.ts';
-import { sweep } from '../../../support/tier.ts';
 
 const [SECOND, MINUTE, HOUR, DAY] = [1_000, 60_000, 3_600_000, 86_400_000];
 const START = Date.UTC(2026, 0, 5);

@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core';
 import { afterEach, describe, expect, it } from 'vitest';
 import { AUTOMATIONS } from '../../../../core/operations/automations.ts';
-import { type Farm, WIDTHS } from '../../support/farm.ts';
+import { type Farm, SWEPT_WIDTHS, WIDTHS } from '../../support/farm.ts';
 
 const POLL = { timeout: 30_000 };
 
@@ -28,7 +28,7 @@ export default (farm: Farm): void => {
       for (const params of await rules()) await farm.call(AUTOMATIONS.remove, { params });
     });
 
-    it.each(WIDTHS)('run a fan at 30 and 27 °C at %i px', async (width) => {
+    it.each(SWEPT_WIDTHS)('run a fan at 30 and 27 °C at %i px', async (width) => {
       const page = await farm.open('/automations', { width });
       const { field, pick, press, see, errorAt } = controlsOf(page);
       await press('New automation');
@@ -62,7 +62,7 @@ export default (farm: Farm): void => {
       if (width === WIDTHS[0]) await farm.check(page, 'automations');
     });
 
-    it.each(WIDTHS)('water at 06:00 unless the soil is wet at %i px', async (width) => {
+    it.each(SWEPT_WIDTHS)('water at 06:00 unless the soil is wet at %i px', async (width) => {
       const page = await farm.open('/automations', { width });
       const { field, pick, press, see } = controlsOf(page);
       await press('New automation');
