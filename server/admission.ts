@@ -1,3 +1,4 @@
+import { serial } from '../core/collections/serial.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import {
   COORDINATOR_DRIVERS,
@@ -19,7 +20,6 @@ import type { JoinRequest, JoinResponse, NodeView, OfflineNode } from './message
 import { refuse } from './refuse.ts';
 import { checkRemoval } from './removal.ts';
 import { activeNodes, apiAddress, NODES_MAX, nodeName } from './roster.ts';
-import { serial } from './serial.ts';
 import { sharedSettings } from './shared-settings.ts';
 import type { SiteNode } from './site-node.ts';
 import { encodeToken, TokenStore } from './tokens.ts';

@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { serial } from '../core/collections/serial.ts';
 import {
   keyStateOf,
   type MeshKeys,
@@ -9,7 +10,6 @@ import {
 } from '../core/local-mesh/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import type { NodeSetup } from './plan.ts';
-import { serial } from './serial.ts';
 
 /**
  * Syncs a node's keys with secrets.json, which `lattice key` writes, and with its peers, which send theirs with the roster over

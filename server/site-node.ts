@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
+import { serial } from '../core/collections/serial.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import {
   certificateRenewer,
@@ -36,7 +37,6 @@ import {
   type Roster,
   storeSetOf,
 } from './roster.ts';
-import { serial } from './serial.ts';
 import { sharedSettings } from './shared-settings.ts';
 import { hashOf } from './tokens.ts';
 

@@ -1,3 +1,4 @@
+import { serial } from '../../core/collections/serial.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, type Erasure, matchesPattern } from '../../core/history/index.ts';
 import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
@@ -63,6 +64,8 @@ export class EditLog {
   /** Must not read the log at once. */
   onChange: () => void = () => {};
   eraTimes: ((atMs: number) => EraTimes) | undefined;
+  /** Edits and rollup queries take turns, or a rollup that was read before an edit could be written after it. */
+  readonly inTurn = serial();
   readonly #site: string;
   #shared: SharedState | undefined;
   #edits: Edit[] | undefined;

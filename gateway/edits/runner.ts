@@ -99,7 +99,9 @@ export class EditRunner {
         log.setStatus(id, { state: 'running', progress: `${store.client.name}: ${text}` });
       };
       try {
-        await store.apply(edit, { site, signal, onProgress, limitMsOf: (device) => log.limitMsOf(edit, device, at) });
+        await log.inTurn(() =>
+          store.apply(edit, { site, signal, onProgress, limitMsOf: (device) => log.limitMsOf(edit, device, at) }),
+        );
         attempts.stores.set(at, { covers });
         hasApplied = true;
       } catch (error) {

@@ -198,6 +198,7 @@ export class LeaderTasks {
     const upkeep = new StoreMaintenance({
       store: rollupStore,
       members: this.#rollupMembers,
+      betweenEdits: this.#options.edits.inTurn,
       database: config.store.database,
       coordinator: agreement.coordinator,
       clock: meshClock,

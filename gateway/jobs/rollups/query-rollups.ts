@@ -30,6 +30,8 @@ export interface QueryRollupsOptions {
   database: string;
   coordinator: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
   clock: Clock;
+  /** Runs a step while no deletion or rename is being applied. */
+  betweenEdits: <T>(step: () => Promise<T>) => Promise<T>;
 }
 
 /** Each metric needs five aggregates, so this limits a query to 100 aggregates. */
@@ -106,9 +108,12 @@ export class QueryRollups {
     const metrics = metricsIn(await store.query(fieldsStatement(level), signal), level);
     let piece = this.#nextPiece(level, stride.buckets);
     while (piece !== undefined && clock.monotonicMs() < endMs) {
-      const startMs = clock.monotonicMs();
+      let startMs = clock.monotonicMs();
       try {
-        const points = await this.#compute(level, metrics, piece);
+        const points = await this.#options.betweenEdits(() => {
+          startMs = clock.monotonicMs();
+          return this.#compute(level, metrics, piece as Span);
+        });
         await this.#markDone(level, piece);
         stride.note({ points, durationMs: clock.monotonicMs() - startMs });
       } catch (error) {

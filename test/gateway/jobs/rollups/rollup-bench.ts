@@ -85,6 +85,7 @@ export class RollupBench {
       retention: retentionConfigSchema.parse({}),
       readRetentionDays: async () => options.readingsDays ?? options.retention?.readingsDays,
       isRolledUp: true,
+      betweenEdits: (step) => step(),
       timeTrust: { doubt: () => undefined },
       ...options,
     });

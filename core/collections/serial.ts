@@ -1,3 +1,4 @@
+/** Returns a function that runs its tasks one at a time, in order. */
 export function serial(): <T>(task: () => Promise<T>) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();
   return (task) => {
