@@ -5,7 +5,7 @@ type Claims = Record<string, unknown>;
 
 /** Whether the ID token lacks the claim, or the statement that it was verified. */
 export function needsUserInfo(idToken: Claims, claim: string): boolean {
-  const proven = typeof idToken[claim] === 'string' && idToken[claim].includes('@') ? 'email' : claim;
+  const proven = String(idToken[claim]).includes('@') ? 'email' : claim;
   return idToken[claim] === undefined || (NEED_PROOF.includes(proven) && idToken[`${proven}_verified`] === undefined);
 }
 
