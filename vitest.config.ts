@@ -2,6 +2,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { WORKERS } from './test/support/free-port.ts';
+import { SlowFirst } from './test/support/slow-first.ts';
 import { LARGE_HEAP } from './test/support/startup-snapshot.ts';
 
 // Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
@@ -68,8 +69,9 @@ const SHARED = {
 export default defineConfig({
   test: {
     reporters: ['default', './test/support/time-summary.ts', './test/support/plain-summary.ts'],
-    // Set on a project, it would override --maxWorkers.
-    maxWorkers: WORKERS,
+    // Set on a project, it would override --maxWorkers. The quick tests wait less, and each worker loads the source again.
+    maxWorkers: process.argv.includes('--project=quick*') ? WORKERS - 1 : WORKERS,
+    sequence: { sequencer: SlowFirst },
     projects: PROJECTS.map((project) => ({ test: { ...SHARED, ...project } })),
   },
 });
