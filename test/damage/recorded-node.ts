@@ -11,7 +11,7 @@ import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { readEndMark } from '../../core/wal/end-mark.ts';
 import { nodeLogFs } from '../../core/wal/index.ts';
 import type { KeyValue } from '../../gateway/cluster/coordination/index.ts';
-import { command, connectTo } from '../compatibility/scenario.ts';
+import { connectTo } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 

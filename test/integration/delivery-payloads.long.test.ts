@@ -30,8 +30,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await mesh?.destroy();
-  TestClock.current?.uninstall();
+  await Promise.resolve(mesh?.destroy()).finally(() => TestClock.current?.uninstall());
   await remote.kill();
 });
 

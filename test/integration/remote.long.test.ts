@@ -79,9 +79,9 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
   }, 360_000);
   afterAll(() => Promise.all([first, two, three, laptop].map((each) => each?.destroy())));
 
-  it.each(REMOTE_COMMANDS.map(([line, output, exit = 0]) => ({ line, output, exit, onTestFinished })))(
+  it.each(REMOTE_COMMANDS.map(([line, output, exit = 0]) => ({ line, output, exit })))(
     'runs $line',
-    async ({ line, output, exit, onTestFinished }) => {
+    async ({ line, output, exit }) => {
       if (line.startsWith('device call')) {
         // Start the simulator without awaiting it, since it prints nothing before it is killed.
         laptop.start('sim fleet.yaml --no-check', /^$/).catch(() => {});

@@ -42,10 +42,13 @@ async function publish(broker: number, login: Login, topic: string, payloads: st
   }
 }
 
+const traces: TestCommand[] = [];
+
 /** Starts a trace. Returns a function that lists its events of one type so far. */
 async function startTrace(args: string): Promise<(type: string) => Event[]> {
   const context = join(laptop.folder, 'config/lattice/contexts/home');
   const running = new TestCommand(['trace', ...args.split(' '), '--json', '--data', context]);
+  traces.push(running);
   await running.prints(/"start"/);
   return (type) =>
     running.printed.stdout
@@ -92,11 +95,11 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await laptop.destroy();
-  await mesh?.destroy();
+  await Promise.all(traces.map((trace) => trace.interrupt()));
+  await Promise.resolve(mesh?.destroy()).finally(() => clock?.uninstall());
   await Promise.all(links.map((link) => link.close()));
   copy.closeAllConnections();
   copy.close();
-  clock?.uninstall();
 });
 
 describe('lattice trace, run by a reader after lattice login', () => {

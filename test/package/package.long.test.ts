@@ -170,13 +170,12 @@ function removeTests(checkout: string): void {
   writeFileSync(file, JSON.stringify(manifest));
 }
 
-if (IS_FULL)
-  test('runs from a git URL', async () => {
-    const repository = join(folder, 'repository');
-    await copyCheckout(repository);
-    removeTests(repository);
-    const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
-    for (const command of ['init -q', 'add -A', 'commit -qm test'])
-      await runAsUser(repository, 'git', ...git, ...command.split(' '));
-    await expectWorking(await installLattice(join(folder, 'from-git'), { spec: `git+file://${repository}` }));
-  });
+test('runs from a git URL', async () => {
+  const repository = join(folder, 'repository');
+  await copyCheckout(repository);
+  removeTests(repository);
+  const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
+  for (const command of ['init -q', 'add -A', 'commit -qm test'])
+    await runAsUser(repository, 'git', ...git, ...command.split(' '));
+  await expectWorking(await installLattice(join(folder, 'from-git'), { spec: `git+file://${repository}` }));
+});

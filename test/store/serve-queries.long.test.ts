@@ -5,11 +5,8 @@ import { fullStatus, statusText } from '../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
-import { sweep } from '../support/tier.ts';
 
 const POINTS = 950_000;
-/** How many of them each reader asks for. */
-const READ = sweep(100_000, POINTS);
 const DEVICES = 100;
 const CSV = { accept: 'application/csv' };
 
@@ -43,8 +40,8 @@ beforeAll(async () => {
 });
 afterAll(() => node?.destroy());
 
-test(`four readers get ${READ} points at once, in every format, beside writes and small queries`, async () => {
-  const q = `SELECT * FROM sample${sweep(` WHERE time < ${READ}s`, '')}`;
+test('four readers get all 950,000 points at once, in every format, beside writes and small queries', async () => {
+  const q = 'SELECT * FROM sample';
   const responses = await Promise.all([
     query(q),
     query(`${q} ORDER BY time DESC`, { chunked: 'true' }),
@@ -64,7 +61,7 @@ test(`four readers get ${READ} points at once, in every format, beside writes an
     Array.from(csv.matchAll(/,(\d+)\n/g), ([, n]) => Number(n)),
     numbersIn(grouped).sort((a, b) => a - b),
   ]) {
-    expect([numbers.length, numbers.findIndex((n, at) => n !== at)]).toEqual([READ, -1]);
+    expect([numbers.length, numbers.findIndex((n, at) => n !== at)]).toEqual([POINTS, -1]);
   }
 });
 

@@ -14,7 +14,7 @@ import { endOfFrames, payloadOf, readAll } from './support.ts';
  */
 const MEGABYTE = 1024 * 1024;
 const SEGMENT_BYTES = 4_096;
-const STRIDE = Number(process.env['LATTICE_CUT_STRIDE'] ?? sweep(4001, 211));
+const STRIDE = Number(process.env['LATTICE_CUT_STRIDE'] ?? sweep(1_009, 211));
 const FRAME_HEADER_BYTES = 20;
 
 const open = (fs: PowerCutFs): Promise<SegmentedLog> =>

@@ -66,7 +66,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.keyboard.insertText(text);
   }
 
-  const audit = (name: string): Promise<void> => auditPage(page, name);
+  const audit = (name: string): Promise<void> => auditPage(page, name, 'window', true);
 
   beforeAll(async () => {
     await once(webhook.listen(0, '127.0.0.1'), 'listening');

@@ -35,15 +35,20 @@ export async function saveScreenshot(page: Page, name: string, fullPage = false)
 }
 
 /**
- * Checks for overflow on a phone and on a desktop, and audits accessibility on the one that the page is sized for. The full tier
+ * Checks for overflow on a phone and on a desktop, and audits accessibility on the one that the page is sized for. `isBoth`
  * audits both. The phone is in dark mode.
  */
-export async function auditPage(page: Page, name: string, screenshot: 'window' | 'page' = 'window'): Promise<void> {
+export async function auditPage(
+  page: Page,
+  name: string,
+  screenshot: 'window' | 'page' = 'window',
+  isBoth = IS_FULL,
+): Promise<void> {
   if (!(await page.evaluate(() => 'axe' in window))) await loadAxe(page);
   const size = page.viewportSize()!;
   const [own, other] = size.width < 800 ? [PHONE, DESKTOP] : [DESKTOP, PHONE];
   for (const { colorScheme, width } of [other, own]) {
-    const isAudited = width === own.width || IS_FULL || SAVES_SCREENSHOTS;
+    const isAudited = width === own.width || isBoth || SAVES_SCREENSHOTS;
     if (isAudited) await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 800 });
     const overflow = (): Promise<number[]> =>

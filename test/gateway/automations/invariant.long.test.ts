@@ -40,7 +40,7 @@ const [STALE_MS, TIMER_MS] = [10_000, 20_000];
 const SLACK_MS = { command: 3_000, takeover: 17_000 };
 const FIRST_SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 const SEEDS = Array.from(
-  { length: Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(2, 6)) },
+  { length: Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(3, 6)) },
   (_, at) => FIRST_SEED + at,
 );
 

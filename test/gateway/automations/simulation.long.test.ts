@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { FLAGS } from '../../../gateway/series/index.ts';
-import { sweep } from '../../support/tier.ts';
 import { Site } from './site.ts';
 
 const RULE = { minOnMs: 20_000, minOffMs: 30_000, maxRunMs: 90_000, staleMs: 40_000 };
@@ -10,10 +9,7 @@ const SLACK_MS = { takeover: 17_000, timer: 600 };
 /** After a crash, the saved inputs may be this much older than the last reading. */
 const SAVE_MS = RULE.staleMs / 4 + 2_000;
 const FIRST_SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
-const SEEDS = Array.from(
-  { length: Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(1, 3)) },
-  (_, at) => FIRST_SEED + at,
-);
+const SEEDS = Array.from({ length: Number(process.env['LATTICE_SIM_SEEDS'] ?? 3) }, (_, at) => FIRST_SEED + at);
 
 /** Runs 20 minutes with faults. Every third seed also keeps the gateways apart, so that they miss each other's changes. */
 async function simulate(seed: number): Promise<void> {

@@ -4,68 +4,56 @@ import { callSite } from '../../../cli/clients/gateway-api.ts';
 import { fullStatus } from '../../../cli/commands/status/status.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { nodeRequest } from '../../../server/client.ts';
-import { kill } from '../../server/served-node.ts';
-import { TestClock } from '../../support/in-process/index.ts';
-import { lattice } from '../../support/mesh.ts';
+import { json, kill } from '../../server/served-node.ts';
+import { lattice, TestMesh } from '../../support/mesh.ts';
+import { patiently } from '../../support/patiently.ts';
 import { WebhookReceiver } from '../../support/webhook.ts';
-import { KillableNode } from '../killable-node.ts';
 import { automations, cli, Greenhouse, soon } from './greenhouse.ts';
 
-/* The steps of each suite share its nodes, and run in order. The devices know only the second node. */
-let [first, second, third] = [] as unknown as [KillableNode, KillableNode, KillableNode];
-let house: Greenhouse;
+const prepareNode = async (): Promise<TestMesh> => Object.assign(await TestMesh.prepare(), { command: 'serve' });
 
-const token = async (): Promise<string> => (await first.json('token create')).token;
-
-async function startTwoNodes(startFirst: 'up' | 'spawn'): Promise<void> {
-  [first, second, third] = [await KillableNode.prepare(), await KillableNode.prepare(), await KillableNode.prepare()];
-  await first[startFirst]();
-  house = new Greenhouse(first);
-  await house.start();
-  await second.up('--join', await token());
-  house.moveTo(second);
-}
-
-async function destroy(): Promise<void> {
-  house?.stop();
-  await Promise.all([first, second, third].map((node) => node?.destroy()));
-}
-
-const replicated = () =>
-  soon(async () => {
-    const { brokers } = await fullStatus(second.dataDir);
-    expect(brokers).toMatchObject(Array(3).fill({ replication: { state: 'replicated' } }));
-  });
-
-async function switchByHand(): Promise<void> {
-  // Only `off` uses the CLI, which without a quorum first waits for the audit log.
-  const params = { site: 'home', device: 'heater' };
-  const request = (state: 'on' | 'auto') =>
-    callSite({ data: second.dataDir }, AUTOMATIONS.switch, { params, body: { state } });
-  await request('on');
-  await house.expect('ON');
-  await cli(second, 'device switch heater off');
-  expect(house.power).toBe('OFF');
-  await request('auto');
-}
-
-describe('a heater on several nodes', () => {
-  let clock: TestClock;
+/* The steps share the nodes, and run in order. The devices know only the second node. */
+describe('a heater on several nodes', { timeout: 360_000 }, () => {
+  let [first, second, third] = [] as unknown as [TestMesh, TestMesh, TestMesh];
+  let house: Greenhouse;
   let webhook: WebhookReceiver;
 
+  const join = async (node: TestMesh): Promise<void> =>
+    node.up('--join', (await json<{ token: string }>(first, 'token create')).token);
+
+  async function switchByHand(): Promise<void> {
+    // Only `off` uses the CLI, which without a quorum first waits for the audit log.
+    const params = { site: 'home', device: 'heater' };
+    const request = (state: 'on' | 'auto') =>
+      callSite({ data: second.dataDir }, AUTOMATIONS.switch, { params, body: { state } });
+    await request('on');
+    await house.expect('ON');
+    await cli(second, 'device switch heater off');
+    expect(house.power).toBe('OFF');
+    await request('auto');
+  }
+
   beforeAll(async () => {
-    clock = TestClock.install();
-    [webhook] = await Promise.all([WebhookReceiver.start(), startTwoNodes('up')]);
+    [first, second, third] = [await prepareNode(), await prepareNode(), await prepareNode()];
+    [webhook] = await Promise.all([WebhookReceiver.start(), first.up()]);
+    house = new Greenhouse(first);
+    await house.start();
+    await join(second);
+    house.moveTo(second);
   });
-  afterAll(() => Promise.all([destroy(), webhook?.stop()]).finally(() => clock.uninstall()));
+
+  afterAll(async () => {
+    house?.stop();
+    await Promise.all([first?.destroy(), second?.destroy(), third?.destroy(), webhook?.stop()]);
+  });
 
   it('is driven openly by a node that missed the removal of its rule, until it learns of it', async () => {
     const alert = ['alert', 'add', 'fault', '--when', 'automation fault', '--webhook', webhook.url];
     await soon(async () => expect(await lattice(...alert, '--data', first.dataDir)).toMatchObject({ code: 0 }));
     await house.heat();
-    await second.interrupt();
+    await kill(second);
     expect(await cli(first, 'automation remove heat')).toMatch(/(node|gateway)-2.*offline/);
-    await first.interrupt();
+    await kill(first);
     house.reboot('OFF');
     await second.up();
     await house.expect('ON');
@@ -77,7 +65,7 @@ describe('a heater on several nodes', () => {
   });
 
   it('stays on through the clean stop of another node', async () => {
-    await third.up('--join', await token());
+    await join(third);
     await house.heat();
     expect(await first.interrupt()).toBe(0);
     await soon(async () => expect((await automations(second)).actor).toMatch(/gateway-[23]/));
@@ -104,36 +92,6 @@ describe('a heater on several nodes', () => {
     await cli(second, 'drain broker-2 --undo');
   });
 
-  it('goes off before a load balancer drops the last node', async () => {
-    await first.interrupt();
-    await first.up('--ack', 'replicated');
-    await replicated();
-    await third.interrupt();
-    await house.heat();
-    await first.interrupt();
-    const url = `${second.endpoints.nodes?.find(({ name }) => name === 'node-2')?.url}/v1/health`;
-    await soon(() =>
-      expect(nodeRequest(url, { rejectUnauthorized: false, schema: z.unknown() })).rejects.toThrow('503'),
-    );
-    await house.expect('OFF', /no node/);
-    await Promise.all([first.up(), third.up()]);
-    await house.expect('ON');
-  });
-
-  it('goes off when all nodes stop at once', async () => {
-    await house.expect('ON');
-    expect(await Promise.all([first, second, third].map((node) => node.interrupt()))).toEqual([0, 0, 0]);
-    expect(house.power).toBe('OFF');
-  });
-});
-
-describe('a heater on three nodes, of which two are killed', { timeout: 360_000 }, () => {
-  beforeAll(async () => {
-    await startTwoNodes('spawn');
-    await third.spawn('--join', await token());
-  });
-  afterAll(destroy);
-
   it('is switched by the last of three with --ack local', async () => {
     await house.openDoor(third);
     await house.heat('--max-run 10s');
@@ -144,8 +102,11 @@ describe('a heater on three nodes, of which two are killed', { timeout: 360_000 
   });
 
   it('is switched by the last of three with --ack replicated, which acknowledges nothing', async () => {
-    await Promise.all([first.spawn('--ack', 'replicated'), third.spawn()]);
-    await replicated();
+    await Promise.all([first.up('--ack', 'replicated'), third.up()]);
+    await patiently(async () => {
+      const { brokers } = await fullStatus(second.dataDir);
+      expect(brokers).toMatchObject(Array(3).fill({ replication: { state: 'replicated' } }));
+    }, 90_000);
     await house.openDoor();
     await house.heat('--max-run 10s');
     await Promise.all([kill(first), kill(third)]);
@@ -159,5 +120,23 @@ describe('a heater on three nodes, of which two are killed', { timeout: 360_000 
     expect(house.acknowledged).toBe(acknowledged);
     await first.up();
     await soon(() => expect(house.acknowledged).toBeGreaterThan(acknowledged));
+  });
+
+  it('goes off before a load balancer drops the last node', async () => {
+    await house.heat();
+    await kill(first);
+    const url = `${second.endpoints.nodes?.find(({ name }) => name === 'node-2')?.url}/v1/health`;
+    await soon(() =>
+      expect(nodeRequest(url, { rejectUnauthorized: false, schema: z.unknown() })).rejects.toThrow('503'),
+    );
+    await house.expect('OFF', /no node/);
+    await Promise.all([first.up(), third.up()]);
+    await house.expect('ON');
+  });
+
+  it('goes off when all nodes stop at once', async () => {
+    await house.expect('ON');
+    expect(await Promise.all([first, second, third].map((node) => node.interrupt()))).toEqual([0, 0, 0]);
+    expect(house.power).toBe('OFF');
   });
 });

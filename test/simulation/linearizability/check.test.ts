@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
-import { cases } from '../../support/tier.ts';
 import { isLinearizableByDefinition } from './brute-force.ts';
 import {
   checkHistory,
@@ -58,7 +57,7 @@ describe('checkHistory', () => {
         if (expected) linearizable += 1;
         return checkHistory(registerModel, operations) === (expected ? 'linearizable' : 'not-linearizable');
       }),
-      { numRuns: cases(2_000) },
+      { numRuns: 2_000 },
     );
     expect(linearizable).toBeGreaterThan(100);
     expect(linearizable).toBeLessThan(1_900);

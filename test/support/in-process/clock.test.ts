@@ -37,9 +37,11 @@ it('runs a loop at its own interval, or once in each step', async () => {
 it('gives the real time back, also under a spy that outlives it', async () => {
   const spy = vi.spyOn(systemClock, 'setTimer');
   clock.setWallMs(0);
-  expect([Date.now(), systemClock.wallMs(), Number(new Date())]).toEqual([0, 0, 0]);
+  expect([Date.now(), systemClock.wallMs(), Date.parse(new Date().toJSON())]).toEqual([0, 0, 0]);
   clock.uninstall();
   spy.mockRestore();
   await delay(systemClock, 1);
-  expect(Math.min(Date.now(), systemClock.wallMs(), Number(new Date()))).toBeGreaterThan(performance.timeOrigin);
+  expect(Math.min(Date.now(), systemClock.wallMs(), Date.parse(new Date().toJSON()))).toBeGreaterThan(
+    performance.timeOrigin,
+  );
 });

@@ -69,6 +69,7 @@ export class TestClock implements Clock {
   }
 
   uninstall(): void {
+    if (TestClock.current !== this) return;
     TestClock.current = undefined;
     this.#pending.clear();
     this.#activity.stop();

@@ -4,12 +4,11 @@ import { type Grants, hashPassword, mergeGrants } from '../../../../core/auth/in
 import { seededRandom } from '../../../../core/random/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { SEED } from '../../../support/seed.ts';
-import { sweep } from '../../../support/tier.ts';
 import { accountWriter } from '../../support/accounts.ts';
 import { connect, credentials, startChain, type TestClient } from '../../support/harness.ts';
 
 /* Checks random ACLs on two linked brokers against an independent model. */
-const RUNS = Number(process.env['LATTICE_ACL_RUNS'] ?? sweep(1, 5));
+const RUNS = Number(process.env['LATTICE_ACL_RUNS'] ?? 5);
 const OWN = 'mesh/v1/home/ann';
 const TOPICS = [
   'a',

@@ -8,7 +8,7 @@ useFastClock();
 
 /** The health gate that a new release must pass. */
 const GATE = { stayMs: 500, withinMs: 30_000 };
-const DEVICES = sweep(20, 200);
+const DEVICES = sweep(80, 200);
 
 it('brings a release to a fleet in waves, although the leader is lost, and halts the next one at the canary', async () => {
   const site = await UpdatingSite.start();
