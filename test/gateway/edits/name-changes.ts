@@ -144,6 +144,9 @@ export function testNameChanges(mesh: () => TestMesh): void {
     expect(await run(`POST /devices/home/${from}/${keep ? 'merge' : 'rename'} ${body}`)).toContain('"id"');
   }
   const moved = () => soon(async () => expect(await run('GET /data/edits')).not.toMatch(/"(running|waiting)"/));
+  /** Alerts must fire one by one, since ten at once are a group, whose event has no values. */
+  const alerted = (name: string, level: number) =>
+    soon(async () => expect(await run(`GET /alerts/history?device=${name}`)).toContain(`"value":${level}`));
 
   beforeAll(async () => {
     client = await connectToBroker(mesh().endpoints, mesh().broker(0));
@@ -165,14 +168,13 @@ export function testNameChanges(mesh: () => TestMesh): void {
     await run('POST /alerts/rules {"name":"high","when":"level > 7000"}');
     const { url, username, password } = JSON.parse(await run('POST /devices/home/zb {"kind":"zigbee2mqtt"}'));
     hub = await connectAsync(url, { username, password, reconnectPeriod: 0 });
-    await Promise.all(
-      SENSORS.map(async (sensor) => {
-        if (!sensor.own.startsWith('zb')) await run(`POST /devices/home/${sensor.own} {}`);
-        if (!sensor.own.includes('.')) await send(sensor.own, 'availability', 'online', true);
-        await report(sensor);
-        await soon(async () => expect(await run(`GET /devices/home/${sensor.own}`)).toContain('"level"'));
-      }),
-    );
+    for (const sensor of SENSORS) {
+      if (!sensor.own.startsWith('zb')) await run(`POST /devices/home/${sensor.own} {}`);
+      if (!sensor.own.includes('.')) await send(sensor.own, 'availability', 'online', true);
+      await report(sensor);
+      await soon(async () => expect(await run(`GET /devices/home/${sensor.own}`)).toContain('"level"'));
+      if (sensor.level > 0) await alerted(sensor.own, sensor.level);
+    }
     await run('POST /devices/home/sum/metrics/add {"metric":"total","formula":"level@spare + 1"}');
     await move('sum virtual');
     for (const step of [0, 1, 2]) {
@@ -180,7 +182,10 @@ export function testNameChanges(mesh: () => TestMesh): void {
       await moved();
     }
     await report({ own: 'spare', level: 1 });
-    for (const subject of SUBJECTS) await Promise.all([report(subject), send(subject.own, 'state', '{')]);
+    for (const subject of SUBJECTS) {
+      await Promise.all([report(subject), send(subject.own, 'state', '{')]);
+      await alerted(subject.name, subject.level);
+    }
   });
 
   afterAll(async () => {
