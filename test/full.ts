@@ -2,12 +2,16 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { Argument, program } from 'commander';
 
-/* `npm run test:full`: every test with all of its seeds, sizes and variants, in parts that each take under 20 minutes. */
+/* `npm run test:full`: every test with all of its seeds, sizes and variants, in parts. Split a part that takes over 20 minutes. */
 const OWN_PART = ['broker', 'gateway', 'store', 'dashboards', 'integration', 'simulation'];
 const others = readdirSync(import.meta.dirname).filter((name) => !OWN_PART.includes(name) && !name.includes('.'));
 const vitest = (...folders: string[]): string[] => ['vitest', 'run', ...folders.map((folder) => `test/${folder}/`)];
 const PARTS: Record<string, string[]> = {
-  ...Object.fromEntries(OWN_PART.map((folder) => [folder, vitest(folder)])),
+  ...Object.fromEntries(
+    OWN_PART.filter((folder) => folder !== 'integration').map((folder) => [folder, vitest(folder)]),
+  ),
+  'integration-1': [...vitest('integration'), '--shard=1/2'],
+  'integration-2': [...vitest('integration'), '--shard=2/2'],
   consensus: ['test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
   other: vitest(...others),
 };
