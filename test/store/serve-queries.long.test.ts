@@ -9,12 +9,14 @@ import { lattice, TestMesh } from '../support/mesh.ts';
 const POINTS = 950_000;
 const DEVICES = 100;
 const CSV = { accept: 'application/csv' };
+/** Parsing the responses blocks this process for so long that the store may close an idle connection just as it is reused. */
+const NO_REUSE = { connection: 'close' };
 
 let node: TestMesh;
 
 function write(body: string | Uint8Array<ArrayBuffer>): Promise<Response> {
   const { store, username, password } = node.endpoints;
-  const headers = { authorization: basicAuthHeader(username, password) };
+  const headers = { authorization: basicAuthHeader(username, password), ...NO_REUSE };
   return fetch(`${store.url}/write?db=${store.db}&precision=s`, { method: 'POST', headers, body });
 }
 
@@ -22,7 +24,7 @@ function query(q: string, parameters = {}, headers = {}): Promise<Response> {
   const { store, reader } = node.endpoints;
   const authorization = basicAuthHeader(reader?.username ?? '', reader?.password ?? '');
   const search = new URLSearchParams({ db: store.db, q, epoch: 's', ...parameters });
-  return fetch(`${store.url}/query?${search}`, { headers: { authorization, ...headers } });
+  return fetch(`${store.url}/query?${search}`, { headers: { authorization, ...NO_REUSE, ...headers } });
 }
 
 const resultOf = async (q: string) => (await (await query(q)).json()).results[0];
