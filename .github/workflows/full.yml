@@ -31,7 +31,7 @@ jobs:
           git config --system --add safe.directory "$GITHUB_WORKSPACE/.git"
       - name: Install system tools
         run: apt-get update && apt-get install --yes --no-install-recommends iproute2 procps
-      - name: Install micromamba, for Node.js 24 and DuckDB
+      - name: Install micromamba, for Node.js 24, DuckDB and ntfy
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -16,7 +16,7 @@ import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { Laptop } from '../support/laptop.ts';
 import { ENTRY, run } from '../support/mesh.ts';
-import { ARE_PEERS_REQUIRED, describeWithPeers, findDuckDb, isInstalled } from '../support/peers.ts';
+import { condaCommand, describeWithPeers, hasCondaPeer } from '../support/peers.ts';
 
 const MINUTE_MS = 60_000;
 /** Four days in Berlin; the third has 25 hours. */
@@ -128,7 +128,6 @@ describeWithPeers('an export from VictoriaMetrics', ['victoria-metrics'], () => 
 
 describe('lattice data, logged in as a reader', () => {
   const laptop = new Laptop({ inProcess: true });
-  const duckdb = findDuckDb();
   let node: TestNode;
 
   beforeAll(async () => {
@@ -204,12 +203,12 @@ Total              58.2
     expect([(await once(child, 'exit'))[0], (await stderr).join('')]).toEqual([0, '']);
   });
 
-  const canRun = duckdb !== undefined || (ARE_PEERS_REQUIRED && isInstalled('micromamba'));
+  const canRun = hasCondaPeer('duckdb');
   it.runIf(canRun)('writes Parquet that DuckDB reads (needs duckdb, or micromamba to install it)', async () => {
     await laptop.output('data export --output all.parquet');
     const sql = `SELECT count(*) AS n, sum(value) FILTER (metric = 'temperature') AS sum, max(text) AS text, max(unit) AS unit,
       epoch_ms(min(time)) AS ms, max(local_time)::VARCHAR AS local, typeof(min(time)) AS type FROM 'all.parquet'`;
-    const { stdout, stderr } = await run(duckdb ?? 'duckdb', ['-json', '-c', sql], '', { cwd: laptop.folder });
+    const { stdout, stderr } = await run(condaCommand('duckdb'), ['-json', '-c', sql], '', { cwd: laptop.folder });
     expect(stderr).toBe('');
     expect(JSON.parse(stdout)).toEqual([
       {

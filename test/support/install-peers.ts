@@ -1,17 +1,26 @@
 import { spawnSync } from 'node:child_process';
 import type { TestProject } from 'vitest/node';
-import { ARE_PEERS_REQUIRED, DUCKDB_PREFIX, findDuckDb, isInstalled, missingPackages, type Peer } from './peers.ts';
+import {
+  ARE_PEERS_REQUIRED,
+  CONDA_PEERS,
+  type CondaPeer,
+  condaCommand,
+  condaPrefix,
+  isInstalled,
+  missingPackages,
+  type Peer,
+} from './peers.ts';
 
 /** Small packages, which install in seconds. The quick suite uses the other peers only if they are already there. */
 const QUICK_PEERS: readonly Peer[] = ['mosquitto_pub', 'mosquitto_sub', 'curl'];
 
 /**
- * Installs missing peers when running as root with apt-get, and DuckDB with micromamba, unless LATTICE_TEST_INSTALL=0. Vitest calls this for each project
+ * Installs missing peers when running as root with apt-get, and conda-forge's with micromamba, unless LATTICE_TEST_INSTALL=0. Vitest calls this for each project
  * that has files to run.
  */
 export default function installPeers({ name }: TestProject): void {
   if (process.env['LATTICE_TEST_INSTALL'] === '0') return;
-  if (!name.startsWith('quick')) installDuckDb();
+  if (!name.startsWith('quick')) for (const peer of Object.keys(CONDA_PEERS)) installFromConda(peer as CondaPeer);
   if (process.getuid?.() !== 0) return;
   const packages = ARE_PEERS_REQUIRED || !name.startsWith('quick') ? missingPackages() : missingPackages(QUICK_PEERS);
   if (packages.length === 0 || !aptGet('--version')) return;
@@ -26,10 +35,10 @@ export default function installPeers({ name }: TestProject): void {
   process.env['LATTICE_TEST_INSTALL'] = '0';
 }
 
-function installDuckDb(): void {
-  if (findDuckDb() !== undefined || !isInstalled('micromamba')) return;
-  process.stdout.write(`Installing DuckDB into ${DUCKDB_PREFIX} (LATTICE_TEST_INSTALL=0 disables this) …\n`);
-  const args = ['create', '-y', '-p', DUCKDB_PREFIX, '-c', 'conda-forge', 'duckdb-cli'];
+function installFromConda(peer: CondaPeer): void {
+  if (isInstalled(condaCommand(peer)) || !isInstalled('micromamba')) return;
+  process.stdout.write(`Installing ${peer} into ${condaPrefix(peer)} (LATTICE_TEST_INSTALL=0 disables this) …\n`);
+  const args = ['create', '-y', '-p', condaPrefix(peer), '-c', 'conda-forge', CONDA_PEERS[peer]];
   if (spawnSync('micromamba', args, { stdio: 'ignore' }).status !== 0)
     process.stdout.write('micromamba could not install it.\n');
 }

@@ -65,16 +65,23 @@ export const ARE_PEERS_REQUIRED = process.env['LATTICE_TEST_REQUIRE_PEERS'] === 
 /** Servers are installed in sbin, which is not on a normal user's PATH. */
 export const PEER_PATH = `${process.env['PATH']}:/usr/sbin:/sbin`;
 
-/** Debian has no DuckDB, so it comes from conda-forge, into this folder. */
-export const DUCKDB_PREFIX = join(
-  process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'),
-  'lattice-tests',
-  'duckdb',
-);
+/** The programs that Debian lacks, and their conda-forge packages. */
+export const CONDA_PEERS = { duckdb: 'duckdb-cli', ntfy: 'ntfy' } as const;
+export type CondaPeer = keyof typeof CONDA_PEERS;
 
-/** DuckDB's command, if it is installed. */
-export function findDuckDb(): string | undefined {
-  return [join(DUCKDB_PREFIX, 'bin', 'duckdb'), 'duckdb'].find((command) => isInstalled(command));
+export function condaPrefix(peer: CondaPeer): string {
+  return join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'lattice-tests', peer);
+}
+
+/** The test suite's own copy of the program, or else its name on the PATH. */
+export function condaCommand(peer: CondaPeer): string {
+  const own = join(condaPrefix(peer), 'bin', peer);
+  return existsSync(own) ? own : peer;
+}
+
+/** Whether the program's tests run. A required peer counts only where micromamba could have installed it. */
+export function hasCondaPeer(peer: CondaPeer): boolean {
+  return isInstalled(condaCommand(peer)) || (ARE_PEERS_REQUIRED && isInstalled('micromamba'));
 }
 
 export function isInstalled(peer: Peer | (string & {})): boolean {
