@@ -14,7 +14,7 @@ import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
 import { checkRule, checkSensors, conflictOf } from './checks.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
-import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
+import { keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
 import { dryRun } from './dry-run.ts';
 import type { Effects, Engine } from './engine.ts';
@@ -96,7 +96,11 @@ export class AutomationService {
       reason: `The automation ${name} is unconfirmed. ${UNCONFIRMED}`,
       automation: name,
     }));
-    return [...faults, ...unconfirmed];
+    const untimed = [...(election.isActing ? rules.values() : [])].flatMap((rule) => {
+      const reason = !rule.isPaused && this.#timerProblem(rule);
+      return reason ? { code: 'AUTOMATION_FAULT', reason, automation: rule.name } : [];
+    });
+    return [...untimed, ...faults, ...unconfirmed];
   }
 
   /** Builds and checks the rule that a request describes. */
@@ -169,8 +173,7 @@ export class AutomationService {
       },
     );
     const view = await this.#applied(rule);
-    // `list` repeats the caveat only for a timer that may not work at all.
-    if (isProtected(rule.target) && rule.target?.timer?.caveat) view.warnings.push(rule.target.timer.caveat);
+    if (rule.target?.timer?.caveat) view.warnings.push(rule.target.timer.caveat);
     return view;
   }
 
@@ -350,8 +353,8 @@ export class AutomationService {
       : [];
     if (threshold) warnings.push(...hysteresisWarnings(threshold, rule.hysteresis));
     if (engine.isUnconfirmed) warnings.push(`It is unconfirmed. ${UNCONFIRMED}`);
-    if (rule.deviceTimerMs !== undefined && !isProtected(target))
-      warnings.push(target?.timer?.caveat ?? `${target?.device} has no timer, unlike the switch that it replaced.`);
+    const timerProblem = this.#timerProblem(rule);
+    if (timerProblem) warnings.push(timerProblem);
     for (const late of tap.lagging)
       if (inputsFrom(rule, late, directory).length > 0)
         warnings.push(
@@ -364,7 +367,21 @@ export class AutomationService {
     if (engine.table.inputs.evicted > 0)
       warnings.push(`Automations watch over ${INPUT_DEVICES_MAX} devices, so values are being dropped.`);
     if (engine.election.actor(engine.nowMs()) === undefined) warnings.push('No gateway is acting at present.');
-    return { ...ruleView(engine, rule, warnings), canUseDeviceTimer: rule.safe === 'off' && this.#hasTimer(target) };
+    return {
+      ...ruleView(engine, rule, warnings),
+      canUseDeviceTimer: rule.safe === 'off' && this.#hasTimer(target),
+      ...(timerProblem && { deviceTimerMs: undefined }),
+    };
+  }
+
+  /**
+   * A rule may ask for a timer that would be refused now: an earlier release accepted it, or the switch was replaced. A stored
+   * timer is still sent, in case it works, but is not promised.
+   */
+  #timerProblem({ name, label = name, deviceTimerMs, target }: Rule): string | undefined {
+    if (deviceTimerMs === undefined || target === undefined) return undefined;
+    if (target.timer && (this.#hasTimer(target) || !this.#options.directory.entry(target.device))) return undefined;
+    return `${target.device} has no timer that Lattice can rely on, so it may stay on if Lattice fails. ${label} still runs. Save it again without the timer, or use another plug.`;
   }
 
   #hasTimer(target: Target | undefined): boolean {

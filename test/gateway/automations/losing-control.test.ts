@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { addedText, changedText, listText } from '../../../cli/commands/automation/text.ts';
 import type { SwitchRequest } from '../../../core/protocol/automations.ts';
+import { deviceMetaSchema } from '../../../core/protocol/index.ts';
 import { Site } from './site.ts';
 
 const [A, B] = ['gateway-1', 'gateway-2'];
@@ -147,12 +148,32 @@ describe("the device's timer", () => {
     expect(site.toggles).toEqual([true, false, true]);
   });
 
+  const setModel = (model: string) =>
+    site.update('socket', { meta: deviceMetaSchema.parse({ name: 'socket', model }) });
+
+  test('that is stored for an unreliable plug is reported instead of promised', async () => {
+    await running({});
+    site.describe('socket', { state: false }, 'zigbee2mqtt');
+    const rule = { name: 'other', switch: 'socket', replace: true };
+    const problems = () => site.service.problems().filter(({ reason }) => reason.includes('may stay on'));
+    setModel('E2204');
+    await site.add({ ...rule, deviceTimerMs: 60_000 });
+    expect(problems()).toEqual([]);
+    setModel('A1Z');
+    expect(problems()).toMatchObject([{ code: 'AUTOMATION_FAULT', automation: 'other' }]);
+    expect(listText(site.service.view())).not.toContain('off after');
+    await expect(site.add({ ...rule, deviceTimerMs: 60_000 })).rejects.toThrow(/has no timer/);
+    expect(addedText(await site.add(rule))).not.toContain('--device-timer');
+    expect(problems()).toEqual([]);
+  });
+
   test('of a Zigbee plug, which may ignore it, does not replace the safe state', async () => {
     await running({});
     site.describe('socket', { state: false }, 'zigbee2mqtt');
+    setModel('E2204');
     const { warnings } = await site.add({ name: 'other', switch: 'socket', deviceTimerMs: 60_000 });
     expect([warnings.join(), site.actions.at(-1)]).toEqual([
-      expect.stringMatching(/ignore/),
+      expect.stringMatching(/test yours/),
       expect.stringMatching(/on_time/),
     ]);
     await site.shutDown(A);
