@@ -5,13 +5,13 @@ import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { allowSlowLinks } from '../core/net/index.ts';
 import { hostService } from '../core/process/index.ts';
+import { notifyServiceManager, statusReporter } from '../core/process/service-manager.ts';
 import { encodeReading } from '../core/protocol/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { LogRing } from './commands/index.ts';
 import { type ShimConfig, shimConfigSchema } from './config.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
 import { Sensors } from './sensors.ts';
-import { notifyServiceManager, statusReporter } from './service-manager.ts';
 import { startShim } from './shim.ts';
 import { launch, startAgain } from './updates/index.ts';
 

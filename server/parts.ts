@@ -46,6 +46,8 @@ export class Parts {
   readonly #checks = new HealthChecks();
   #resume: Timer | undefined;
   #unroute: (() => void) | undefined;
+  /** Pings the store's thread, and returns whether it answered the previous ping. True while it starts, and without one. */
+  pingStore = (): boolean => true;
 
   constructor(log: Logger, onFatal: (error: unknown) => void) {
     this.#log = log;
@@ -144,7 +146,9 @@ export class Parts {
       case 'store': {
         const address = brokerAddressOf(this.#configs);
         const broker = address === undefined ? undefined : openBrokerChannel(address, this.#accept);
-        return startStoreThread({ config, level: log.level, broker }, this.#onFatal);
+        const store = await startStoreThread({ config, level: log.level, broker }, this.#onFatal);
+        this.pingStore = store.ping;
+        return store;
       }
       case 'gateway':
         return startNodeGateway(config, roster, log);
@@ -192,7 +196,10 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Prom
   return startGateway(config, { clock, random: systemRandom(), log });
 }
 
-async function startStoreThread(settings: StoreThreadSettings, onFatal: (error: unknown) => void): Promise<Part> {
+async function startStoreThread(
+  settings: StoreThreadSettings,
+  onFatal: (error: unknown) => void,
+): Promise<Part & { ping(): boolean }> {
   const { port1, port2: localPort } = new MessageChannel();
   const transferList = settings.broker ? [localPort, settings.broker.port] : [localPort];
   const options = { name: 'store', workerData: { ...settings, localPort }, transferList };
@@ -202,10 +209,19 @@ async function startStoreThread(settings: StoreThreadSettings, onFatal: (error: 
   if (message.type === 'failed') throw new LatticeError(message.code, `store: ${message.detail}`);
   worker.on('error', onFatal);
   LocalStore.attach((message.detail as { url: string }).url, port1);
+  let [hasAnswered, isStopped] = [true, false];
+  worker.on('message', () => (hasAnswered = true));
   return {
+    ping() {
+      if (isStopped || !hasAnswered) return isStopped;
+      hasAnswered = false;
+      worker.postMessage('ping');
+      return true;
+    },
     async stop() {
       worker.postMessage('stop');
       await exited;
+      isStopped = true;
     },
   };
 }

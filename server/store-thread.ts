@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { codeOf, messageOf } from '../core/errors/index.ts';
 import { allowSlowLinks } from '../core/net/index.ts';
@@ -16,7 +15,7 @@ export interface StoreThreadSettings {
 }
 
 /**
- * Runs the store in a worker thread, so that a query delays neither a PUBACK nor a heartbeat. Any message from the parent stops it.
+ * Runs the store in a worker thread, so that a query delays neither a PUBACK nor a heartbeat. It answers `ping`, and stops at `stop`.
  * Resolves with the thread's exit code.
  */
 export async function runThread(
@@ -29,7 +28,9 @@ export async function runThread(
   );
   if (!store) return 1;
   parent.postMessage({ type: 'ready', detail: store.detail } satisfies ChildMessage);
-  await once(parent, 'message');
+  await new Promise<void>((resolve) => {
+    parent.on('message', (message) => (message === 'ping' ? parent.postMessage('pong') : resolve()));
+  });
   await store.stop();
   return 0;
 }

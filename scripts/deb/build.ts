@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writ
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { unitText } from '../../cli/commands/service/unit.ts';
+import { unitText, WATCHDOG_LINES } from '../../cli/commands/service/unit.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import packageJson from '../../package.json' with { type: 'json' };
 import { addNode, HOME, run } from './node.ts';
@@ -61,6 +61,8 @@ function addSystemFiles(root: string, architecture: string, node: string): void 
   const signature = `${MAINTAINER}  ${new Date().toUTCString().replace('GMT', '+0000')}`;
   const changelog = `lattice (${VERSION}) unstable; urgency=medium\n\n  * See ${HOME}/CHANGELOG.md.\n\n -- ${signature}\n`;
   write('lib/systemd/system/lattice.service', unit.replace(/^.*?\. /, '# '));
+  // A drop-in also reaches a unit in /etc that an earlier `lattice service install` wrote.
+  write('lib/systemd/system/lattice.service.d/10-watchdog.conf', `[Service]\n${WATCHDOG_LINES}`);
   write('usr/bin/lattice', read('lattice'), 0o755);
   write('usr/share/lintian/overrides/lattice', read('lintian-overrides'));
   write(`${DOC}/copyright`, read('copyright'));

@@ -13,6 +13,7 @@ import { LOG_LEVEL } from '../../../server/plan.ts';
 import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';
 import { nodeName } from '../../../server/roster.ts';
 import { SiteNode } from '../../../server/site-node.ts';
+import { startWatchdog, type Watchdog } from '../../../server/watchdog.ts';
 import { banner } from '../up/banner.ts';
 import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
 
@@ -38,17 +39,20 @@ export async function serve(options: ServeOptions): Promise<number> {
   // Output that is redirected to a full disk must not stop the node.
   io().stdout.on('error', (error) => codeOf(error) === 'DISK_FULL' || process.exit());
   io().stderr.on('error', () => {});
+  const watchdog = startWatchdog(tell);
   try {
-    await inDataFolder(dataDir, () => runNode(dataDir, options), options.encryptionKeyFile);
+    await inDataFolder(dataDir, () => runNode(dataDir, options, watchdog), options.encryptionKeyFile);
     return EXIT.ok;
   } catch (error) {
     // Removes the folder that this run created; rmdir succeeds only if it is empty.
     if (!existed) await rmdir(dataDir).catch(() => {});
     throw error;
+  } finally {
+    watchdog.stop();
   }
 }
 
-async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
+async function runNode(dataDir: string, options: ServeOptions, watchdog: Watchdog): Promise<void> {
   const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
   let replaced: string | undefined;
   const chooseReplaced: NodeChoice['chooseReplaced'] = async (offline) => {
@@ -71,6 +75,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   try {
     if (isJoining && !options.json) io().stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);
     await node.start();
+    watchdog.watch(node.parts);
     const joined = async (): Promise<void> => {
       await caughtUp(node);
       // A node that runs 0.2.0 ignores the request to replace another.

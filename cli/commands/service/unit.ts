@@ -23,6 +23,13 @@ SupplementaryGroups=dialout
 DevicePolicy=closed
 ${[4, 166, 188, 204].map((major) => `DeviceAllow=char-${major} rw`).join('\n')}`;
 
+export const WATCHDOG_LINES = `# Restarts a hung node. Its pings come from a child process, systemd-notify.
+WatchdogSec=120
+NotifyAccess=all
+# Not SIGABRT, whose core dump would hold the keys and could fill the disk.
+WatchdogSignal=SIGKILL
+`;
+
 /** The packaged service's standard output: empty until the node is ready, and readable only by root. */
 export const BANNER_FILE = '/run/lattice.banner';
 
@@ -66,7 +73,7 @@ Restart=always
 RestartSec=5
 # The node was removed from its site, or refuses its data folder.
 RestartPreventExitStatus=${EXIT.refused}
-LimitNOFILE=65536
+${WATCHDOG_LINES}LimitNOFILE=65536
 # Not 0077: before version 250, systemd applies this to the folders above a bind mount, which the service must be able to enter.
 UMask=0066
 

@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../core/time/index.ts';
-import { notifyServiceManager } from '../../firmware-shim/service-manager.ts';
+import { notifyServiceManager } from '../../../core/process/service-manager.ts';
+import { VirtualClock } from '../../../core/time/index.ts';
 
-function setUp(env: Record<string, string>) {
+function setUp(env: Record<string, string>, more = {}) {
   const clock = new VirtualClock();
   const told: string[] = [];
   const health = { isWell: true };
   const options = {
+    ...more,
     env,
     clock,
     isWell: () => health.isWell,
@@ -42,4 +43,12 @@ it('sends nothing without a socket, and no pings without a watchdog', async () =
   const { clock, told } = setUp({ NOTIFY_SOCKET: '@x' });
   clock.advance(1_000_000);
   expect(told).toEqual(['READY=1']);
+});
+
+it('lengthens the timeout during startup', async () => {
+  const done = Promise.resolve();
+  const { told } = setUp({ NOTIFY_SOCKET: '@x', WATCHDOG_USEC: '30000000' }, { startup: { timeoutMs: 90_000, done } });
+  expect(told.at(-1)).toBe('WATCHDOG_USEC=90000000');
+  await done;
+  expect(told.at(-1)).toBe('WATCHDOG_USEC=30000000');
 });
