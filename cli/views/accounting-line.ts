@@ -1,10 +1,6 @@
 import { count } from '../../core/command/output.ts';
 import type { ReadingAccount } from '../../core/protocol/index.ts';
 
-export function isClosed(account: ReadingAccount): boolean {
-  return account.missing === 0 && account.lost === 0;
-}
-
 /** The losses found from devices' sequence numbers, which include those between a device and its broker. */
 export function sequenceLines({ missing, dropped, lost }: ReadingAccount): string[] {
   if (missing + dropped + lost === 0) return [];

@@ -1,17 +1,5 @@
 import type { BrokerHealth } from '../../core/protocol/index.ts';
-
-/** What a broker with `ack: replicated` does while it has no second copy. */
-function copyFault({ node, replication }: BrokerHealth): string | undefined {
-  if (replication?.state === 'single') return `${node} acknowledges with one copy: ${replication.reason}.`;
-  if (replication?.state === 'stopped')
-    return `${node} refuses devices until it has a second copy: ${replication.reason}.`;
-  return undefined;
-}
-
-/** The faults that fail `status`. A site's only broker is expected to have one copy. */
-export function copyFindings(brokers: readonly BrokerHealth[]): string[] {
-  return brokers.flatMap((broker) => (broker.replication && broker.links.length > 0 && copyFault(broker)) || []);
-}
+import { copyFault } from '../../core/protocol/verdict.ts';
 
 /** `ack` is undefined if there is nothing to say: the site has one node, and does not replicate. */
 export function replicationLines(ack: 'local' | 'replicated' | undefined, brokers: readonly BrokerHealth[]): string[] {

@@ -81,3 +81,4 @@ export {
 } from './settings.ts';
 export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './site-description.ts';
 export { type StoreEndpoint, storeEndpointOf, storeTitle } from './store-endpoint.ts';
+export { acknowledgedStoreGap, acknowledgeStoreGap } from './store-gap.ts';

@@ -3,14 +3,13 @@ import { io } from '../../../core/command/io.ts';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { acknowledgeStoreGap, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import type { DeliveryGap } from '../../../core/protocol/index.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 import { acceptStoreDamage } from '../../clients/store-damage.ts';
 import { fullStatus, type MeshStatus } from '../status/status.ts';
-import { acknowledgeStoreGap } from '../status/store-gap.ts';
 import { acknowledgeNodeDamage, DAMAGE_GAP, nodeDamage } from './damage.ts';
 
 interface Options {

@@ -4,7 +4,13 @@ import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints, type StoreEndpoint, storeTitle } from '../../../core/local-mesh/index.ts';
+import {
+  acknowledgedStoreGap,
+  type Endpoints,
+  loadEndpoints,
+  type StoreEndpoint,
+  storeTitle,
+} from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import {
   type BrokerHealth,
@@ -20,6 +26,7 @@ import {
   meshFilter,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
+import { movesShards, storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
 import { COUNT_DELETED, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { floatingFault } from '../../clients/floating-address.ts';
@@ -30,7 +37,7 @@ import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.t
 import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { largeStore } from '../../clients/store-size.ts';
-import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
+import { sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
 import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
@@ -40,7 +47,7 @@ import { limitLines } from '../../views/limit-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
 import { pollCountLines } from '../../views/polling.ts';
 import { refusalLines } from '../../views/refusal-lines.ts';
-import { copyFindings, replicationLines } from '../../views/replication-lines.ts';
+import { replicationLines } from '../../views/replication-lines.ts';
 import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
 import { repairLines, storesTable } from '../../views/stores-table.ts';
@@ -48,7 +55,6 @@ import { streamLines } from '../../views/stream-lines.ts';
 import { clockLines } from '../../views/time-table.ts';
 import { type Unread, unreadLines } from '../../views/unread-topics.ts';
 import { findingsOf } from './findings.ts';
-import { acknowledgedStoreGap } from './store-gap.ts';
 
 export interface MeshStatus {
   site: string;
@@ -123,7 +129,6 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   ]);
   if (byConsole > 0) parts.requestsRefused = { console: byConsole };
   parts.floatingFault = fault;
-  parts.closed &&= fault === undefined;
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
   const { unread: all = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
   // Keys that discovery omits are ordinary, so only `input list` and `device show` name them.
@@ -132,7 +137,7 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const { pid: _pid, ...store } = endpoints.store;
   const { isEmbedded, language, acksFromMemory } = outputOf(store);
   if (!isEmbedded) parts.externalStore = store;
-  if (language === undefined) return parts;
+  if (language === undefined) return judged(parts);
   const storeLacksAcknowledged = acknowledgedStoreGap(dataDir);
   const deadlineMs = systemClock.monotonicMs() + (acksFromMemory ? SEARCHABLE_AFTER_MS : 0);
   for (;;) {
@@ -148,7 +153,6 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
     if (byStore > 0) parts.requestsRefused = { ...parts.requestsRefused, store: byStore };
     if (series) parts.storeSeries = series;
     if (queued > 0) parts.queriesQueued = queued;
-    parts.closed &&= parts.storeProblems.length === 0;
     const mesh = withStore(parts, { ...answer, storeLacksAcknowledged });
     if ((mesh.storeLacks ?? 0) <= storeLacksAcknowledged || systemClock.monotonicMs() >= deadlineMs) return mesh;
     await delay(systemClock, 1_000);
@@ -168,17 +172,13 @@ type StoreAnswer = Pick<
 
 /** Compares the store's count with the readings written, allowing for retention. */
 export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
-  if ((store.storeCount ?? store.storePoints) === undefined) return { ...parts, ...store, closed: false };
-  const { stored, unnumbered } = parts.account;
-  const { stored: counted = 0, overwritten = 0 } = parts.delivery?.counts ?? {};
-  const points = counted - (parts.delivery?.storedRetries ?? 0);
-  const deleted = store.storeDeleted ?? { points: 0, numbered: 0 };
-  const shortfall = Math.max(
-    stored - unnumbered - (store.storeCount ?? store.storePoints ?? 0) - deleted.numbered,
-    points - (store.storePoints ?? points) - deleted.points,
-  );
-  const storeLacks = store.storeLetsGo ? 0 : Math.max(0, shortfall - overwritten);
-  return { ...parts, ...store, storeLacks, closed: parts.closed && storeLacks <= (store.storeLacksAcknowledged ?? 0) };
+  if ((store.storeCount ?? store.storePoints) === undefined)
+    return judged({ ...parts, ...store, storeError: store.storeError ?? 'it returned no count' });
+  return judged({ ...parts, ...store, storeLacks: store.storeLetsGo ? 0 : storeShortfall(parts, store) });
+}
+
+function judged(mesh: Omit<MeshStatus, 'closed'>): MeshStatus {
+  return { ...mesh, closed: verdictOf(mesh).length === 0 };
 }
 
 /** The state of every part except the store's count, which is too expensive to query every 2 s. */
@@ -193,9 +193,7 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
   const gatewaysUp = fulfilled(gateways);
   const brokersUp = fulfilled(brokers);
   const { account, unowned } = meshAccount(gatewaysUp);
-  // With dynamic sharding, other gateways account for the devices of an offline gateway.
-  const isWhole = unowned === 0 && (gatewaysUp.length === endpoints.gateways.length || movesShards(gatewaysUp));
-  const mesh: MeshStatus = {
+  const mesh: Omit<MeshStatus, 'closed'> = {
     site: endpoints.site,
     brokers: brokersUp.map((health) => ({ id: health.node, up: true, ...health })),
     brokersDown: rejected(brokers, endpoints.brokers),
@@ -205,15 +203,11 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
     account,
     unownedShards: unowned,
     storeProblems,
-    closed: isClosed(account) && isWhole && brokersUp.length === endpoints.brokers.length,
   };
   if (brokersUp.some(({ replication }) => replication !== undefined)) mesh.ack = 'replicated';
   else if (brokersUp.length > 0 && endpoints.brokers.length > 1 && endpoints.nodes !== undefined) mesh.ack = 'local';
-  return { ...mesh, closed: mesh.closed && [...findingsOf(mesh), ...copyFindings(brokersUp)].length === 0 };
+  return judged(mesh);
 }
-
-const movesShards = (gateways: readonly GatewayStatus[]): boolean =>
-  gateways.length > 0 && gateways.every(({ sharding }) => sharding !== undefined);
 
 export async function brokerHealth(
   endpoints: Endpoints,
@@ -396,7 +390,7 @@ function storeLines(mesh: MeshStatus): string[] {
 }
 
 function verdictLines(mesh: MeshStatus): string[] {
-  const findings = [...findingsOf(mesh), ...copyFindings(mesh.brokers)];
+  const findings = findingsOf(mesh);
   if (findings.length > 0) return ['Needs attention:', ...findings.map((finding) => `  ${finding}`)];
   if (!mesh.closed) return ['Not balanced: readings are in flight or missing, or a component is unreachable.'];
   if (mesh.delivery?.gaps.length || mesh.storeLacks) return ['Balanced, apart from acknowledged losses.'];

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
+import { findingsOf } from '../../../cli/commands/status/findings.ts';
 import type { MeshStatus } from '../../../cli/commands/status/status.ts';
-import { copyFindings, replicationLines } from '../../../cli/views/replication-lines.ts';
+import { replicationLines } from '../../../cli/views/replication-lines.ts';
 
 const broker = (id: string, state?: string, links = [{}]) =>
   ({
@@ -9,7 +10,7 @@ const broker = (id: string, state?: string, links = [{}]) =>
     links,
     replication: state && { state, reason: 'b3 is unreachable' },
   }) as MeshStatus['brokers'][number];
-const findings = (...brokers: MeshStatus['brokers']): string[] => copyFindings(brokers);
+const findings = (...brokers: MeshStatus['brokers']): string[] => findingsOf({ brokers, gateways: [] });
 
 it('mentions --ack replicated to a site of several nodes, without a finding', () => {
   expect(replicationLines(undefined, [broker('b1')])).toEqual([]);

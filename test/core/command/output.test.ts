@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { isClosed, sequenceLines } from '../../../cli/views/accounting-line.ts';
+import { sequenceLines } from '../../../cli/views/accounting-line.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { ERROR_CODES, type ErrorCode, exitCodeOf, LatticeError } from '../../../core/errors/index.ts';
 import { accountSchema, type ReadingAccount, sumAccounts } from '../../../core/protocol/index.ts';
+import { isClosed } from '../../../core/protocol/verdict.ts';
 
 function account(fields: Partial<ReadingAccount>): ReadingAccount {
   return { ...sumAccounts([]), ...fields };

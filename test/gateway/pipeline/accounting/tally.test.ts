@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isClosed } from '../../../../cli/views/accounting-line.ts';
+import { isClosed } from '../../../../core/protocol/verdict.ts';
 import {
   DedupIndex,
   ownAccount,

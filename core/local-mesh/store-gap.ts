@@ -1,10 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
+import { tryParseJson } from '../bytes/index.ts';
+import { writeFileAtomic } from '../files/index.ts';
 
-/* Holds the number of missing readings that an operator acknowledged. It is local, since only `status` computes that number. */
+/* Holds the number of missing readings that an operator acknowledged. Each data folder has its own. */
 const FILE = 'store-gap.json';
 const schema = z.object({ version: z.literal(1).optional(), acknowledged: z.number() });
 

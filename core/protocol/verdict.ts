@@ -1,0 +1,184 @@
+import { clockFaults } from './clock-table.ts';
+import type { MeshDelivery } from './delivery.ts';
+import { type GatewayStatus, isDeviceProblem, type ReadingAccount } from './gateway-status.ts';
+import type { BrokerHealth } from './health.ts';
+
+/** The observed state of a site. An absent field was not checked. */
+export interface SiteFacts {
+  brokers: readonly ({ id: string } & BrokerHealth)[];
+  gateways: readonly GatewayStatus[];
+  brokersDown?: readonly { id: string }[];
+  gatewaysDown?: readonly { id: string }[];
+  delivery?: MeshDelivery | undefined;
+  account?: ReadingAccount;
+  unownedShards?: number;
+  storeProblems?: readonly string[];
+  storeError?: string | undefined;
+  storeLacks?: number;
+  storeLacksAcknowledged?: number;
+  floatingFault?: string | undefined;
+}
+
+export interface Problem {
+  code: string;
+  /** For the site's owner. */
+  reason: string;
+  /** For an operator, with the next step. Absent if the tables of `status` show the problem. */
+  line?: string;
+  /** The broker or gateway that reported it, or that is down. */
+  part?: string;
+  automation?: string | undefined;
+  rule?: string | undefined;
+}
+
+/** Everything that is wrong with a site. `lattice status` fails for each of these, and the site's contact is notified of each. */
+export function verdictOf(site: SiteFacts): Problem[] {
+  return [
+    ...outages(site),
+    ...journalFaults(site),
+    ...reportedProblems(site),
+    ...gatewayFaults(site),
+    ...losses(site),
+    ...copyProblems(site.brokers),
+  ];
+}
+
+export function isClosed(account: ReadingAccount): boolean {
+  return account.missing === 0 && account.lost === 0;
+}
+
+/** With dynamic sharding, other gateways take over the devices of an offline gateway. */
+export function movesShards(gateways: readonly GatewayStatus[]): boolean {
+  return gateways.length > 0 && gateways.every(({ sharding }) => sharding !== undefined);
+}
+
+function* outages(site: SiteFacts): Generator<Problem> {
+  const { brokersDown = [], gatewaysDown = [] } = site;
+  for (const { id } of [...brokersDown, ...(movesShards(site.gateways) ? [] : gatewaysDown)])
+    yield { code: 'NODE_DOWN', part: id, reason: `${id} is off or cannot be reached.` };
+  if (site.unownedShards) yield { code: 'NO_SHARD_OWNER', reason: 'Some devices are neither recorded nor watched.' };
+  if (site.storeError !== undefined)
+    yield { code: 'STORE_DOWN', reason: 'The database is unavailable, so new readings are missing from the history.' };
+}
+
+function* journalFaults({ brokers }: SiteFacts): Generator<Problem> {
+  for (const { id, journalFault: code } of brokers) {
+    const line = `${id} cannot write its journal (${code}); check its disk.`;
+    if (code !== undefined) yield { code, part: id, reason: `${id} cannot save readings. Check its disk.`, line };
+  }
+}
+
+/** The problems that the parts find themselves, such as every feature's findings. */
+export function* reportedProblems(site: SiteFacts): Generator<Problem> {
+  const { brokers, gateways, storeProblems = [], floatingFault } = site;
+  for (const { id, problems = [] } of [...brokers, ...gateways]) {
+    for (const problem of problems) {
+      const { code, reason } = problem;
+      const line = isDeviceProblem(problem)
+        ? `${reason} (${code}, on ${id})`
+        : `${id} is unhealthy (${code}): ${reason}`;
+      yield { ...problem, part: id, line };
+    }
+  }
+  for (const line of storeProblems)
+    yield { code: 'HISTORY_LOST', reason: 'A damaged file has cost a part of the history. Check the disk.', line };
+  if (brokers.length > 0 && brokers.every(({ isDraining }) => isDraining)) {
+    const line = `Every reachable broker is drained, so devices cannot connect: run \`lattice drain ${brokers[0]?.id} --undo\`.`;
+    yield { code: 'BROKER_DRAINING', reason: 'Devices cannot connect: every node is drained for maintenance.', line };
+  }
+  if (floatingFault)
+    yield {
+      code: 'FLOATING_ADDRESS',
+      reason: "Devices cannot rely on the site's shared address.",
+      line: floatingFault,
+    };
+}
+
+function* gatewayFaults({ gateways }: SiteFacts): Generator<Problem> {
+  for (const { id, agreement } of gateways) {
+    if (agreement?.role !== 'client' || agreement.reason === undefined) continue;
+    const line = `${id} cannot use its coordination engine (${agreement.driver}); changes to the site fail until it can.`;
+    yield {
+      code: 'COORDINATION_UNAVAILABLE',
+      reason: `Changes cannot be saved: ${agreement.driver} is unavailable.`,
+      line,
+    };
+  }
+  // An outage is buffered and may end by itself; a wrong password or setting does not.
+  for (const { name, fault } of gateways.flatMap(({ stores = [] }) => stores)) {
+    if (fault?.code !== 'STORE_AUTH' && fault?.code !== 'STORE_MISCONFIGURED') continue;
+    const line = `${name} refuses writes (${fault.code}); readings for it are buffered until you fix the cause.`;
+    yield { code: fault.code, reason: `The database ${name} refuses readings. Check its login and settings.`, line };
+  }
+  for (const { id, fault, text } of clockFaults(gateways)) {
+    const reason = `The clock of ${id} seems wrong, so readings may get wrong times.`;
+    if (fault === 'wrong') yield { code: 'CLOCK_WRONG', part: id, reason, line: `${text}.` };
+  }
+}
+
+function* losses(site: SiteFacts): Generator<Problem> {
+  const { brokers, gateways, delivery, account, storeLacks = 0, storeLacksAcknowledged = 0 } = site;
+  if (account && !isClosed(account))
+    yield { code: 'READINGS_MISSING', reason: 'Some readings that devices sent have not arrived.' };
+  if (storeLacks > storeLacksAcknowledged)
+    yield { code: 'STORE_LACKS', reason: 'Readings that were recorded are missing from the history.' };
+  if (delivery === undefined) return;
+  const { origins, gaps, counts } = delivery;
+  for (const { id } of brokers) {
+    if (origins.some(({ broker, state }) => broker === id && state === 'up')) continue;
+    const line = `No gateway can read the journal of ${id}; check its links.`;
+    yield { code: 'JOURNAL_UNREAD', part: id, reason: `Readings that arrive at ${id} are not being processed.`, line };
+  }
+  for (const { broker, state, recovered } of origins) {
+    if (state !== 'lost' || recovered !== false) continue;
+    const line = `The copies of the journal that ${broker} lost may be incomplete; start any broker that is down.`;
+    yield { code: 'FEED_JOURNAL_LOST', reason: `Readings that ${broker} held may be lost.`, line };
+  }
+  if (gaps.some(({ acknowledged }) => !acknowledged)) {
+    const line = 'A loss is not acknowledged: see `lattice gap list`, then run `lattice gap ack --all`.';
+    yield { code: 'READINGS_LOST', reason: 'Some readings were lost.', line };
+  }
+  const letters = gateways.reduce((sum, { deadLetters = 0 }) => sum + deadLetters, 0);
+  if (counts.rejected > 0 && letters > 0) {
+    const line = `Rejected readings await replay or discard: \`lattice dead-letter list\` has ${letters}.`;
+    const [latest] = delivery.devices
+      .filter(({ outcome }) => outcome === 'rejected')
+      .sort((a, b) => b.lastMs - a.lastMs);
+    const reason = `${latest?.device ?? 'A device'} sent readings that could not be recorded.`;
+    yield { code: 'READINGS_REJECTED', reason, line };
+  }
+}
+
+/** What a broker with `ack: replicated` does while it has no second copy. */
+export function copyFault({ node, replication }: BrokerHealth): string | undefined {
+  if (replication?.state === 'single') return `${node} acknowledges with one copy: ${replication.reason}.`;
+  if (replication?.state === 'stopped')
+    return `${node} refuses devices until it has a second copy: ${replication.reason}.`;
+  return undefined;
+}
+
+function* copyProblems(brokers: SiteFacts['brokers']): Generator<Problem> {
+  for (const broker of brokers) {
+    const [part, line] = [broker.id, copyFault(broker)];
+    // A site's only broker is expected to have one copy.
+    if (line === undefined || broker.links.length === 0) continue;
+    yield broker.replication?.state === 'single'
+      ? { code: 'SINGLE_COPY', part, reason: `${part} has no second copy of new readings.`, line }
+      : { code: 'COPY_AWAITED', part, reason: `${part} refuses devices until a second node can keep a copy.`, line };
+  }
+}
+
+/** How many of the readings that the gateways wrote are not among those that the store counts. */
+export function storeShortfall(
+  { account, delivery }: Pick<SiteFacts, 'delivery'> & { account: ReadingAccount },
+  store: { storeCount?: number | undefined; storePoints?: number; storeDeleted?: { points: number; numbered: number } },
+): number {
+  const { stored: counted = 0, overwritten = 0 } = delivery?.counts ?? {};
+  const points = counted - (delivery?.storedRetries ?? 0);
+  const deleted = store.storeDeleted ?? { points: 0, numbered: 0 };
+  const shortfall = Math.max(
+    account.stored - account.unnumbered - (store.storeCount ?? store.storePoints ?? 0) - deleted.numbered,
+    points - (store.storePoints ?? points) - deleted.points,
+  );
+  return Math.max(0, shortfall - overwritten);
+}
