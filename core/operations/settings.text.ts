@@ -7,6 +7,7 @@ export const SETTING_LABELS: Record<SettingName, string> = {
   publicUrl: 'Public URL',
   trustedProxies: 'Trusted proxies',
   units: 'Units',
+  notify: 'Problems go to',
 };
 
 const OUTDATED = 'Too few nodes are online to confirm these settings, so they may be outdated.';
@@ -24,6 +25,7 @@ export function settingRows({ settings }: SettingsView, nodes: readonly NodeUsag
     ...settings,
     units: settings.units === 'us' ? 'US' : 'metric',
     retentionDays: settings.retentionDays ?? ofStore,
+    notify: settings.notify ?? 'nobody',
   };
   return Object.entries(SETTING_LABELS).map(([name, label]) => [label, valueText(shown[name as SettingName])]);
 }
@@ -51,9 +53,13 @@ export function expiringText({ beforeMs, values, devices = 0, hasRollups, timeZo
 }
 
 export function forecastText({ hasStore, growthBytesPerDay, fullInDays: days }: NodeUsage): string {
+  if (days !== undefined) return fullText(days);
   if (!hasStore) return 'no forecast, as readings are stored elsewhere';
   if (growthBytesPerDay === undefined) return "no forecast without three days of the store's history";
-  if (days === undefined) return 'readings are not taking more space';
+  return 'readings are not taking more space';
+}
+
+export function fullText(days: number): string {
   if (days < 1) return 'full within a day';
   if (days > 3_650) return 'room for more than 10 years';
   const [length, unit] = days < 60 ? [1, 'day'] : days < 730 ? [30.44, 'month'] : [365.25, 'year'];

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
+import { alertNameSchema } from '../protocol/alert-rules.ts';
 import { isTimeZone } from '../protocol/index.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
@@ -37,7 +38,14 @@ const units = z.enum(UNIT_SYSTEMS, 'must be metric or us');
 
 /** The values that an operator can save. Every reader can see them, so none may be a secret. */
 export const savedSettingsSchema = z
-  .object({ timeZone, units, retentionDays, publicUrl, trustedProxies: z.array(proxy).max(32) })
+  .object({
+    timeZone,
+    units,
+    retentionDays,
+    publicUrl,
+    trustedProxies: z.array(proxy).max(32),
+    notify: alertNameSchema,
+  })
   .partial();
 export type SavedSettings = z.output<typeof savedSettingsSchema>;
 export type SettingName = keyof SavedSettings;
@@ -69,6 +77,7 @@ const changeSchema = z.strictObject({
   retentionDays: retentionDays.nullish(),
   publicUrl: publicUrl.nullish(),
   trustedProxies: savedSettingsSchema.shape.trustedProxies.nullish(),
+  notify: alertNameSchema.nullish().describe('The contact that hears of every problem of the site.'),
   confirm: z.boolean().optional().describe('Required for a shorter retention, which deletes readings.'),
 });
 export type SettingsChange = z.output<typeof changeSchema>;
@@ -95,7 +104,7 @@ const nodeSchema = z.object({
 export type NodeUsage = z.output<typeof nodeSchema>;
 
 export const SETTINGS = {
-  get: operation('GET /settings', "The site's time zone, units, retention, public URL and trusted proxies.", {
+  get: operation('GET /settings', "The site's time zone, units, retention, public URL, trusted proxies and contact.", {
     console: true,
     scope: 'open',
     query: z.strictObject({ local: z.stringbool().optional().describe("Read this gateway's copy, without a quorum.") }),

@@ -1,11 +1,14 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import type { AlertContact, AlertContactRequest, AlertDestination } from '../../core/protocol/alert-rules.ts';
+import type { Coordinator } from '../cluster/coordination/index.ts';
+import { SETTING_KEYS } from '../settings/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
-import { contactsOf } from './core/index.ts';
+import { contactsOf, type Rule } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
-import { type ContactRecord, contactKey } from './records.ts';
+import { type ContactRecord, contactKey, contactTarget, type Target } from './records.ts';
 import type { RuleBook } from './rule-book.ts';
 
 const CONTACTS_MAX = 200;
@@ -15,9 +18,10 @@ export class Contacts {
   readonly #book: RuleBook;
   readonly #mirror: Mirror;
   readonly #keys: SiteKeyRing;
+  readonly #group: Coordinator;
 
-  constructor(book: RuleBook, mirror: Mirror, keys: SiteKeyRing) {
-    [this.#book, this.#mirror, this.#keys] = [book, mirror, keys];
+  constructor(book: RuleBook, mirror: Mirror, keys: SiteKeyRing, group: Coordinator) {
+    [this.#book, this.#mirror, this.#keys, this.#group] = [book, mirror, keys, group];
   }
 
   list(): AlertContact[] {
@@ -28,6 +32,28 @@ export class Contacts {
   destinationOf(name: string): AlertDestination | undefined {
     const contact = this.#mirror.contacts.get(name);
     return contact && decryptDestinations(contact.secret, this.#keys)[0];
+  }
+
+  /** The targets through which a rule reaches a contact's destination from the start, under any name. */
+  targetsTo(name: string, { secret, contacts = [] }: Rule): Target[] {
+    try {
+      const wanted = this.destinationOf(name);
+      const own = decryptDestinations(secret, this.#keys).flatMap((each, at): Target[] =>
+        isDeepStrictEqual(each, wanted) ? [`to/${at}`] : [],
+      );
+      return [
+        ...own,
+        ...contacts.filter((each) => isDeepStrictEqual(this.destinationOf(each), wanted)).map(contactTarget),
+      ];
+    } catch {
+      // A destination that cannot be decrypted reaches nobody.
+      return [];
+    }
+  }
+
+  /** Throws ALERT_CONTACT_UNKNOWN. */
+  check(name: string): Promise<void> {
+    return this.#book.checkContacts({ contacts: [name] });
   }
 
   /** Throws ALERT_CONTACT_CONFLICT. */
@@ -44,7 +70,9 @@ export class Contacts {
 
   /** Throws ALERT_CONTACT_UNKNOWN, ALERT_CONTACT_CONFLICT. */
   async remove(name: string, by: string): Promise<void> {
-    await this.#book.checkContacts({ contacts: [name] });
+    await this.check(name);
+    if ((await this.#group.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
+      conflict(`${name} hears of the site's problems. Choose another contact in the site's settings first.`);
     await this.#book.update(contactKey(name), { act: ALERTS.removeContact.audit, details: { name, by } }, () => {
       const rules = this.#rulesOf(name);
       if (rules.length > 0) conflict(`These rules still notify ${name}: ${rules.join(', ')}.`);

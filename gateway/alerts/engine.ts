@@ -154,7 +154,7 @@ export class Engine {
       mirror,
       bootId,
       commit: async (events, writes) => {
-        if (events.length > 0) return this.#commitEvents(events, writes);
+        if (events.length > 0) return this.commitEvents(events, writes);
         await group.transaction({ compare: [], success: writes, failure: [] }, { signal: this.signal });
       },
       isGone: (name) =>
@@ -357,11 +357,12 @@ export class Engine {
 
   async #commitAnnounced(): Promise<void> {
     const events = this.#announced.slice(0, ANNOUNCED.perCommit);
-    await this.#commitEvents(events);
+    await this.commitEvents(events);
     this.#announced.splice(0, events.length);
   }
 
-  async #commitEvents(events: NewEvent[], writes: Operation[] = []): Promise<void> {
+  /** Queues events in one transaction with writes to the alert keys. */
+  async commitEvents(events: NewEvent[], writes: Operation[] = []): Promise<void> {
     // A site without rules gets no `alert` measurement.
     const stores = this.mirror.rules.size === 0 ? 0 : undefined;
     const enqueue = (head: Head): Operation[] =>

@@ -4,6 +4,7 @@ import type { Change } from './committer.ts';
 import { type Alert, type Rule, subjectOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { type EventRecord, eventKey, type Head, probeKey, put, stateWrites } from './records.ts';
+import { PROBLEMS_PREFIX } from './site-notices.ts';
 
 const EVENTS_PER_COMMIT = 50;
 
@@ -23,6 +24,8 @@ export function* mergeChanges(versions: Versions): Generator<Change> {
   );
   for (let at = 0; at < events.length; at += EVENTS_PER_COMMIT)
     yield (head) => events.slice(at, at + EVENTS_PER_COMMIT).flatMap((event) => mergeEvent(event, versions, head));
+  for (const key of new Set([...base.records.keys(), ...local.records.keys()]))
+    if (key.startsWith(PROBLEMS_PREFIX)) yield () => mergeProblem(key, versions);
   for (const rule of local.rules.values()) {
     yield () => (shared.rules.get(rule.name)?.id === rule.id ? mergeAlerts(rule, versions) : []);
     const waiting = local.inbox.get(rule.name);
@@ -51,6 +54,14 @@ function mergeEvent(event: EventRecord, { base, shared }: Versions, head: Head):
   }
   const targets = known.targets.filter((target) => event.targets.includes(target));
   return targets.length === known.targets.length ? [] : [put(eventKey(known.sequence), { ...known, targets })];
+}
+
+/** If both sides changed what the site's contact was told, the later change wins. */
+function mergeProblem(key: string, { base, local, shared }: Versions): Operation[] {
+  const [was, own, other] = [base, local, shared].map(({ records }) => records.get(key)?.value);
+  const changedMs = (value = '{}'): number => JSON.parse(value).atMs ?? 0;
+  if (own === was || (other !== was && changedMs(other) >= changedMs(own))) return [];
+  return [own === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: own }];
 }
 
 function mergeAlerts(rule: Rule, { base, local, shared }: Versions): Operation[] {

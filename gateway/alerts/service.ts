@@ -71,7 +71,7 @@ export class AlertService {
     this.engine = new Engine(options);
     const { mirror } = this.engine;
     this.#book = new RuleBook({ ...options, group: options.agreement.coordinator, mirror, newId: () => this.#newId() });
-    this.contacts = new Contacts(this.#book, mirror, options.keys);
+    this.contacts = new Contacts(this.#book, mirror, options.keys, options.agreement.coordinator);
   }
 
   /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */

@@ -1,11 +1,11 @@
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import type { AlertNotification } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { decryptDestinations } from './channels/index.ts';
+import { decryptDestinations, SITE_PROBLEM } from './channels/index.ts';
 import { contactsOf, isSilenced, type Rule } from './core/index.ts';
 import { eventId, type NewEvent } from './evaluator.ts';
 import type { Mirror } from './mirror.ts';
-import { contactTarget, type Target } from './records.ts';
+import { contactTarget, PREFIX, type Target } from './records.ts';
 
 /* Notifications about the whole site, which have no rule of their own and use the destinations of other rules. */
 
@@ -13,6 +13,20 @@ import { contactTarget, type Target } from './records.ts';
 const UNCONFIRMED_MS = 20_000;
 
 type Named = Pick<Rule, 'id' | 'name' | 'when'>;
+
+/** The keys of gateway/problems. Each value has an `atMs`, by which it is merged. */
+export const PROBLEMS_PREFIX = `${PREFIX}problems/`;
+
+/** Reports the start or the end of the problems with these ids to the site's contact. */
+export function problemEvent(
+  contact: string,
+  facts: Pick<AlertNotification, 'site' | 'state' | 'severity' | 'summary' | 'sinceMs' | 'atMs'>,
+  ids: string[],
+): NewEvent {
+  const id = eventId('problems', [contact, facts.state, facts.sinceMs, ids]);
+  const notification = { ...facts, id, rule: 'site', when: SITE_PROBLEM, device: 'site', devices: [], count: 1 };
+  return { notification, isSilenced: false, isReminder: false, targets: [contactTarget(contact)] };
+}
 
 /** Events that reach each distinct destination of the rules once, preferably through a `node down` rule. */
 export function toEachDestination(

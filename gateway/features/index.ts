@@ -16,6 +16,7 @@ import { metrics } from './metrics.ts';
 import { notes } from './notes.ts';
 import { polling } from './polling.ts';
 import { prices } from './prices.ts';
+import { problems } from './problems.ts';
 import { prometheus } from './prometheus.ts';
 import { report } from './report.ts';
 import { reportMails } from './report-mails.ts';
@@ -56,6 +57,7 @@ export const FEATURES: readonly Feature[] = [
   hub,
   uplink,
   hubHistory,
+  problems,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.
   automations,

@@ -9,6 +9,8 @@ import { VERSION } from '../../core/version.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../api/index.ts';
 import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../settings/index.ts';
 import type { Feature, Running, Site } from '../wiring/index.ts';
+import { alerts } from './alerts.ts';
+import { problems } from './problems.ts';
 
 const DAY_MS = 86_400_000;
 const READ_TIMEOUT_MS = 2_000;
@@ -50,7 +52,8 @@ function invalid({ issues }: ZodError): LatticeError {
 
 function serve(route: Route, site: Site): void {
   const { config, settings, store, clock } = site;
-  const assertApplies = ({ retentionDays }: SettingsChange): void => {
+  const assertApplies = async ({ retentionDays, notify }: SettingsChange): Promise<void> => {
+    if (notify) await site.features.get(alerts)?.service?.contacts.check(notify);
     if (retentionDays && !hasPolicies(config.store))
       throw new LatticeError('USAGE', 'This site uses an external database; set the retention there.');
     if (retentionDays && config.jobs.retention === 'off')
@@ -66,14 +69,14 @@ function serve(route: Route, site: Site): void {
     }
   });
   route(SETTINGS.set, async ({ body }, request) => {
-    assertApplies(body);
+    await assertApplies(body);
     const log = adminAccess(config).required(auditLogOf(site.admin), 'agreement');
     const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
     if (body.timeZone !== undefined) await site.cluster.leaderTasks?.backups?.setTimeZone(view.settings.timeZone);
     return view;
   });
   route(SETTINGS.preview, async ({ body }) => {
-    assertApplies(body);
+    await assertApplies(body);
     const days = checkChange(settings.view(await settings.read()), body);
     if (days === undefined) return {};
     const beforeMs = Math.round(clock.wallMs() - days * DAY_MS);
@@ -93,7 +96,7 @@ function serve(route: Route, site: Site): void {
   route(SETTINGS.node, () => usageOf(site));
 }
 
-async function usageOf({ config, store, clock }: Site): Promise<NodeUsage> {
+async function usageOf({ config, store, clock, features }: Site): Promise<NodeUsage> {
   const { id, machines, dataDir, admin } = config;
   const node = machines?.[id] ?? id;
   const stores = config.store.group?.members.length ?? 1;
@@ -111,7 +114,8 @@ async function usageOf({ config, store, clock }: Site): Promise<NodeUsage> {
   const growthBytesPerDay = growth && (growth * ownStores) / stores;
   // Ingestion stops at the buffer's reserve, before the disk is quite full.
   const roomBytes = Math.max(0, freeBytes - config.buffer.freeBytesMin);
-  const fullInDays = growthBytesPerDay && growthBytesPerDay > 0 ? roomBytes / growthBytesPerDay : undefined;
+  const byStore = growthBytesPerDay && growthBytesPerDay > 0 ? roomBytes / growthBytesPerDay : undefined;
+  const fullInDays = features.get(problems)?.disk.fullInDays ?? byStore;
   const storeRetentionDays = keepMs === Number.POSITIVE_INFINITY ? 'forever' : keepMs && keepMs / DAY_MS;
   return { node, version: VERSION, usedBytes, freeBytes, hasStore, growthBytesPerDay, fullInDays, storeRetentionDays };
 }

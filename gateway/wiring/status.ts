@@ -12,10 +12,10 @@ export function faultsOf({ readings, cluster }: Site): Finding[] {
   return errors.map((error) => ({ code: codeOf(error), reason: messageOf(error) }));
 }
 
-/** The response to `GET /status`. */
-export async function wholeStatus(site: Site): Promise<GatewayStatus> {
+/** The response to `GET /status`. Without `syncs`, it causes no writes, and more readings count as queued. */
+export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<GatewayStatus> {
   const { config, cluster, readings, features } = site;
-  const [agreement] = await Promise.all([cluster.agreement?.status(), readings.feed.refresh()]);
+  const [agreement] = await Promise.all([cluster.agreement?.status(), readings.feed.refresh({ syncs })]);
   const status: GatewayStatus = {
     ...localStatus(site),
     delivery: readings.delivery.status(),

@@ -41,6 +41,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['api', 'polling'],
     ['wiring'],
     ['hub', 'uplink'],
+    ['problems'],
     ['features'],
   ],
   store: [['engine'], ['influxql'], ['group', 'rollups'], ['http'], ['local']],

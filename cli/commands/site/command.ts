@@ -4,7 +4,7 @@ import type { Command } from '../../arguments/lattice-command.ts';
 export function addSiteCommands(program: Command): void {
   const site = program
     .command('site')
-    .description("show and change the site's time zone, units, retention and public URL")
+    .description("show and change the site's time zone, units, retention, contact and public URL")
     .details('\nExamples:\n  $ lattice site show\n  $ lattice site set --time-zone Europe/Berlin');
   meshOptions(site.command('show'))
     .description("show the settings, and each node's version and disk use")
@@ -15,6 +15,7 @@ export function addSiteCommands(program: Command): void {
     .option('--time-zone <name>', 'zone of schedules, daily totals and local timestamps, such as Europe/Berlin')
     .option('--units <system>', 'metric or us, for notifications, reports, and users and boards without their own')
     .option('--retention <time>', 'how long raw readings are kept, such as 90d, 12w, 2y or forever')
+    .option('--notify <contact>', 'contact that hears of whatever fails `lattice status`, and of a filling disk')
     .option('--public-url <url>', 'address at which people open the console')
     .option('--trusted-proxy <address...>', 'IP addresses or ranges of reverse proxies; replaces the list')
     .option('--dry-run', 'check the change and show what it would delete', false)
@@ -26,6 +27,7 @@ A shorter retention shows what it will delete, and asks; without confirmation, n
 Examples:
   $ lattice site set --time-zone Europe/Berlin
   $ lattice site set --units us
+  $ lattice site set --notify owner
   $ lattice site set --retention 2y --dry-run
   $ lattice site set --public-url https://farm.example/lattice --trusted-proxy 192.168.1.5
   $ lattice site set --public-url default`)

@@ -14,7 +14,7 @@ const NODE_TIMEOUT_MS = 10_000;
 const DAYS_PER_UNIT = { d: 1, w: 7, y: 366 };
 
 type SetOptions = EditOptions &
-  Partial<Record<'timeZone' | 'units' | 'retention' | 'publicUrl', string> & { trustedProxy: string[] }>;
+  Partial<Record<'timeZone' | 'units' | 'retention' | 'publicUrl' | 'notify', string> & { trustedProxy: string[] }>;
 
 export async function showSite(options: { data: string; json: boolean }): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
@@ -42,10 +42,14 @@ export async function setSite(options: SetOptions): Promise<number> {
     units: parsed(options.units, (given) => given.toLowerCase() as SettingsView['saved']['units']),
     retentionDays: parsed(options.retention, daysOf),
     publicUrl: parsed(options.publicUrl, String),
+    notify: parsed(options.notify, String),
     trustedProxies: parsed(options.trustedProxy?.join(), (list) => list.split(',')),
   };
   if (Object.values(change).every((value) => value === undefined))
-    throw new LatticeError('USAGE', 'Give --time-zone, --units, --retention, --public-url or --trusted-proxy.');
+    throw new LatticeError(
+      'USAGE',
+      'Give --time-zone, --units, --retention, --notify, --public-url or --trusted-proxy.',
+    );
   const { expiring } = await callSite(options, SETTINGS.preview, { body: change });
   const warning = expiring && text.expiringText(expiring);
   if (options.dryRun) return printResult(options.json, { expiring }, warning ?? 'This change deletes nothing.');

@@ -4,7 +4,7 @@ import type { SendMailOptions } from 'nodemailer';
 import { certificatesIn } from '../../../core/files/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import type { AlertDestination } from '../../../core/protocol/index.ts';
-import { connectionFault, DeliveryError, loginOf, TIMEOUT_MS, titleOf, type Worded } from './message.ts';
+import { connectionFault, DeliveryError, loginOf, SITE_PROBLEM, TIMEOUT_MS, titleOf, type Worded } from './message.ts';
 
 type Email = Extract<AlertDestination, { channel: 'email' }>;
 
@@ -32,7 +32,7 @@ export async function sendEmail(email: Email, notification: Worded): Promise<voi
   const { rule, when } = words ?? notification;
   const facts = [
     `Site: ${site}`,
-    `Rule: ${rule} (${when})`,
+    ...(notification.when === SITE_PROBLEM ? [] : [`Rule: ${rule} (${when})`]),
     `Since: ${words?.since ?? new Date(sinceMs).toISOString()}`,
   ];
   if (notification.url !== undefined) facts.push(notification.url);

@@ -2,6 +2,8 @@ import { unescape as decode } from 'node:querystring';
 import type { AlertNotification } from '../../../core/protocol/index.ts';
 
 export const TIMEOUT_MS = 10_000;
+/** The `when` of a notification to the site's contact. */
+export const SITE_PROBLEM = 'site problem';
 
 /** A failed notification. Read-only users see its message, which must not contain a URL, a host or the server's response. */
 export class DeliveryError extends Error {
@@ -22,6 +24,8 @@ export type Worded = AlertNotification & { words?: Record<'rule' | 'device' | 'w
 /** One line, with labels that may need encoding in a header. */
 export function titleOf(notification: Worded): string {
   const { state, severity = 'critical', isPast, escalatedTo, reminder, count } = notification;
+  if (notification.when === SITE_PROBLEM)
+    return `Lattice at ${notification.site}${state === 'firing' ? ' needs attention' : ': a problem is over'}`;
   const { rule, device } = notification.words ?? notification;
   const level = state === 'firing' && severity !== 'critical' ? severity : state;
   const kind = (isPast && 'past') || (escalatedTo && 'escalated') || (reminder && 'reminder') || level;

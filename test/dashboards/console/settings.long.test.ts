@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
 import { queryStore } from '../../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
@@ -8,6 +8,7 @@ import { VERSION } from '../../../core/version.ts';
 import { connect, json, kill, storedLevels } from '../../server/served-node.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { WebhookReceiver } from '../../support/webhook.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { consoleUrlOf, loginLinkOf } from '../support/session.ts';
 
@@ -45,7 +46,11 @@ describeWithPeers("a site's settings", ['chromium'], () => {
     await page.goto(loginLinkOf(mesh));
     await page.goto(`${consoleUrlOf(mesh)}/settings`);
     await expect.poll(text, POLL).toMatch(new RegExp(`forever.*${VERSION}.*full `, 's'));
+    const phone = await WebhookReceiver.start();
+    onTestFinished(() => phone.stop());
+    await run(`alert contact add owner --webhook ${phone.url}`);
     await click('Change settings');
+    await page.getByLabel('Problems go to').selectOption('owner');
     await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
     await page.getByLabel('Retention').fill('6 months');
     await click('Save');
@@ -56,9 +61,10 @@ describeWithPeers("a site's settings", ['chromium'], () => {
     await expect.poll(text, POLL).toEqual(preview);
     expect(await storedLevels(mesh)).toEqual([1, 40, 50]);
     await click('Delete and save');
-    await expect.poll(text, POLL).toMatch(/30 days.*https:\/\/farm.example\/lattice\s/s);
+    await expect.poll(text, POLL).toMatch(/30 days.*https:\/\/farm.example\/lattice\s.*owner/s);
     await expect.poll(() => storedLevels(mesh), POLL).toEqual([1]);
     expect((await queryStore(mesh.endpoints, 'SELECT level_max FROM "1h".reading'))[0]?.values).toHaveLength(3);
+    await run('site set --notify default');
     await page.close();
   });
 

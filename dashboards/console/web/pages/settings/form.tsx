@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import { expiringText, overrideText, SETTING_LABELS } from '../../../../../core/operations/settings.text.ts';
 import {
   type Expiring,
@@ -9,6 +10,7 @@ import {
 } from '../../../../../core/operations/settings.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField, UnitsField } from '../../components/index.ts';
+import { useGateway } from '../../hooks.ts';
 import { chosenUnits } from '../../units.ts';
 
 type Edits = Partial<Record<SettingName, string>> & Pick<SettingsView['saved'], 'units'>;
@@ -16,6 +18,7 @@ type Edits = Partial<Record<SettingName, string>> & Pick<SettingsView['saved'], 
 const HINTS: Record<SettingName, string> = {
   timeZone: 'For schedules, daily totals and backups. A schedule for 06:00 then runs at 06:00 in this zone.',
   units: 'For notifications and reports, and for users and boards that have not chosen. Readings are stored as before.',
+  notify: 'Hears of every problem, such as a filling disk or a failed backup. Add contacts on the Alerts page.',
   retentionDays: 'The number of days to keep every reading, or "forever".',
   publicUrl: 'The address at which people open this console, such as https://farm.example/lattice.',
   trustedProxies: 'The IP addresses of your reverse proxies, separated by commas.',
@@ -25,6 +28,7 @@ const HINTS: Record<SettingName, string> = {
 export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; onSaved(): void; onClose(): void }) {
   const [edits, setEdits] = useState<Edits>({});
   const [pending, setPending] = useState<{ change: SettingsChange; expiring: Expiring }>();
+  const contacts = useGateway(ALERTS.view, {}).data?.contacts ?? [];
   const save = async (body: SettingsChange) => {
     chosenUnits.site = (await gateway(SETTINGS.set, { body })).settings.units;
     onSaved();
@@ -44,6 +48,17 @@ export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; o
     const edit = (text: string | null) => setEdits((old) => ({ ...old, [name]: text }));
     if (name === 'units')
       return <UnitsField key={name} {...props} value={value === 'us' ? value : 'metric'} onChange={edit} />;
+    if (name === 'notify') {
+      const names = [...new Set(['', ...contacts.map((contact) => contact.name), value])];
+      return (
+        <SelectField
+          key={name}
+          {...props}
+          options={names.map((each) => [each, each || 'Nobody'] as const)}
+          onChange={edit}
+        />
+      );
+    }
     if (name !== 'timeZone') return <TextField key={name} {...props} onInput={edit} />;
     const zones = [...new Set([view.settings.timeZone, 'UTC', ...Intl.supportedValuesOf('timeZone')])].sort();
     return <SelectField key={name} {...props} options={zones.map((zone) => [zone, zone] as const)} onChange={edit} />;
@@ -68,11 +83,12 @@ export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; o
 }
 
 /** An emptied field restores its default. The gateway checks the values. */
-function changeOf({ timeZone, units, retentionDays, publicUrl, trustedProxies }: Edits): SettingsChange {
+function changeOf({ timeZone, units, retentionDays, publicUrl, trustedProxies, notify }: Edits): SettingsChange {
   const days = retentionDays?.trim().toLowerCase();
   return {
     timeZone,
     units,
+    notify: notify === '' ? null : notify,
     retentionDays:
       days === ''
         ? null

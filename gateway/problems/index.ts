@@ -1,0 +1,4 @@
+export { DiskWatch } from './disk-watch.ts';
+export { Notifier } from './notifier.ts';
+export { Survey } from './survey.ts';
+export { CHECK_MS } from './tracker.ts';
