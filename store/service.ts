@@ -6,7 +6,7 @@ import { Authenticator } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { messageOf } from '../core/errors/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
-import { type Clock, repeat } from '../core/time/index.ts';
+import { type Clock, OnDemandTimer, repeat } from '../core/time/index.ts';
 import { secureApp, trustConfigured } from '../core/tls/index.ts';
 import type { StoreProcessConfig } from './config.ts';
 import { openEngine } from './engine/index.ts';
@@ -21,6 +21,7 @@ export interface StoreService extends Service {
   detail: { url: string; db: string };
 }
 
+const SPACE_MS = { interval: 30_000, afterDeletion: 2_000 };
 const MS_PER_HOUR = 3_600_000;
 const NS_PER_HOUR = 3_600_000_000_000n;
 
@@ -83,6 +84,12 @@ export async function startStore(
       log.error({ reason: messageOf(error) }, 'retention failed');
     }
   });
+  const keepSpace = () =>
+    engine.space.maintain().catch((error) => log.warn({ reason: messageOf(error) }, 'failed to free disk space'));
+  let keeping = keepSpace();
+  const spaceSoon = new OnDemandTimer(clock, SPACE_MS.afterDeletion, () => (keeping = keeping.then(keepSpace)));
+  const spaceCheck = repeat(clock, SPACE_MS.interval, () => spaceSoon.arm());
+  engine.space.onDeletion = () => spaceSoon.arm();
   const checker = new RollupChecker({ engine, seriesCount: () => engine.stats().series, clock, log });
   checker.start();
   const scrubber = new Scrubber({ engine, group: shared?.group, clock, log });
@@ -96,10 +103,12 @@ export async function startStore(
     detail: { url, db: config.database },
     stop() {
       localPort?.close();
-      expiry.cancel();
+      for (const timer of [expiry, spaceCheck, spaceSoon]) timer.cancel();
       scrubber.stop();
       shared?.group.close();
-      stopped ??= Promise.all([app.close(), checker.stop(), accounts.stop()]).then(() => engine.close());
+      stopped ??= Promise.all([app.close(), checker.stop(), accounts.stop()])
+        .then(() => engine.close())
+        .then(() => keeping);
       return stopped;
     },
   };

@@ -58,3 +58,4 @@ export {
   writeProtectedFile,
 } from './protected-file.ts';
 export { serviceFolder, serviceOwnerOf } from './service-folder.ts';
+export { assertRoom, FREE_BYTES_MIN, freeBytesOf, isSameDisk, keepBytesFor } from './space.ts';

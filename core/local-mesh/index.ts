@@ -80,5 +80,6 @@ export {
   withSettings,
 } from './settings.ts';
 export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './site-description.ts';
+export { guardSpace, keepBytesOf, type SpaceGuard } from './space.ts';
 export { type StoreEndpoint, storeEndpointOf, storeTitle } from './store-endpoint.ts';
 export { acknowledgedStoreGap, acknowledgeStoreGap } from './store-gap.ts';

@@ -1,4 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { keepBytesFor } from '../../core/files/index.ts';
 import { IMPORT } from '../../core/operations/adding.ts';
 import { outputOf } from '../../core/store-client/index.ts';
 import { aborted } from '../../core/time/index.ts';
@@ -12,13 +13,17 @@ const IMPORT_MS_MAX = 240_000;
 /** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
 export const dataImport: Feature = { name: 'import', start };
 
-function start({ config: { site, store }, admin, clock, cluster, decoding, devices, fleet }: Site): Running {
+function start({ config: { site, store, buffer }, admin, clock, cluster, decoding, devices, fleet }: Site): Running {
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
-    const { retentionNote, StoreRemote } = await import('../imports/store-remote.ts');
+    const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import('../imports/store-remote.ts');
     const { importUpload } = await import('../imports/upload.ts');
     const remote = new StoreRemote(store.url, store.database, store);
-    const result = await importUpload(upload, (lines) => remote.write(lines, { db: store.database }), signal);
+    const write = async (lines: string) => {
+      await assertImportFits(remotesOf(store), lines, keepBytesFor(buffer.freeBytesMin));
+      return remote.write(lines, { db: store.database });
+    };
+    const result = await importUpload(upload, write, signal);
     try {
       if (!upload.dryRun) cluster.leaderTasks?.runNow('consumption');
     } catch {

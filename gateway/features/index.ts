@@ -20,6 +20,7 @@ import { problems } from './problems.ts';
 import { prometheus } from './prometheus.ts';
 import { report } from './report.ts';
 import { reportMails } from './report-mails.ts';
+import { reserve } from './reserve.ts';
 import { scopeFacts } from './scope-facts.ts';
 import { sensorList } from './sensor-list.ts';
 import { siteSettings } from './settings.ts';
@@ -31,6 +32,7 @@ import { users } from './users.ts';
 
 /** A gateway starts its features in this order, and stops them in reverse. */
 export const FEATURES: readonly Feature[] = [
+  reserve,
   siteSettings,
   metrics,
   devices,

@@ -1,5 +1,6 @@
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { keepBytesFor } from '../../core/files/index.ts';
 import { hostPort } from '../../core/net/index.ts';
 import type { SnapshotRecord } from '../admin/index.ts';
 import { artifactRoutes, rolloutRoutes, router } from '../api/index.ts';
@@ -29,6 +30,7 @@ async function start({
     members = names;
   });
   const artifacts = await Artifacts.open({
+    keepBytes: keepBytesFor(config.buffer.freeBytesMin),
     clock,
     log,
     random: deps.random.fork('artifacts'),

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { assertRoom } from '../../core/files/index.ts';
 import {
   policyDurationMs,
   quoteIdentifier,
@@ -8,8 +9,10 @@ import {
   type StoreConfig,
   streamRequest,
 } from '../../core/store-client/index.ts';
+import { systemClock, waitAtMost } from '../../core/time/index.ts';
 
 const DAY_MS = 86_400_000;
+const SPACE_WAIT_MS = 3_000;
 const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;
 
@@ -79,4 +82,38 @@ export async function retentionNote(store: StoreRemote, database: string): Promi
   const days = policyDurationMs(String(duration ?? '0s')) / DAY_MS;
   if (!Number.isFinite(days) || !values.some(([name]) => name === '1m')) return undefined;
   return `Readings older than ${days} days are kept only as rollups. A rollup that already counts as many readings stays as it is.`;
+}
+
+/** Clients for each of a gateway's embedded stores. */
+export function remotesOf(store: StoreConfig): StoreRemote[] {
+  return (store.group?.members ?? [{ url: store.url, name: 'store' }]).map(
+    ({ url, name }) => new StoreRemote(url, store.database, store, name),
+  );
+}
+
+/** The free bytes of each embedded store that responds; an older one does not. POST first releases a part of its reserve. */
+export async function askSpace(stores: readonly StoreRemote[], method: 'GET' | 'POST'): Promise<Map<string, number>> {
+  const found = new Map<string, number>();
+  const ask = async (store: StoreRemote) =>
+    found.set(store.id, ((await store.ask(method, '/store/space')) as { freeBytes: number }).freeBytes);
+  await waitAtMost(
+    systemClock,
+    SPACE_WAIT_MS,
+    Promise.allSettled(stores.filter(({ isOffline }) => !isOffline).map(ask)),
+  );
+  return found;
+}
+
+/** Rejects with DISK_FULL unless every store has room for the lines. */
+export async function assertImportFits(
+  stores: readonly StoreRemote[],
+  lines: string,
+  keepBytes: number,
+): Promise<void> {
+  try {
+    for (const [id, freeBytes] of await askSpace(stores, 'GET')) assertRoom(id, freeBytes, lines.length, keepBytes);
+  } catch (error) {
+    const detail = `${messageOf(error)} The import stopped. Any rows before this point are stored, and importing them again is safe.`;
+    throw new LatticeError('DISK_FULL', detail, { remedy: 'Free disk space, then repeat the import.' });
+  }
 }

@@ -1,7 +1,7 @@
 import type { PolicyRecord } from './catalogue/index.ts';
 import { toTimeNs } from './era.ts';
 import type { StoredFile } from './points.ts';
-import { type Deletion, isDeleted } from './read/index.ts';
+import { type Deletion, deletedShare } from './read/index.ts';
 
 /*
  * Size-tiered compaction (O'Neil et al. 1996). Each flush leaves a small file that every query must check, so four or more
@@ -96,25 +96,31 @@ export function contentsOf({ measurements }: PolicyRecord): Contents {
   );
 }
 
-/**
- * Whether half of the file is expired, dropped or deleted, and so worth rewriting. Otherwise one future point would keep a whole
- * file, and large files are never merged. Chunks shared by several series are judged only by age.
- */
-export function isMostlyGone(stored: StoredFile, { durationNs, nowNs }: Retention, contents: Contents): boolean {
-  const { file, firstNs, rows, generation } = stored;
-  if (file.isDamaged) return false;
+/** Estimates the share of a file's bytes that is expired, dropped or deleted, as if each chunk's rows were evenly spread. */
+export function goneShare(stored: StoredFile, { durationNs, nowNs }: Retention, contents: Contents): number {
+  const { file, firstNs, generation } = stored;
+  if (file.isDamaged) return 0;
   const { entries } = file;
   const oldestNs = nowNs - durationNs;
   const hasExpired = durationNs !== 0n && firstNs < oldestNs;
-  const isGone = (at: number): boolean => {
+  const shareOf = (at: number): number => {
     const span = { era: entries.era(at), firstNs: entries.firstNs(at), lastNs: entries.lastNs(at) };
     const measurement = contents.get(entries.measurement(at));
-    if (measurement === undefined || (hasExpired && toTimeNs(span.era, span.lastNs) < oldestNs)) return true;
-    const series = entries.firstSeries(at);
-    if (series !== entries.lastSeries(at)) return false;
-    return !measurement.series.has(series) || isDeleted(span, series, generation, measurement.deletions);
+    const [first, last] = [entries.firstSeries(at), entries.lastSeries(at)];
+    if (measurement === undefined || (first === last && !measurement.series.has(first))) return 1;
+    const expiredNs = hasExpired ? Math.max(0, Number(oldestNs - toTimeNs(span.era, span.firstNs))) : 0;
+    let share = expiredNs / (span.lastNs - span.firstNs + 1);
+    for (const deletion of measurement.deletions) {
+      // A file written after the deletion no longer has those points.
+      if (share < 1 && generation <= deletion.generation && file.id < deletion.id)
+        share += deletedShare(span, [first, last], deletion);
+    }
+    return Math.min(1, share);
   };
-  let gone = 0;
-  for (let at = 0; at < entries.count; at++) if (isGone(at)) gone += entries.rows(at);
-  return gone * 2 >= rows;
+  let [gone, all] = [0, 0];
+  for (let at = 0; at < entries.count; at++) {
+    gone += shareOf(at) * entries.payloadBytes(at);
+    all += entries.payloadBytes(at);
+  }
+  return gone / all;
 }

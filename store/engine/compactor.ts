@@ -1,17 +1,21 @@
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { assertRoom, freeBytesOf, isSameDisk, keepBytesFor } from '../../core/files/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { CatalogueChange, PolicyRecord } from './catalogue/index.ts';
-import { type Contents, contentsOf, filesToMerge, isExpired, isMostlyGone, type Retention } from './compaction.ts';
+import { type Contents, contentsOf, filesToMerge, goneShare, isExpired, type Retention } from './compaction.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import { collectDroppedTables } from './head/index.ts';
 import { chunkPath, type FileDamage, type JobResult, type JobRunner, type Places } from './maintenance/index.ts';
 import { filesOf, mergeOf } from './plan-jobs.ts';
 import { type Batch, openFile, type StoredFile } from './points.ts';
+import type { Reserve } from './reserve.ts';
 import type { StoreState } from './state.ts';
 
 export interface CompactorOptions {
   places: Places;
+  reserve: Reserve;
   clock: Clock;
   expiry: ExpiryClock;
   /** The size of in-memory points that triggers a flush to chunk files; writes block at twice this. */
@@ -26,6 +30,8 @@ export interface CompactorOptions {
 }
 
 const RETRY_MS = 5_000;
+/** A file is rewritten once this share of it is gone. Otherwise one future point would keep a whole file. */
+const GONE_SHARE_MIN = { usual: 0.5, onLowDisk: 0.05 };
 
 /** Background maintenance: seals (flushes) in-memory points to chunk files, merges files and removes expired ones. */
 export class Compactor {
@@ -89,6 +95,7 @@ export class Compactor {
         for (;;) {
           const files = filesToMerge(this.#filesOf(policy), this.#retentionOf(policy), 'all');
           if (files.length === 0) break;
+          await this.#assertMergeFits(files);
           await this.#merge(policy, files);
         }
       }
@@ -102,17 +109,23 @@ export class Compactor {
       const policy = this.#policyOf(file);
       return policy === undefined || isExpired(file, this.#retentionOf(policy));
     };
-    if (!points.files.some(isGone) && this.#filesToShrink().length === 0) return 0;
+    const { reserve } = this.#options;
+    const shareMin = GONE_SHARE_MIN[(await reserve.isDiskLow()) ? 'onLowDisk' : 'usual'];
+    if (!points.files.some(isGone) && this.#filesToShrink(shareMin).length === 0) return 0;
     // Queued behind compactions, which may be reading these files.
     return this.#queue(async () => {
       const before = points.fileRows;
       const gone = new Set(points.files.filter(isGone));
       if (gone.size > 0) {
+        await reserve.release();
         await this.#note([...gone].map(({ file }) => ['dropFile', file.id] as const));
         points.removeFiles(gone);
       }
       let went = before - points.fileRows;
-      for (const file of this.#filesToShrink()) {
+      for (const { file, leftBytes } of this.#filesToShrink(shareMin)) {
+        if ((await reserve.freeBytes()) + (await reserve.size()) < leftBytes) break;
+        // The margin is for an estimate that is too low.
+        await reserve.release(Math.min(file.file.bytes, 2 * leftBytes));
         const policy = this.#policyOf(file);
         if (policy !== undefined && !this.#closing.signal.aborted)
           went += file.rows - (await this.#merge(policy, [file]));
@@ -142,9 +155,14 @@ export class Compactor {
     });
   }
 
-  async backup(directory: string): Promise<JobResult> {
+  async backup(directory: string, keepBytes: number): Promise<JobResult> {
+    const { places, compactor } = this.#options;
     await this.seal();
-    return this.#queue(() => this.#options.compactor.run({ type: 'backup', places: this.#options.places, directory }));
+    let parent = dirname(directory);
+    while (!existsSync(parent)) parent = dirname(parent);
+    const isOwnDisk = await isSameDisk(places.chunks, parent);
+    if (isOwnDisk) assertRoom(parent, await freeBytesOf(parent), this.#state.points.fileBytes, keepBytes);
+    return this.#queue(() => compactor.run({ type: 'backup', places, directory, ...(isOwnDisk && { keepBytes }) }));
   }
 
   /** Safe at any time: unflushed points are in the write-ahead log, and an aborted merge leaves its inputs intact. */
@@ -256,9 +274,17 @@ export class Compactor {
         if (this.#closing.signal.aborted) return;
         const files = filesToMerge(this.#filesOf(policy), this.#retentionOf(policy), 'similar');
         if (files.length === 0) break;
+        await this.#assertMergeFits(files);
         await this.#merge(policy, files);
       }
     }
+  }
+
+  /** A merge holds its points twice for a while. On a low disk, only small ones go on. Rejects with DISK_FULL. */
+  async #assertMergeFits(files: readonly StoredFile[]): Promise<void> {
+    const bytes = files.reduce((sum, { file }) => sum + file.bytes, 0);
+    const freeBytes = await this.#options.reserve.freeBytes();
+    if (bytes > freeBytes / 8) assertRoom('the store', freeBytes, bytes, keepBytesFor());
   }
 
   /** Returns the number of points written. If an input turns out to be damaged, all inputs are kept. */
@@ -281,6 +307,7 @@ export class Compactor {
     }
     const { generation } = inputs.at(-1) as StoredFile;
     try {
+      await this.#awaitDeletions(policy);
       await this.#note([
         ...inputs.map(({ file }) => ['dropFile', file.id] as const),
         ...result.files.map((file) => ['addFile', file.id, policy.id, generation] as const),
@@ -295,6 +322,14 @@ export class Compactor {
     this.compactions++;
     this.#forgetDeletions(policy);
     return result.files.reduce((sum, { rows }) => sum + rows, 0);
+  }
+
+  /** A deletion of single values writes the others back. They must be durable before the files that hold them are dropped. */
+  async #awaitDeletions({ measurements }: PolicyRecord): Promise<void> {
+    if (![...measurements.values()].some(({ deletions }) => deletions.length > 0)) return;
+    const { points } = this.#state;
+    const appends = await Promise.allSettled([...points.active.appends]);
+    if (points.frozen.length > 0 || appends.some(({ status }) => status === 'rejected')) await this.seal();
   }
 
   /** Drops a tombstone once every file that it covers was written after it, and so excludes the deleted points. */
@@ -327,11 +362,14 @@ export class Compactor {
     return this.#state.points.files.filter((file) => file.policy === policy.id);
   }
 
-  #filesToShrink(): StoredFile[] {
+  /** The smallest rewrite comes first, since each frees space for the next. */
+  #filesToShrink(shareMin: number): { file: StoredFile; leftBytes: number }[] {
     const contents = new Map(this.#policies().map((policy) => [policy.id, contentsOf(policy)]));
-    return this.#state.points.files.filter((file) => {
+    const found = this.#state.points.files.flatMap((file) => {
       const policy = this.#policyOf(file);
-      return policy && isMostlyGone(file, this.#retentionOf(policy), contents.get(policy.id) as Contents);
+      const share = policy ? goneShare(file, this.#retentionOf(policy), contents.get(policy.id) as Contents) : 0;
+      return share >= shareMin ? { file, leftBytes: (1 - share) * file.file.bytes } : [];
     });
+    return found.sort((one, other) => one.leftBytes - other.leftBytes);
   }
 }

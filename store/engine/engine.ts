@@ -17,6 +17,7 @@ import type { IngestResult } from './ingest/index.ts';
 import { type Change, encodeChange, encodeWrite } from './journal/record.ts';
 import type { JobResult } from './maintenance/index.ts';
 import { Roller } from './rollups/index.ts';
+import type { Space } from './space.ts';
 import type { StoreState } from './state.ts';
 import type {
   Database,
@@ -35,6 +36,7 @@ export interface EngineParts {
   log: SegmentedLog;
   compactor: Compactor;
   damage: Damage;
+  space: Space;
   clock: Clock;
   expiry: ExpiryClock;
   catalogueFile: string;
@@ -49,6 +51,7 @@ export interface EngineParts {
  */
 export class ColumnarEngine implements Engine {
   readonly damage: Damage;
+  readonly space: Space;
   readonly #state: StoreState;
   readonly #log: SegmentedLog;
   readonly #compactor: Compactor;
@@ -67,8 +70,9 @@ export class ColumnarEngine implements Engine {
   #fenced = 0;
 
   /** Do not call directly; use openEngine. */
-  constructor({ state, log, compactor, damage, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
+  constructor({ state, log, compactor, damage, space, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
     this.damage = damage;
+    this.space = space;
     this.#state = state;
     this.#log = log;
     this.#compactor = compactor;
@@ -140,6 +144,7 @@ export class ColumnarEngine implements Engine {
   }
 
   async erase(request: EraseRequest): Promise<number | undefined> {
+    await this.space.prepareDeletion();
     while (this.#compactor.isFull) await this.#compactor.room();
     const database = this.database(request.database);
     const { change, nextMs } = database === undefined ? {} : planErasure(database, request);
@@ -232,9 +237,9 @@ export class ColumnarEngine implements Engine {
     return { ...found, damaged: this.damage.losses().reduce((sum, { parts }) => sum + parts, 0) };
   }
 
-  async backup(directory: string): Promise<Maintenance> {
+  async backup(directory: string, keepBytes = 0): Promise<Maintenance> {
     if (existsSync(directory)) throw new LatticeError('CONFIG_INVALID', `${directory} already exists.`);
-    return summaryOf(await this.#compactor.backup(directory));
+    return summaryOf(await this.#compactor.backup(directory, keepBytes));
   }
 
   stats(): EngineStats {
@@ -290,9 +295,12 @@ export class ColumnarEngine implements Engine {
     this.#assertOpen();
     const nowMs = this.#clock.wallMs();
     this.#state.change(change);
+    const isDeletion = /^(?:drop|delete|alter)/.test(change.type);
+    if (isDeletion) this.space.noteDeletion();
     try {
       await this.#append(encodeChange(change, nowMs));
     } catch {
+      if (isDeletion) await this.space.prepareDeletion();
       // The log append failed, so persist the change by a flush instead: it is already applied, and later writes depend on it.
       await this.#compactor.seal();
     }

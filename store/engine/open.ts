@@ -14,6 +14,8 @@ import { decodeRecord, unknownRecordFormat } from './journal/record.ts';
 import { chunkFileId, chunkPath, type JobRunner, JobThread, type Places, placesOf } from './maintenance/index.ts';
 import { migrateSqliteRows } from './migrate-sqlite.ts';
 import { openFile } from './points.ts';
+import { Reserve } from './reserve.ts';
+import { Space } from './space.ts';
 import { StoreState } from './state.ts';
 import type { Engine } from './types.ts';
 
@@ -78,7 +80,9 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     const state = new StoreState(limits);
     const { position, seenMs, logLoss } = load(state, places, log, options);
     const expiry = new ExpiryClock({ clock, seenMs, onAhead: options.onClockAhead });
+    const reserve = new Reserve(dataDir);
     const compactor = new Compactor(state, {
+      reserve,
       places,
       clock,
       expiry,
@@ -98,6 +102,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       log,
       compactor,
       damage,
+      space: new Space({ state, log, compactor, reserve }),
       clock,
       expiry,
       catalogueFile,

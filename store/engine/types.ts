@@ -200,12 +200,23 @@ export interface Maintenance {
   bytes: number;
 }
 
+export interface StoreSpace {
+  /** The disk's free space, without the reserve. */
+  freeBytes(): Promise<number>;
+  /** On a full disk, releases enough of the reserve for one change of the site's settings. */
+  release(): Promise<void>;
+  /** Frees space on a low disk, and refills the reserve. Call it regularly, and soon after `onDeletion`. */
+  maintain(): Promise<void>;
+  onDeletion: (() => void) | undefined;
+}
+
 /**
  * A change is visible at once, and its promise resolves when it is durable. Promises reject with DISK_FULL, DISK_FAILED,
  * STORE_BUSY or LOG_CLOSED.
  */
 export interface Engine {
   readonly damage: StoreDamage;
+  readonly space: StoreSpace;
   /** Sorted by name. */
   databases(): Database[];
   database(name: string): Database | undefined;
@@ -233,8 +244,8 @@ export interface Engine {
   rollUp(request: RollupRequest): Promise<RollupOutcome>;
   compact(): Promise<Maintenance>;
   check(): Promise<Maintenance>;
-  /** Copies the store into a new folder that a store can start from. Rejects if the folder exists. */
-  backup(directory: string): Promise<Maintenance>;
+  /** Copies the store into a new folder that a store can start from. Rejects if the folder exists, or `keepBytes` would not stay free on the store's disk. */
+  backup(directory: string, keepBytes?: number): Promise<Maintenance>;
   stats(): EngineStats;
   close(): Promise<void>;
 }

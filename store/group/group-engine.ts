@@ -102,6 +102,10 @@ export class GroupEngine implements Engine {
     return this.#fanOut.write(request);
   }
 
+  get space(): Engine['space'] {
+    return this.#own.space;
+  }
+
   erase(request: EraseRequest): Promise<number | undefined> {
     return this.#own.erase(request);
   }
@@ -122,8 +126,8 @@ export class GroupEngine implements Engine {
     return this.#own.check();
   }
 
-  backup(directory: string): Promise<Maintenance> {
-    return this.#own.backup(directory);
+  backup(directory: string, keepBytes?: number): Promise<Maintenance> {
+    return this.#own.backup(directory, keepBytes);
   }
 
   stats(): EngineStats {

@@ -1,16 +1,18 @@
 import { isAbsolute } from 'node:path';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { keepBytesFor } from '../../core/files/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { exportDatabase, type Maintenance } from '../engine/index.ts';
-import { authenticate } from './auth.ts';
+import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
 import { parametersOf } from './parameters.ts';
 
 /**
  * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
- * path on the store's machine), and GET /store/export?db= and /store/size?db=. GET /store/damage needs only query access.
+ * path on the store's machine), and GET /store/export?db= and /store/size?db=. GET /store/damage needs only query access,
+ * and /store/space write access.
  */
 export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
   const { engine, authenticator, shared } = deps;
@@ -41,6 +43,17 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
       return { rows, scannedMax: deps.limits.queryPointsMax };
     }),
   );
+  app.route({
+    method: ['GET', 'POST'],
+    url: '/store/space',
+    async handler(request, reply) {
+      const identity = await authenticate(authenticator, request, reply, parametersOf(request));
+      if (identity === undefined) return reply;
+      if (!mayDo(identity, 'write')) return sendError(reply, 403, `"${identity.username}" may not write`);
+      if (request.method === 'POST') await engine.space.release();
+      return { freeBytes: await engine.space.freeBytes() };
+    },
+  });
   app.get('/store/damage', async (request, reply) => {
     if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;
     const remedy =
@@ -67,7 +80,7 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
     asOperator(async (parameters, reply) => {
       const directory = parameters.get('dir') ?? '';
       if (!isAbsolute(directory)) return sendError(reply, 400, 'dir must be an absolute path');
-      return engine.backup(directory);
+      return engine.backup(directory, Number(parameters.get('keepBytes')) || keepBytesFor());
     }),
   );
   app.get(

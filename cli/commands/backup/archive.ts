@@ -12,6 +12,7 @@ import {
   isRefusedData,
   writeFileAtomic,
 } from '../../../core/files/index.ts';
+import type { SpaceGuard } from '../../../core/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
@@ -35,6 +36,17 @@ const recordSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('points'), database: z.string(), policy: z.string().optional(), text: z.string() }),
 ]);
 export type BackupRecord = z.infer<typeof recordSchema>;
+
+/** Passes the records on while the disk has room. */
+export async function* whileRoom(
+  records: AsyncIterable<BackupRecord>,
+  guard: SpaceGuard,
+): AsyncGenerator<BackupRecord> {
+  for await (const record of records) {
+    await guard(record.type === 'points' ? record.text.length : 0);
+    yield record;
+  }
+}
 
 /** The file appears only when it is complete and durable. */
 export function writeArchive(file: string, records: AsyncIterable<BackupRecord>, key?: EncryptionKey): Promise<void> {

@@ -6,14 +6,14 @@ import { bytes } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { keyFor, readKeyFile } from '../../../core/files/index.ts';
 import { openAtGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, guardSpace, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { engineAdvice } from '../../clients/external-store.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
-import { type BackupRecord, writeArchive } from './archive.ts';
+import { type BackupRecord, whileRoom, writeArchive } from './archive.ts';
 import { awaitQueuedReadings, exportStore, statusesOf } from './readings.ts';
 import { Summary } from './summary.ts';
 
@@ -36,6 +36,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
     throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists; add --force to replace it.`);
   const given = options.encryptionKeyFile === undefined ? undefined : readKeyFile(options.encryptionKeyFile);
   const endpoints = loadEndpoints(resolve(options.data));
+  const guard = await guardSpace(options.data, dirname(file));
   const key = options.unencrypted ? undefined : (given ?? keyFor(options.data));
   const external = outputOf(endpoints.store).isEmbedded ? undefined : endpoints.store;
   const missing = new Set(external ? [] : await awaitQueuedReadings(() => statusesOf(endpoints), systemClock));
@@ -57,7 +58,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
       }
       if (store !== undefined) yield* exportStore(endpoints, store);
     }
-    await writeArchive(file, summary.track('Backing up', records()), key).catch((cause: unknown) => {
+    await writeArchive(file, summary.track('Backing up', whileRoom(records(), guard)), key).catch((cause: unknown) => {
       if (cause instanceof LatticeError) throw cause;
       throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
     });

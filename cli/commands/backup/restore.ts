@@ -11,10 +11,10 @@ import {
   readKeyFile,
   syncDirectory,
 } from '../../../core/files/index.ts';
-import { RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
+import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import type { HubChoices } from '../../../gateway/hub/restore.ts';
 import { keyToRead } from '../encryption/encryption.ts';
-import { readArchive } from './archive.ts';
+import { readArchive, whileRoom } from './archive.ts';
 import { rebuildFolder } from './rebuild.ts';
 import { Summary } from './summary.ts';
 
@@ -42,7 +42,8 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   assertSitesChosen(summary, options);
   await fillFolder(dataDir, async (staging) => {
     if (key !== undefined) await useEncryption({ dataDir: staging, encryptionKeyFile: key.file });
-    await rebuildFolder(staging, new Summary().track('Restoring', readArchive(file, keyOf)), options);
+    const records = whileRoom(readArchive(file, keyOf), await guardSpace(staging, staging));
+    await rebuildFolder(staging, new Summary().track('Restoring', records), options);
   }).catch((cause: unknown) => {
     if (cause instanceof LatticeError) throw cause;
     throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });

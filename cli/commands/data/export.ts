@@ -65,7 +65,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
     if (codeOf(error) !== 'OUT_OF_SCOPE') throw error;
   });
   const signal = shutdownSignal();
-  const sink = await openSink(output);
+  const sink = await openSink(output, options.data);
   try {
     const body = { site, device, metric, from, to, every, counter, kind, onlyCounters, cost, above, below };
     const response = await openAtGateways(endpoints, EXPORT.readings, { body, signal });

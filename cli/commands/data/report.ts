@@ -14,7 +14,7 @@ export async function writeReport(
   const report = await callSite(options, REPORTS.get, { query: { site, device, month, metric, min, max, units } });
   if (json && (options.output ?? '-') === '-') return printResult(json, report, '');
   const { output = reportFileName(report) } = options;
-  const sink = await openSink(output === '-' ? undefined : output);
+  const sink = await openSink(output === '-' ? undefined : output, options.data);
   try {
     await sink.write(reportHtml(report));
     await sink.commit();

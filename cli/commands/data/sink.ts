@@ -1,11 +1,13 @@
 import { once } from 'node:events';
 import { createWriteStream, realpathSync, statSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { io } from '../../../core/command/io.ts';
 import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { guardSpace } from '../../../core/local-mesh/index.ts';
 
-/** Where an export goes. Methods reject with DISK_FAILED. */
+/** Where an export goes. Methods reject with DISK_FULL or DISK_FAILED. */
 export interface Sink {
   readonly isFile: boolean;
   fault?: unknown;
@@ -16,12 +18,13 @@ export interface Sink {
   abandon(marker: string): Promise<void>;
 }
 
-/** Standard output, or a file that gets its name only when it is complete. Throws USAGE. */
-export async function openSink(path: string | undefined): Promise<Sink> {
+/** Standard output, or a file that gets its name only when it is complete. Throws USAGE, DISK_FULL. */
+export async function openSink(path: string | undefined, dataDir: string): Promise<Sink> {
   const existing = path === undefined ? undefined : statSync(path, { throwIfNoEntry: false });
   const isFile = path !== undefined && (existing?.isFile() ?? true);
   const target = isFile && existing ? realpathSync(path) : (path ?? '');
   const partial = isFile ? `${target}.${process.pid}.partial` : target;
+  const guard = await guardSpace(dataDir, isFile ? dirname(target) : (path ?? '/dev/stdout'));
   const file = path === undefined ? undefined : createWriteStream(partial, { mode: existing?.mode, flush: isFile });
   if (file !== undefined)
     await once(file, 'open').catch((cause: unknown) => {
@@ -39,6 +42,7 @@ export async function openSink(path: string | undefined): Promise<Sink> {
     isFile,
     async write(piece) {
       if (piece.length === 0) return;
+      await guard(piece.length);
       hasBegun = true;
       const error = await new Promise((resolve) => stream.write(piece, resolve));
       if (error) fail(error);
@@ -49,7 +53,7 @@ export async function openSink(path: string | undefined): Promise<Sink> {
     },
     async abandon(marker) {
       if (isFile) await rm(partial, { force: true });
-      else if (hasBegun && sink.fault === undefined) await sink.write(marker).catch(() => {});
+      else if (hasBegun && sink.fault === undefined) await new Promise((resolve) => stream.write(marker, resolve));
       file?.destroy();
     },
   };

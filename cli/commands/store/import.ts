@@ -5,7 +5,7 @@ import { count, oneLine, table } from '../../../core/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { keepBytesOf, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
@@ -14,7 +14,7 @@ import { hasForeignLines } from '../../../gateway/imports/influx-mapping.ts';
 import type { KindSetting } from '../../../gateway/imports/kinds.ts';
 import { type ReadOptions, readImport } from '../../../gateway/imports/read.ts';
 import { withLiveTypes } from '../../../gateway/imports/sources.ts';
-import { retentionNote, type StoreRemote } from '../../../gateway/imports/store-remote.ts';
+import { assertImportFits, retentionNote, type StoreRemote } from '../../../gateway/imports/store-remote.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
@@ -108,7 +108,9 @@ async function store(
   const { withStores } = await import('./remote.ts');
   const { startRecomputing } = await import('./rollups.ts');
   const { importEditor } = await import('./edited.ts');
-  return withStores(resolve(data), 'import', async ([remote]) => {
+  return withStores(resolve(data), 'import', async (stores) => {
+    const [remote] = stores;
+    const keepBytes = keepBytesOf(data);
     const endpoints = loadEndpoints(resolve(data));
     const edit = await importEditor(endpoints, moved);
     const written: Written = { lines: 0, refusals: [] };
@@ -124,6 +126,7 @@ async function store(
       const isLive = database === remote.database && !Object.hasOwn(ROLLUP_BUCKET_MS, policy ?? '');
       const typed = isLive && !outputOf(endpoints.store).isEmbedded ? withLiveTypes(piece.text) : piece.text;
       const text = database === remote.database ? edit(typed, policy === undefined) : typed;
+      if (outputOf(endpoints.store).isEmbedded) await assertImportFits(stores, text, keepBytes);
       const refusal = await remote.write(text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
       written.lines += piece.lines;
       if (refusal !== undefined && written.refusals.length < REFUSALS_MAX) written.refusals.push(refusal);

@@ -1,13 +1,12 @@
-import { type FileHandle, open } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import type { Writable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { io } from '../../../core/command/io.ts';
 import { bytes, count, printResult } from '../../../core/command/output.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { EXIT, errnoOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { keepBytesOf } from '../../../core/local-mesh/index.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { isContext } from '../../clients/contexts.ts';
+import { openSink } from '../data/sink.ts';
 import { type StoreRemote, type Stores, withStores } from './remote.ts';
 
 export interface StoreOptions {
@@ -61,6 +60,7 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
     if (!isOne && !isContext(data)) await makePrivateDirectory(directory);
     const done = await maintenance(stores, '/store/backup', ({ id }) => ({
       dir: isOne ? directory : join(directory, id),
+      keepBytes: String(keepBytesOf(data)),
     }));
     const what = isOne ? 'the store' : `${stores.length} stores`;
     return printResult(
@@ -74,22 +74,19 @@ export function storeBackup({ data, json }: StoreOptions, folder: string): Promi
 export function storeExport({ data, db }: { data: string; db?: string }, file?: string): Promise<number> {
   return withStores(resolve(data), 'export', async (stores) => {
     const [store] = stores;
-    const text = await store.open('GET', '/store/export', { db: db ?? store.database });
-    const target: Writable = file === undefined ? io().stdout : (await opened(file)).createWriteStream();
-    // Standard output must stay open.
-    await pipeline(text, target, { end: file !== undefined });
+    const sink = await openSink(file, data);
+    try {
+      for await (const piece of await store.open('GET', '/store/export', { db: db ?? store.database }))
+        await sink.write(piece);
+      await sink.commit();
+    } catch (error) {
+      await sink.abandon('');
+      if (errnoOf(sink.fault) !== 'EPIPE') throw error;
+    }
     for (const problem of await storeProblems(stores))
       io().stderr.write(`Warning: the export may be incomplete. ${problem}\n`);
     return EXIT.ok;
   });
-}
-
-async function opened(file: string): Promise<FileHandle> {
-  try {
-    return await open(resolve(file), 'w');
-  } catch (cause) {
-    throw new LatticeError('USAGE', `${messageOf(cause)}.`, { cause });
-  }
 }
 
 /** Skips the stores that are offline, with a warning. */

@@ -21,6 +21,8 @@ export interface ArtifactsOptions
   own: string;
   config: ArtifactsConfig;
   directory: string;
+  /** Disk space to leave free. */
+  keepBytes?: number;
   group: Pick<Coordinator, 'range' | 'transaction'>;
 }
 
@@ -45,13 +47,16 @@ export class Artifacts {
   #isStopped = false;
 
   static async open(options: ArtifactsOptions): Promise<Artifacts> {
-    const { directory, config, gateways } = options;
+    const { directory, config, gateways, keepBytes } = options;
     const onDamaged = async (): Promise<void> => {
       if (config.copies > 1 && gateways().length > 1) return;
       const lost = 'Part of an OTA release is lost. Find it with `lattice artifact verify`, and publish it again.';
       await recordDamage(dirname(directory), { code: 'DATA_DAMAGED', file: directory, lost });
     };
-    return new Artifacts(options, await ChunkFiles.open({ directory, bytesMax: config.bytesMax, onDamaged }));
+    return new Artifacts(
+      options,
+      await ChunkFiles.open({ directory, bytesMax: config.bytesMax, keepBytes, onDamaged }),
+    );
   }
 
   private constructor(options: ArtifactsOptions, files: ChunkFiles) {

@@ -3,8 +3,10 @@ import { join } from 'node:path';
 import { chunkHash } from '../../../core/device/artifacts/index.ts';
 import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import {
+  assertRoom,
   decryptBytes,
   encryptBytes,
+  freeBytesOf,
   keyFor,
   makePrivateDirectory,
   removeIfThere,
@@ -17,6 +19,8 @@ export interface ChunkFilesOptions {
   directory: string;
   /** At the limit, new chunks are refused, since a stored chunk may be the last copy. */
   bytesMax: number;
+  /** Disk space to leave free. Default: none. */
+  keepBytes?: number | undefined;
   /** Awaited before a damaged chunk is deleted. */
   onDamaged?: () => Promise<void>;
 }
@@ -102,7 +106,7 @@ export class ChunkFiles {
   }
 
   async #write(chunk: string, plain: Uint8Array): Promise<void> {
-    const { directory, bytesMax } = this.#options;
+    const { directory, bytesMax, keepBytes } = this.#options;
     const key = keyFor(directory);
     const bytes = key === undefined ? plain : encryptBytes(key, plain);
     if (this.#bytes + bytes.length > bytesMax) {
@@ -112,6 +116,7 @@ export class ChunkFiles {
     this.#bytes += bytes.length;
     const path = this.#pathOf(chunk);
     try {
+      if (keepBytes) assertRoom(directory, await freeBytesOf(directory), bytes.length, keepBytes);
       const file = await open(`${path}.tmp`, 'w', 0o600);
       try {
         await file.writeFile(bytes);

@@ -4,6 +4,7 @@ import { dirname, isAbsolute, join, sep } from 'node:path';
 import { promisify } from 'node:util';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/files/index.ts';
+import { guardSpace } from '../../../core/local-mesh/index.ts';
 import type { Backups } from '../../../core/operations/backups.ts';
 
 const TIMEOUT_MS = 12 * 3_600_000;
@@ -54,19 +55,23 @@ export async function writeAndRotate(
     throw new LatticeError('BACKUP_FAILED', `The disk of ${folder} is not mounted.`);
   const prefix = `lattice-${run.site}-${id}-`;
   const incomplete = join(folder, `${prefix}incomplete.backup`);
+  const others = (await readdir(folder, { withFileTypes: true }))
+    .filter((entry) => entry.isFile() && entry.name.startsWith(prefix) && STAMP.test(entry.name.slice(prefix.length)))
+    .map((entry) => join(folder, entry.name))
+    .sort()
+    .reverse();
+  const expectedBytes = others[0] === undefined ? 0 : (await stat(others[0])).size;
+  await guardSpace(run.meshDir, folder, expectedBytes).catch(async () => {
+    // Lowering `keep` must free space even though no new backup fits.
+    for (const old of others.slice(keep)) await removeIfThere(old);
+    // The site may have shrunk since the last backup, so only the attempt shows whether this one fits.
+    await guardSpace(run.meshDir, folder);
+  });
   await run.write(incomplete, run.signal);
   const name = `${prefix}${new Date(run.atMs).toISOString().replace(/[-:]|\.\d+/g, '')}.backup`;
   const file = join(folder, name);
   await rename(incomplete, file);
   await syncDirectory(dirname(file));
-  const others = (await readdir(folder, { withFileTypes: true }))
-    .filter((entry) => entry.isFile() && entry.name !== name)
-    .map((entry) => entry.name)
-    .filter((each) => each.startsWith(prefix) && STAMP.test(each.slice(prefix.length)));
-  for (const old of others
-    .sort()
-    .reverse()
-    .slice(keep - 1))
-    await removeIfThere(join(folder, old));
+  for (const old of others.filter((each) => each !== file).slice(keep - 1)) await removeIfThere(old);
   return { file, bytes: (await stat(file)).size };
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { FREE_BYTES_MIN } from '../../../core/files/index.ts';
 import type { LogOptions } from '../../../core/wal/index.ts';
 
 const MIB = 1024 * 1024;
@@ -23,11 +24,7 @@ export const bufferConfigSchema = z.strictObject({
       'Policy when the buffer or disk is full: `reject` leaves readings in the broker journals, `drop-oldest` drops and `thin` downsamples the oldest readings. Drops are stored as gaps.',
     ),
   keepEvery: z.int().min(2).max(1_000).default(2).describe('`thin` keeps every nth reading of a series.'),
-  freeBytesMin: z
-    .int()
-    .min(0)
-    .default(64 * MIB)
-    .describe('Disk space to leave free.'),
+  freeBytesMin: z.int().min(0).default(FREE_BYTES_MIN).describe('Disk space to leave free.'),
   ageMsMax: z.int().min(0).default(0).describe('Age at which unstored readings are dropped; 0 is never.'),
   wear: z
     .enum(['normal', 'low'])

@@ -7,10 +7,11 @@ import {
   openSync,
   renameSync,
   rmSync,
+  statfsSync,
   statSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { keyFor } from '../../../core/files/index.ts';
+import { assertRoom, keyFor } from '../../../core/files/index.ts';
 import { readCopy, restoreCopy } from '../catalogue/copy.ts';
 import { readCatalogue, readPlainCatalogue } from '../catalogue/database-file.ts';
 import { type BackupJob, chunkPath, type JobResult } from './jobs.ts';
@@ -19,7 +20,7 @@ import { type BackupJob, chunkPath, type JobResult } from './jobs.ts';
  * Copies the catalogue, then the chunk files that it lists; these are immutable and not removed during the job. The folder is
  * renamed last, so that a partial backup never looks complete.
  */
-export function backup({ places, directory }: BackupJob): JobResult {
+export function backup({ places, directory, keepBytes }: BackupJob): JobResult {
   const unfinished = `${directory}.unfinished`;
   rmSync(unfinished, { recursive: true, force: true });
   const target = { catalogue: `${unfinished}/catalogue.db`, chunks: `${unfinished}/chunks` };
@@ -34,6 +35,8 @@ export function backup({ places, directory }: BackupJob): JobResult {
     } else copyFileSync(places.catalogue, target.catalogue);
     for (const { id } of (key ? readCatalogue(target.catalogue, key) : readPlainCatalogue(target.catalogue)).files) {
       const path = chunkPath(target, id);
+      const { bavail, bsize } = statfsSync(unfinished);
+      if (keepBytes) assertRoom(directory, bavail * bsize, statSync(chunkPath(places, id)).size, keepBytes);
       copyFileSync(chunkPath(places, id), path, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
       sync(path);
       result.files.push({ id, rows: 0 });

@@ -55,6 +55,8 @@ export interface BackupJob {
   type: 'backup';
   places: Places;
   directory: string;
+  /** Disk space to leave free. */
+  keepBytes?: number;
 }
 
 export interface JobResult {

@@ -30,6 +30,19 @@ export function withoutDeleted(run: Run, series: number, generation: number, del
   return left.filter(({ from, to }) => from < to);
 }
 
+/** The share of a chunk's time span and range of series ids that a deletion covers. */
+export function deletedShare(
+  { era, firstNs, lastNs }: { era: number; firstNs: number; lastNs: number },
+  [first, last]: [number, number],
+  { series, from, to }: Deletion,
+): number {
+  if (first === last && !series.has(first)) return 0;
+  const coveredNs = Math.min(lastNs, offsetIn(era, to)) - Math.max(firstNs, offsetIn(era, from)) + 1;
+  if (coveredNs <= 0) return 0;
+  const count = first === last ? 1 : [...series].filter((id) => id >= first && id <= last).length;
+  return (coveredNs / (lastNs - firstNs + 1)) * (count / (last - first + 1));
+}
+
 /** Whether one deletion covers the whole span of the series. */
 export function isDeleted(
   { era, firstNs, lastNs }: { era: number; firstNs: number; lastNs: number },

@@ -1,4 +1,4 @@
-export { type Deletion, isDeleted, withoutDeleted } from './deletions.ts';
+export { type Deletion, deletedShare, withoutDeleted } from './deletions.ts';
 export { mergeRuns } from './merge.ts';
 export { readRuns, type Source } from './runs.ts';
 export { between } from './search.ts';

@@ -115,6 +115,8 @@ const STORE: Api = {
       rollupRequestSchema,
     ),
     'GET /store/size': internal("This store's share of the rows of readings, from its index."),
+    'GET /store/space': internal("The free space on this store's disk."),
+    'POST /store/space': internal('Release a part of the reserve if the disk is full.'),
     'POST /store/erase': internal("Delete a part of a device's readings from this store.", eraseRequestSchema),
     'POST /store/group/schema': internal("Get this member's databases and retention policies."),
     'POST /store/group/series': internal('List its series.', group.placeSchema),

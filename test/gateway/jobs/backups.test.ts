@@ -8,6 +8,7 @@ import { repeat, type Timer, VirtualClock } from '../../../core/time/index.ts';
 import { ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { cronSchedule } from '../../../gateway/jobs/scheduler/index.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
+import { TestDisk } from '../../support/in-process/disk.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
 const HOUR_MS = 3_600_000;
@@ -95,6 +96,20 @@ it('backs up on the chosen gateway, and rotates only its own files after a succe
   expect(files()).toEqual([two[0], two[2], '20260101T020030Z.backup', 'notes.backup']);
   await until(() => expect(own.problems).toEqual([]));
   expect(new Set(disk.writers)).toEqual(new Set(['g1']));
+});
+
+it('deletes only the surplus backups when a new one does not fit', async () => {
+  const { folder, start, run, files } = await bench();
+  const own = start('g1');
+  await own.change({ folder });
+  await run(own, 0);
+  await run(own, HOUR_MS);
+  await own.change({ keep: 1 });
+  const disk = new TestDisk(folder);
+  disk.fill(100 * 1024 * 1024);
+  await run(own, HOUR_MS).finally(() => disk.detach());
+  expect(files()).toEqual(['20260101T010000Z.backup']);
+  expect(own.problems).toEqual([{ code: 'BACKUP_FAILED', reason: expect.stringContaining('too little space') }]);
 });
 
 it('reports an overdue backup elsewhere, and makes it up after a restart', async () => {

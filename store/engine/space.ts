@@ -1,0 +1,71 @@
+import type { Compactor } from './compactor.ts';
+import type { Reserve } from './reserve.ts';
+import type { StoreState } from './state.ts';
+import type { StoreSpace } from './types.ts';
+
+/** On a low disk, the write-ahead log is flushed after growing this much, since chunk files are many times smaller. */
+const LOG_GROWTH_BYTES = 4 * 1024 * 1024;
+
+interface Parts {
+  state: StoreState;
+  log: { readonly bytes: number };
+  compactor: Compactor;
+  reserve: Reserve;
+}
+
+/** Keeps the reserve, and on a low disk returns the space of deleted and expired points without waiting for the next retention check. */
+export class Space implements StoreSpace {
+  readonly #parts: Parts;
+  #flushedLogBytes = 0;
+  #isDeleting = false;
+  #isSweepDue = true;
+  onDeletion: (() => void) | undefined;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  freeBytes(): Promise<number> {
+    return this.#parts.reserve.freeBytes();
+  }
+
+  release(): Promise<void> {
+    return this.#parts.reserve.release();
+  }
+
+  /** Makes room to persist a deletion or a shorter retention. */
+  async prepareDeletion(): Promise<void> {
+    const { state, reserve } = this.#parts;
+    await reserve.release(state.points.memoryBytes / 4);
+    await this.#flushLog();
+  }
+
+  noteDeletion(): void {
+    this.#isDeleting = true;
+    this.onDeletion?.();
+  }
+
+  async maintain(): Promise<void> {
+    const { state, log, compactor, reserve } = this.#parts;
+    await this.#flushLog();
+    if (this.#isDeleting) {
+      // A deletion has many steps. Waiting for a pause rewrites each file once.
+      [this.#isDeleting, this.#isSweepDue] = [false, true];
+      return this.onDeletion?.();
+    }
+    const isSweepDue = this.#isSweepDue;
+    this.#isSweepDue = false;
+    if (isSweepDue && (await reserve.isDiskLow())) await compactor.sweep();
+    const fileBytesMax = state.points.files.reduce((max, { file }) => Math.max(max, file.bytes), 0);
+    await reserve.refill(state.points.fileBytes + log.bytes, fileBytesMax);
+  }
+
+  async #flushLog(): Promise<void> {
+    const { log, compactor, reserve } = this.#parts;
+    this.#flushedLogBytes = Math.min(this.#flushedLogBytes, log.bytes);
+    if (log.bytes < this.#flushedLogBytes + LOG_GROWTH_BYTES || !(await reserve.isDiskLow())) return;
+    // The compactor retries a failed flush.
+    await compactor.seal().catch(() => {});
+    this.#flushedLogBytes = log.bytes;
+  }
+}

@@ -1,0 +1,94 @@
+import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { freeBytesOf } from '../../core/files/index.ts';
+import { StoreRemote } from '../../gateway/imports/store-remote.ts';
+import { KillableNode } from '../integration/killable-node.ts';
+import { eventually } from '../support/eventually.ts';
+import { lattice } from '../support/mesh.ts';
+import { json, kill } from './served-node.ts';
+
+const MIB = 1024 * 1024;
+const HOUR_MS = 3_600_000;
+const disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
+const isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=260m', 'tmpfs', disk]).status === 0;
+const soon = (check: () => unknown) => eventually(async () => check(), 60_000, 300);
+let node: KillableNode;
+afterAll(async () => {
+  await node?.destroy();
+  if (isMounted) spawnSync('umount', ['-l', disk]);
+  rmSync(disk, { recursive: true, force: true });
+});
+
+async function fill(leftBytes = 0): Promise<void> {
+  const bytes = Buffer.alloc((await freeBytesOf(disk)) - (leftBytes || -MIB));
+  const append = () => appendFileSync(join(disk, 'filler'), bytes);
+  if (leftBytes > 0) append();
+  else expect(append).toThrow(/ENOSPC/);
+}
+
+function chunkBytes(): number {
+  const folder = join(node.dataDir, 'store/chunks');
+  return readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
+}
+
+describe.skipIf(!isMounted)(`a node short of space${isMounted ? '' : ' (needs root, to mount a tmpfs)'}`, () => {
+  const run = (command: string) => lattice(...command.split(' '), '--data', node.dataDir);
+
+  beforeAll(async () => {
+    node = await KillableNode.prepare(disk);
+    await node.spawn();
+    const { url, db } = node.endpoints.store;
+    const store = new StoreRemote(url, db, node.endpoints);
+    for (const device of ['a', 'b', 'c']) {
+      const line = (_: unknown, hours: number): string =>
+        `reading,device=${device},site=home level=1,note="${randomBytes(900).toString('base64')}" ${Date.now() - hours * HOUR_MS}`;
+      expect(
+        await store.write(Array.from({ length: 2_400 }, line).join('\n'), { db, precision: 'ms' }),
+      ).toBeUndefined();
+    }
+    await store.ask('POST', '/store/compact');
+  });
+
+  it('stops backups and exports that do not fit, and leaves nothing behind', async () => {
+    await fill(131 * MIB);
+    const before = readdirSync(disk);
+    for (const command of ['backup', 'store backup', 'store export', 'data export --output'])
+      expect((await run(`${command} ${disk}/out`)).stderr, command).toContain('too little space');
+    expect(readdirSync(disk)).toEqual(before);
+  });
+
+  it('refuses an import and a scheduled backup', async () => {
+    appendFileSync(join(disk, 'in.lp'), 'reading,device=d,site=home level=1\n');
+    await fill(100 * MIB);
+    expect((await run(`store import ${disk}/in.lp`)).stderr).toMatch(/DISK_FULL.*The import stopped/);
+    await run('backups --schedule daily');
+    await soon(async () =>
+      expect(await run('status')).toMatchObject({ code: 1, stdout: expect.stringContaining('too little space') }),
+    );
+    await json(node, 'backups --schedule off');
+  });
+
+  it('shortens the retention after a restart at 0 bytes, and frees the space', async () => {
+    const before = chunkBytes();
+    await kill(node);
+    await fill();
+    await node.spawn();
+    await fill();
+    await json(node, 'site set --retention 60d --yes');
+    await soon(() => expect(chunkBytes()).toBeLessThan(0.7 * before));
+  });
+
+  it('deletes a device at 0 bytes, and frees the space', async () => {
+    const before = chunkBytes();
+    await fill();
+    await json(node, 'data delete --device a --yes');
+    await soon(() => expect(chunkBytes()).toBeLessThan(0.8 * before));
+    const left = await queryStore(node.endpoints, 'SELECT count(level) FROM reading GROUP BY device');
+    expect(left.map(({ tags }) => tags?.['device'])).toEqual(['b', 'c']);
+  });
+});
