@@ -18,6 +18,7 @@ import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { FeedBacklog } from './backlog.ts';
 import type { InputRules } from './input-rules.ts';
 import { FeedReader } from './reader.ts';
+import type { RefusedRecords } from './refused.ts';
 import type { Offsets, ReadOptions } from './scan.ts';
 import type { StandIn } from './stand-in.ts';
 
@@ -34,6 +35,7 @@ export interface FeedOriginOptions {
   site: string;
   store: BrokerStore;
   backlog: FeedBacklog;
+  refused: RefusedRecords;
   inputs: InputRules;
   clock: Clock;
   random: Random;
@@ -55,6 +57,8 @@ const EPOCH_DIGITS = 16;
 const DEFERRAL_FACTOR = 10;
 /** A long poll of at least this length need not end on time. */
 const IDLE_POLL_MS = 5_000;
+/** Refused messages follow the journal's, to keep their order, unless they have waited this long. */
+const REFUSED_WAIT_MS = 1_000;
 
 /** Serves feed requests from this broker's journal. */
 export class FeedOrigin {
@@ -76,9 +80,11 @@ export class FeedOrigin {
       this.#reader.noteRecord(position, record);
       for (const [wake, from] of this.#polls) if (this.#reader.hasMore(from)) wake();
     };
-    options.inputs.listeners.push(() => {
+    const wakeAll = (): void => {
       for (const wake of this.#polls.keys()) wake();
-    });
+    };
+    options.inputs.listeners.push(wakeAll);
+    options.refused.onAdded = wakeAll;
   }
 
   /** Never rejects. */
@@ -181,17 +187,23 @@ export class FeedOrigin {
   }
 
   async #fetch(
-    { from, waitMs, rulesVersion, urgent, knowsBridges }: FetchRequest,
+    { from, waitMs, rulesVersion, urgent, knowsBridges, refused: wanted }: FetchRequest,
     consumer: Consumer,
   ): Promise<FeedResult> {
-    const { inputs } = this.#options;
+    const { inputs, refused } = this.#options;
     // Track the backlog only for this site, so that another site's gateways, perhaps on a slow link, never throttle local
     // devices.
     const backlog = consumer.site === this.#options.site ? this.#options.backlog : undefined;
     backlog?.requested(from, waitMs);
     if (urgent !== undefined && backlog !== undefined) this.#options.onUrgent?.(urgent, waitMs);
-    if ((rulesVersion ?? inputs.version) === inputs.version) await this.#poll(from, waitMs);
-    const batch = await this.#reader.read(from, { ...consumer, knowsBridges });
+    if (wanted !== undefined && backlog !== undefined) refused.hasRules = wanted.hasRules;
+    if ((rulesVersion ?? inputs.version) === inputs.version && refused.waitedMs(wanted?.from) === undefined)
+      await this.#poll(from, waitMs);
+    const [options, waitedMs] = [{ ...consumer, knowsBridges }, refused.waitedMs(wanted?.from)];
+    const batch =
+      wanted && waitedMs !== undefined && (waitedMs >= REFUSED_WAIT_MS || !this.#reader.hasMore(from))
+        ? refused.read(wanted.from, from, this.#store.state.position + 1, options)
+        : await this.#reader.read(from, options);
     batch.lineage = tipOf(this.#lineage());
     backlog?.served(from, batch);
     if ((rulesVersion ?? '') !== inputs.version) batch.rules = { version: inputs.version, spans: inputs.spans };

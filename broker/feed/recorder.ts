@@ -18,6 +18,7 @@ import {
 } from '../persistence/state/index.ts';
 import { isIngestedMeshTopic } from '../topic-filters/index.ts';
 import { DistinctReceiveTimes } from './receive-times.ts';
+import type { RefusedRecords } from './refused.ts';
 
 export interface FeedRecorderOptions {
   site: string;
@@ -27,6 +28,7 @@ export interface FeedRecorderOptions {
   /** Whether an account may announce topics by Home Assistant discovery. */
   isAnnouncer: (account: string) => boolean;
   store: BrokerStore;
+  refused: RefusedRecords;
   clock: Clock;
   isClockSynced: () => boolean;
   eras?: { readonly tag: number } | undefined;
@@ -168,9 +170,15 @@ export class FeedRecorder {
       },
       (error) => {
         onRefused(error, writer.count);
+        this.noteUnwritten(record);
         for (const shard of shardsOf(record)) this.noteLost(shard, 1);
       },
     );
+  }
+
+  /** Passes a record that the disk refused to the gateways' alerts and automations. */
+  noteUnwritten(record: Buffer): void {
+    if (this.#options.store.refusal === undefined) this.#options.refused.add(record);
   }
 
   /** Counts messages that the disk refused and that their publishers will not retry. */

@@ -18,11 +18,12 @@ import {
   FeedRelay,
   InputRules,
   IntakeMonitor,
+  RefusedRecords,
   StandIn,
 } from '../feed/index.ts';
 import { DeviceWatch } from '../monitoring/tracing/device-watch.ts';
 import { announcerTest, permissionsOf } from '../mqtt/auth/index.ts';
-import type { Connection } from '../mqtt/server/index.ts';
+import { type Connection, HeldConnections } from '../mqtt/server/index.ts';
 import type { Links } from './links.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
 
@@ -38,6 +39,7 @@ export interface Feed extends BrokerPart {
   observer: DeviceWatch;
   recorder: FeedRecorder;
   relay: FeedRelay;
+  held: HeldConnections;
   intake: FairIntake;
   isClockSynced(): boolean;
   /** Gives a gateway in this process direct access to the feed, over its connection. */
@@ -74,7 +76,10 @@ export function createFeed(
       lastNtpSyncMs,
       file: eraFile(dataDir, log),
     });
+  const refused = new RefusedRecords(clock);
+  const held = new HeldConnections({ store, refused, dataDir, clock });
   const recorder = new FeedRecorder({
+    refused,
     site,
     topics: ingest.topics,
     distinctTimes: ingest.distinctTimes,
@@ -95,6 +100,7 @@ export function createFeed(
     site,
     store,
     backlog,
+    refused,
     inputs,
     clock,
     random,
@@ -172,6 +178,7 @@ export function createFeed(
   const stop = async (): Promise<void> => {
     stopped.abort();
     inputs.stop();
+    held.stop();
     intake.stop();
     relay.stop();
     recorder.stop();
@@ -186,5 +193,5 @@ export function createFeed(
     halt: () => monitor.stop(),
     stop,
   };
-  return { ...part, inputs, observer, recorder, relay, intake, isClockSynced, localFeed };
+  return { ...part, inputs, observer, recorder, relay, held, intake, isClockSynced, localFeed };
 }

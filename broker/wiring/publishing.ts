@@ -12,13 +12,13 @@ import type { BrokerContext } from './part.ts';
 export function createPublishPaths(
   { config, brokerId, site, store, messageRouter, counters, clock, log }: BrokerContext,
   { port, federation, shares }: Links,
-  { recorder, relay, inputs, observer }: Feed,
+  { recorder, relay, inputs, observer, held }: Feed,
   onCommand: (identity: Identity, payload: Buffer) => void,
 ): { ingress: Ingress; hotPath: FastPath | undefined } {
   const dispatch = new ShareDispatch({ store, router: shares, counters, log });
   messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
   messageRouter.onDetached = (session, isPersistent) => dispatch.memberGone(session, isPersistent);
-  const shared = { site, store, messageRouter, counters, clock, recorder, inputs, observer, shares };
+  const shared = { site, store, messageRouter, counters, clock, recorder, inputs, observer, shares, held };
   const forwarding = {
     onVolatile: (message: VolatileMessage, targets?: readonly ShareTarget[]) => port.emitVolatile(message, targets),
     mustFollow: (topic: string) => federation.mustFollow(topic),

@@ -37,6 +37,7 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
   const server = new MqttServer({
     ...shared,
     intake: feed.intake,
+    held: feed.held,
     observer: feed.observer,
     roaming,
     hasAlternative,

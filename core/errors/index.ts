@@ -1,4 +1,5 @@
 export { ERROR_CODES, type ErrorCode } from './codes.ts';
+export { diskStateOf } from './disk-state.ts';
 export { EXIT, errorLine, exitCodeOf } from './exit-codes.ts';
 export { codeOf, errnoOf, fetchFaultOf, LatticeError, messageOf, unsupportedFormat } from './lattice-error.ts';
 export { assertNesting, isNestedDeeper, NESTING_MAX } from './nesting.ts';

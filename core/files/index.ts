@@ -50,6 +50,7 @@ export {
   writeMirrored,
 } from './mirrored-file.ts';
 export { certificatesIn, readPem, type TlsFiles } from './pem.ts';
+export { diskFailureOf, probeDisk } from './probe.ts';
 export {
   isRefusedData,
   readProtectedFile,

@@ -70,6 +70,8 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     knowsBridges: z.boolean().optional(),
     /** Shards whose QoS 0 messages should be journalled promptly, even with low wear. */
     urgent: z.array(shard).max(SHARD_COUNT).optional(),
+    /** Also asks for the messages that the journal could not write, from the last `refusedEnd` on; see broker/feed/refused.ts. */
+    refused: z.object({ from: count, hasRules: z.boolean() }).optional(),
     copy,
     lineage,
   }),
@@ -136,6 +138,8 @@ export type FeedResult = { isStreamed?: true } & (
       advances: FeedAdvance[];
       messages: FeedMessages;
       hasMore: boolean;
+      /** Present if the messages are not in the journal. They have no offsets, and must not be stored. */
+      refusedEnd?: number;
       lineage?: Lineage | undefined;
       eras?: ClockEra[];
       /** The input rules added at run time, and when each was in force; see core/inputs/added-rules.ts. */

@@ -205,7 +205,11 @@ export class Engine {
   get isActing(): boolean {
     if (!this.isAlone) return this.#isLeader;
     const own = this.#options.gateway;
-    return !this.peers().some(({ gateway, role }) => role === 'leader' || (role === 'alone' && gateway < own));
+    const yields = this.reports.fresh().some(({ gateway, hasHandedOver }) => gateway === own && hasHandedOver);
+    return !this.peers().some(
+      ({ gateway, role, hasHandedOver }) =>
+        role === 'leader' || (role === 'alone' && !hasHandedOver && (yields || gateway < own)),
+    );
   }
 
   /** Keeps `isAlone` and `isActing` current while `isNeeded` holds, even without alert rules. It is asked when a key changes. */

@@ -126,6 +126,8 @@ export class Engine {
 
   /** Whether this gateway has rules that may have been changed or removed without its knowledge. */
   get isUnconfirmed(): boolean {
+    // Rules change only through a gateway, so the only one cannot have missed a change.
+    if (this.#confirmedMs !== undefined && this.#peers().length === 0) return false;
     const { alone, connected } = START_WAIT_MS;
     const start = this.election.isActing || !this.#peers().some(({ isUp }) => isUp) ? alone : connected;
     return this.nowMs() >= (this.#confirmedMs === undefined ? this.#startedMs + start : this.#confirmedMs + REPORT_MS);

@@ -47,6 +47,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
         return [{ name: 'devices in anomaly detection', used, max, advice }];
       },
       observeNewest: (batch, index) => engine?.watcher.note(batch, index),
+      hasRules: () => (engine?.mirror.rules.size ?? 0) > 0,
       onShardsLost(shards) {
         anomalies.forget(shards);
         engine?.watcher.forget(shards);
@@ -87,6 +88,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
   const isDiskFull = (): boolean => (percent ?? 0) >= FULL_PERCENT || codeOf(readings.fault) === 'DISK_FULL';
   const storageFault = (): string | undefined => {
     if (isDiskFull()) return 'the disk is full';
+    if (readings.diskState !== undefined) return `the disk is ${readings.diskState}`;
     if (!readings.replicator.isStoreUp) return 'the store is down';
     if (!delivery.journals.all.some(({ state }) => state === 'up')) return 'no broker is reachable';
     return readings.refusal;
@@ -145,6 +147,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
           .map(([broker]) => `${broker} acknowledges with one copy`),
         diskPercent: percent,
         isDiskFull: isDiskFull(),
+        hasHandedOver: site.shards?.service.hasHandedOver || undefined,
         ...(await downtime.report()),
         losses: gaps.map(({ node, cause, toMs }) => ({ node, cause, atMs: toMs })),
       };

@@ -113,6 +113,7 @@ async function start(site: Site): Promise<Automations> {
     effects,
     routes: (app) => automationRoutes(app, site, service),
     observeNewest: (batch, index) => tap.note(batch, index),
+    hasRules: () => engine.isInUse,
     urgentShards: () => tap.urgentShards(),
     async onDevice(change) {
       if (change.kind !== 'remove') await service.moveDevice(change.from, change.to, change.kind === 'merge');

@@ -57,6 +57,12 @@ export class FormulaStage implements Stage {
     this.#state = state;
   }
 
+  fork(): Stage {
+    const state = this.#state();
+    const forked = state && { settings: state.settings, formulas: state.formulas, samples: state.samples.fork() };
+    return new FormulaStage(() => forked);
+  }
+
   apply(batch: ReadingBatch, index: number, seenMs: number): void {
     const state = this.#state();
     if (state === undefined) return;

@@ -38,6 +38,11 @@ export class Samples {
     this.#leaves = leaves;
   }
 
+  /** A view whose own samples are neither saved nor visible here. */
+  fork(): Samples {
+    return new Samples({ get: (key, leaf) => this.find({ key, leaf, metric: '' }), set() {} });
+  }
+
   note(row: DeviceRow, input: Input, value: Value, { tsMs, seenMs, isLive }: Moment): void {
     const [own, saved] = [this.#local(input), this.#saved(input)];
     const [, lastMs = tsMs, lastSeenMs = seenMs, knownMs = 0] = own ?? saved ?? [];

@@ -10,8 +10,6 @@ import { methodsOf } from './methods.ts';
 import { StateMessages } from './states.ts';
 import { UsualFields } from './usual-fields.ts';
 
-/** A poll is dropped, and counted as skipped, while this many of the device's messages await the broker's acknowledgement. */
-const IN_FLIGHT_MAX = 16;
 const ERROR_LENGTH_MAX = 300;
 /** The share of skipped polls is averaged over about `polls`, and is a problem above `shareMax`. */
 const SKIPS = { polls: 10, shareMax: 0.25 };
@@ -126,7 +124,7 @@ export class PolledDevice {
     const { counts, clock, log, nameOf } = this.#host;
     const { name } = this.assignment;
     const isFailed = result instanceof Error;
-    const isDropped = !isFailed && this.#link.inFlight >= IN_FLIGHT_MAX;
+    const isDropped = !isFailed && this.#link.isBlocked;
     const skipped = skippedBefore + Number(isDropped);
     counts.polls++;
     counts.failed += Number(isFailed);

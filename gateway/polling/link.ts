@@ -3,6 +3,8 @@ import type { BrokerConnector, FailoverConnection } from '../../core/net/mqtt/in
 import { meshTopic, type TopicKind } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 
+/** Beyond this many unacknowledged messages, QoS 0 is used, which a broker whose disk fails still passes to alerts and automations. */
+const IN_FLIGHT_MAX = 16;
 const RETRY_MS = 1_000;
 const KEEPALIVE_S = 5;
 const CLOSE_TIMEOUT_MS = 1_000;
@@ -27,13 +29,18 @@ export class BrokerLink {
   /** Why the last connection failed or ended. */
   fault: string | undefined;
   /** Publishes that await their acknowledgement. */
-  inFlight = 0;
+  #inFlight = 0;
   readonly #options: LinkOptions;
   #client: MqttClient | undefined;
   #connection: FailoverConnection | undefined;
 
   constructor(options: LinkOptions) {
     this.#options = options;
+  }
+
+  /** Whether the broker has stopped reading. */
+  get isBlocked(): boolean {
+    return this.#client?.stream.writableNeedDrain === true;
   }
 
   connect(): void {
@@ -51,7 +58,7 @@ export class BrokerLink {
   #use(client: MqttClient): void {
     const { onUp, onDown, onMessage } = this.#options;
     let fault = 'the connection was closed';
-    [this.#client, this.inFlight] = [client, 0];
+    [this.#client, this.#inFlight] = [client, 0];
     client.once('connect', () => {
       if (this.#client !== client) return;
       this.fault = undefined;
@@ -74,9 +81,9 @@ export class BrokerLink {
   publish(kind: TopicKind, payload: string | Uint8Array, retain = false): void {
     const client = this.#client;
     if (!client?.connected) return;
-    this.inFlight++;
-    client.publish(this.#topic(kind), Buffer.from(payload), { qos: 1, retain }, () => {
-      if (this.#client === client) this.inFlight--;
+    const qos = this.#inFlight++ < IN_FLIGHT_MAX ? 1 : 0;
+    client.publish(this.#topic(kind), Buffer.from(payload), { qos, retain }, () => {
+      if (this.#client === client) this.#inFlight--;
     });
   }
 

@@ -11,6 +11,8 @@ export interface Stage {
   apply(batch: ReadingBatch, index: number, atMs: number, formerKey?: string): void;
   /** Whether the stage judges a marker, such as -127 °C, in this metric of the device `key`, so that decoding must keep it. */
   keepsMarker?(key: string, metric: string, atMs: number): boolean;
+  /** For a stage that remembers readings: a copy with a separate memory. */
+  fork?(): Stage;
 }
 
 export interface ShapeChange {

@@ -2,6 +2,7 @@ import { derivedPassword } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import {
+  ALERT_TOPIC_PREFIX,
   FEED_REQUEST_TOPIC,
   FEED_RESPONSE_TOPIC,
   HOME_ASSISTANT_STATUS_TOPIC,
@@ -61,7 +62,9 @@ export class BrokerSession {
   /** Rejects while the broker is unreachable. */
   readonly publish = async (topic: string, payload: string, retain = false, qos: 0 | 1 = 1): Promise<void> => {
     const isUnwanted = qos === 0 && !retain && this.client.localFeed?.hasSubscribers(topic) === false;
-    if (!isUnwanted) await this.client.publish(topic, payload, { qos, retain });
+    // At QoS 1, an alert would wait until the disk is repaired.
+    const skipsJournal = this.#site.readings.isDiskUnwritable && topic.startsWith(ALERT_TOPIC_PREFIX);
+    if (!isUnwanted) await this.client.publish(topic, payload, { qos: skipsJournal ? 0 : qos, retain });
   };
 
   /** Publishes at QoS 0, and ignores a failure. */

@@ -2,8 +2,9 @@ import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
+import { probeDisk } from '../../core/files/index.ts';
 import { repeat, type Timer } from '../../core/time/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
+import { type DurableLog, diskError } from '../../core/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { Scrubber, segmentBytesOf } from '../pipeline/buffer/index.ts';
 import { BufferLimits, type BufferLimitsOptions } from '../pipeline/overflow/buffer-limits.ts';
@@ -23,6 +24,9 @@ export interface BufferMaintenanceOptions
 
 export class BufferMaintenance {
   readonly bounds: BufferLimits;
+  /** Set it after a failed write on this machine. The disk is then probed until it works, since no reading may come to test it. */
+  isDiskSuspect = false;
+  diskFault: unknown;
   readonly #options: BufferMaintenanceOptions;
   readonly #scrubber: Scrubber;
   #free = { bytes: 0, atMs: 0 };
@@ -75,6 +79,12 @@ export class BufferMaintenance {
   }
 
   async #look(): Promise<void> {
+    if (this.isDiskSuspect) {
+      const { dataDir } = this.#options.config;
+      const error = await probeDisk(dataDir);
+      this.isDiskSuspect = error !== undefined;
+      this.diskFault = error && diskError(error, `Writing in ${dataDir}`);
+    }
     try {
       await this.bounds.look();
       this.#lastError = undefined;

@@ -29,8 +29,10 @@ export interface Running {
   stages?: readonly Stage[];
   /** Called with the readings from index `from` up to `to`, once they are buffered. Must not block, throw or keep the batch. */
   observe?(batch: ReadingBatch, from: number, to: number): void;
-  /** Like `observe`, but only for a reading that is its device's newest. */
+  /** Like `observe`, but only for a reading that is its device's newest, even if it cannot be stored. It may come twice. */
   observeNewest?(batch: ReadingBatch, index: number): void;
+  /** Whether `observeNewest` must get live readings while the disk fails. */
+  hasRules?(): boolean;
   /** The shards whose readings must be fetched from the brokers without the usual batching delay. */
   urgentShards?(): number[];
   /** Called when another gateway takes over the devices of these shards. */

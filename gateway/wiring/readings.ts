@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { codeOf, diskStateOf, messageOf } from '../../core/errors/index.ts';
 import { createInputRouter, forAddedRules } from '../../core/inputs/index.ts';
 import type { BrokerHealth, InputDecoder } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -64,6 +64,7 @@ export interface ReadingsOptions {
   features?: Features;
   /** Decodes topics outside `mesh/v1`. */
   inputs?: InputDecoder;
+  forkInputs?: () => InputDecoder;
   /** Holds what devices have declared, such as discovery messages, for `inputs` to decode with. */
   declarations?: SharedStore;
   claims?: NameClaims;
@@ -102,6 +103,7 @@ export class Readings {
       // Syncs more often in a cluster: cursors commit only after a sync, and other gateways resume and count from them.
       ...(config.members.length > 1 && (config.machines ? NODES_SYNC : { syncMs: SHARED_SYNC_MS })),
       ...(options.syncMs !== undefined && { syncMs: options.syncMs }),
+      onWriteFailed: () => (this.#maintenance.isDiskSuspect = true),
       onSync: () => this.retimer.flush(),
     });
     this.buffer = buffer;
@@ -162,6 +164,7 @@ export class Readings {
         registry: this.live.sink,
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs, timeZoneAt: options.timeZoneAt },
         claims: options.claims,
+        forkInputs: options.forkInputs,
         declarations: options.declarations,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
         isRemoteSite: features?.isRemoteSite,
@@ -227,6 +230,12 @@ export class Readings {
       flushDeferred: () => this.outputs.flushDeferred(),
       intake: this.intake,
       intervalMs: this.fetchMs,
+      live: {
+        take: (fetched) => this.intake.live.take(fetched),
+        hasRules: () => features?.with('hasRules').some((each) => each.hasRules()) === true,
+        isBlocked: () => this.fault !== undefined,
+        onRefused: (origin) => (this.#maintenance.isDiskSuspect ||= origin === options.feedClient.localOrigin),
+      },
       urgentShards: () => features?.with('urgentShards').flatMap((each) => each.urgentShards()),
       removed: config.broker.removed,
       drained: config.broker.drained,
@@ -294,6 +303,17 @@ export class Readings {
 
   /** The error behind `refusal`. */
   get fault(): unknown {
-    return this.#maintenance.bounds.fault ?? this.buffer.refusal ?? this.intake.fault;
+    return this.#maintenance.bounds.fault ?? this.buffer.refusal ?? this.intake.fault ?? this.#maintenance.diskFault;
+  }
+
+  /** Whether even a small write fails. */
+  get isDiskUnwritable(): boolean {
+    return this.#maintenance.diskFault !== undefined;
+  }
+
+  /** Undefined while the disk works. */
+  get diskState(): ReturnType<typeof diskStateOf> {
+    const { fault } = this;
+    return fault === undefined ? undefined : diskStateOf({ code: codeOf(fault), reason: messageOf(fault) });
   }
 }

@@ -8,6 +8,7 @@ import { ownAccount, shardAccounts } from '../pipeline/accounting/index.ts';
 import type { MeshClient } from '../pipeline/ingest/index.ts';
 import { SettingsGate } from '../pipeline/settings-gate.ts';
 import {
+  DiskHandover,
   handOverLosses,
   LoadMeter,
   loadMap,
@@ -26,7 +27,7 @@ export interface ShardPartsOptions {
   cluster: ClusterParts;
   readings: Readings;
   shared: SharedState;
-  client: Pick<MeshClient, 'setShards'>;
+  client: Pick<MeshClient, 'setShards' | 'isUp'>;
 }
 
 export class ShardParts {
@@ -42,6 +43,7 @@ export class ShardParts {
   readonly #stopped = new AbortController();
   readonly #load: LoadMeter;
   readonly #losses: ReturnType<typeof handOverLosses>;
+  readonly #handover: DiskHandover;
   #covering: Timer | undefined;
   readonly #stopListening: () => void;
 
@@ -109,12 +111,20 @@ export class ShardParts {
     });
     const { takeoverAfterMs: afterMs } = config.membership;
     const unreachable = (): string[] => peers.filter((name) => !transport.isUp(name));
+    this.#handover = new DiskHandover({
+      gateway: config.id,
+      transport,
+      peers: () => peers,
+      wallMs: () => cluster.meshClock.wallMs(),
+      hasDiskFault: () => readings.diskState !== undefined,
+      canRead: () => this.settings.isOpen && client.isUp && roles.map !== undefined,
+    });
     let isMember = false;
     this.#stopListening = agreement.onMembers((names) => {
       peers = names.filter((name) => name !== config.id);
       if (afterMs !== undefined && peers.length > 0)
         this.#covering ??= watchUnreachable({ clock: deps.clock, afterMs, unreachable }, (gone) =>
-          this.service.cover(gone),
+          this.service.cover(gone, this.#handover.tick()),
         );
       const wasMember = isMember;
       isMember = names.includes(config.id);
@@ -141,6 +151,7 @@ export class ShardParts {
     this.#covering?.cancel();
     this.#stopListening();
     this.#losses.stop();
+    this.#handover.stop();
     this.watermarks.stop();
     await this.service.stop();
     this.#load.stop();

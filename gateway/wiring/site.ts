@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator } from '../../core/auth/index.ts';
+import { createInputs } from '../../core/inputs/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
@@ -10,7 +11,7 @@ import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from '../outputs/index.ts';
-import { NameClaims } from '../pipeline/ingest/index.ts';
+import { NameClaims, scratchStore } from '../pipeline/ingest/index.ts';
 import { SiteInspector } from '../pipeline/trace/index.ts';
 import type { LiveSettings } from '../settings/index.ts';
 import { BrokerSession } from './broker-session.ts';
@@ -126,6 +127,7 @@ export class Site {
       devices: this.fleet,
       features: this.features,
       inputs: this.inputs.decode,
+      forkInputs: () => createInputs(config.inputs, scratchStore(this.declarations)),
       claims: this.claims,
       declarations: this.declarations,
       feedClient: this.broker.feed,

@@ -1,6 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteShorthandOptionsWithHandler } from 'fastify';
 import type { Identity } from '../../core/auth/index.ts';
 import type { ErrorCode } from '../../core/errors/index.ts';
+import { codeOf } from '../../core/errors/index.ts';
 import { INVALID_UTF8 } from '../../core/line-protocol/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
 import type { Engine, WriteOutcome, WriteRequest } from '../engine/index.ts';
@@ -124,7 +125,8 @@ export async function writeTo(
     return refusalOf(engine, request) ?? answerTo(await store.write(request));
   } catch (error) {
     const status = statusOf(error);
-    if (status >= 500) log.error({ err: error }, 'write failed');
+    // Gateways retry for as long as a disk fails, and log it themselves.
+    if (status >= 500) log[codeOf(error).startsWith('DISK_') ? 'info' : 'error']({ err: error }, 'write failed');
     return { status, message: messageFor(error) };
   }
 }

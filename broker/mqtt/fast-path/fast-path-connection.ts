@@ -113,6 +113,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     const topicStart = bodyStart + 2;
     if (topicStart > end || this.connection.sender === undefined) return false;
     if (this.connection.isCommandOnly || this.connection.isReported) return false;
+    if (isQos1 && this.connection.mayResend) return false;
     const topicEnd = topicStart + (((bytes[bodyStart] as number) << 8) | (bytes[bodyStart + 1] as number));
     if (topicEnd + (isQos1 ? 2 : 0) > end) return false;
     if (isQos1 && bytes[topicEnd] === 0 && bytes[topicEnd + 1] === 0) return false;

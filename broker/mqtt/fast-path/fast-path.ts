@@ -18,6 +18,7 @@ import {
   type Connection,
   type DeviceObserver,
   disconnectFor,
+  type HeldConnections,
   type MessageRouter,
 } from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
@@ -49,6 +50,7 @@ export interface FastPathOptions {
   onRefused: (error: unknown) => void;
   /** Delay between a failed write and disconnecting its publishers. */
   holdMs: number;
+  held: HeldConnections;
   recorder: FeedRecorder;
   inputs: InputRules;
   observer: DeviceObserver;
@@ -326,16 +328,22 @@ export class FastPath {
     this.#options.messageRouter.offer(sender, message, topic, lesserQos(message.qos, qos), sharded);
   }
 
-  /** The write failed, so nothing is acknowledged. The clients are disconnected after `holdMs` and then retry. */
+  /** The write failed, so nothing is acknowledged. Clients that are not command-only are disconnected after `holdMs`. */
   #failed(batch: PacketBatch, error: unknown): void {
-    const { counters, clock, holdMs, onRefused } = this.#options;
+    const { counters, clock, holdMs, onRefused, held } = this.#options;
     onRefused(error);
     this.#early.abort(batch.early);
     counters.refused += batch.count;
-    for (const handler of batch.handlers) handler.connection.pendingPublishes -= 1;
+    this.recorder.noteUnwritten(batch.bytes);
+    for (const { connection } of new Set(batch.handlers)) this.observer.journalRefused(connection, error);
+    for (const [index, { connection }] of batch.handlers.entries()) {
+      const { topic, shard } = batch.routes[index] as Route;
+      const sent = { topic, payload: batch.contentOf(index).payload as Buffer, messageId: batch.packetIds[index] };
+      connection.pendingPublishes -= 1;
+      held.noteRefused(connection, sent, shard !== NO_SHARD);
+    }
     const handlers = new Set(batch.handlers.filter(({ connection }) => !connection.isCommandOnly));
     for (const handler of handlers) handler.isHeld = true;
-    for (const { connection } of handlers) this.observer.journalRefused(connection, error);
     clock.setTimer(holdMs, () => {
       for (const { connection } of handlers) disconnectFor(connection, error);
     });

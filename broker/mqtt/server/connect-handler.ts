@@ -9,6 +9,7 @@ import { clientIdOf, sessionKey } from '../../session-migration/index.ts';
 import { ClientAuthenticator, connackCodeOf, looksLikeBridge, Permissions, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
+import type { HeldConnections } from './held-connections.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import type { SwitchConnections } from './switch-connections.ts';
 import type { ThrottledLog } from './throttled-log.ts';
@@ -28,6 +29,7 @@ export interface ConnectHandlerOptions {
   isDraining: () => boolean;
   offline: OfflineSessions;
   switches: SwitchConnections;
+  held: HeldConnections;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
   claim: (connection: Connection, username: string) => Promise<void>;
 }
@@ -89,6 +91,7 @@ export class ConnectHandler {
         throw new LatticeError('TOPIC_FORBIDDEN', `"${identity.username}" may not publish a will to "${will.topic}".`);
       }
     }
+    this.#options.held.admit(connection);
     if (connection.isCommandOnly) {
       // The client gets a session in memory. Its stored one, here or on another broker, is left for its next connection.
       connection.isResumed = !client._cleanStart && store.state.sessions.has(client.id);

@@ -51,8 +51,10 @@ export interface Connection {
   hasBridgeBit: boolean;
   isIdGenerated: boolean;
   hasStoredWill: boolean;
-  /** The client still receives messages, but its own are neither stored nor acknowledged. See SwitchConnections. */
+  /** The client still receives messages, but its own are neither stored nor acknowledged. See SwitchConnections and HeldConnections. */
   isCommandOnly: boolean;
+  /** It may still resend messages that the journal refused on an earlier connection. */
+  mayResend: boolean;
   /** Its messages also go directly to the automations, whose gateway cannot ingest them. */
   isReported: boolean;
   /** Other brokers that hold a session for the client. */
@@ -90,6 +92,7 @@ export class Connections {
       isIdGenerated: false,
       hasStoredWill: false,
       isCommandOnly: false,
+      mayResend: false,
       isReported: false,
       holders: NO_HOLDERS,
       transfer: undefined,

@@ -1,5 +1,6 @@
 export type { Connection } from './connection.ts';
 export type { DeviceObserver, ObservedMessage, RefusedClient } from './device-observer.ts';
+export { HeldConnections } from './held-connections.ts';
 export { type BridgedMessage, HOLD_MS, Ingress } from './ingress.ts';
 export { LinkPacer } from './link-pacer.ts';
 export { type HttpClient, type Listeners, openListeners } from './listeners.ts';

@@ -7,6 +7,7 @@ import {
   FEED_RESPONSE_TOPIC,
   isMeshName,
   meshTopic,
+  parseMeshTopic,
 } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
@@ -14,6 +15,7 @@ import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, FeedRelay, InputRules, IntakeShare } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
+  encodeRecord,
   fingerprintOf,
   isRetransmission,
   NO_SHARD,
@@ -32,6 +34,7 @@ import { topicFault } from '../auth/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
+import type { HeldConnections } from './held-connections.ts';
 import type { MessageRouter } from './message-router.ts';
 
 /** A PUBLISH or will, as passed by Aedes. */
@@ -78,6 +81,7 @@ export interface IngressOptions {
   recorder: FeedRecorder;
   inputs: InputRules;
   feed: FeedRelay;
+  held: HeldConnections;
   observer: DeviceObserver;
   shares: ShareRouter<Session>;
   /** Called for each local, non-retained QoS 0 message that another broker may want. */
@@ -132,6 +136,26 @@ export class Ingress {
     // Handle a broker command before routing it, because the publisher's identity does not travel with a routed message.
     if (packet.topic === this.#commandTopic) this.#options.onCommand(connection.identity as Identity, payload);
     this.#admit(connection, { ...packet, payload }, false, done);
+  }
+
+  /** Takes a QoS 1 or 2 PUBLISH of a command-only connection, which passed `check`. */
+  takeUnwritten(connection: Connection, given: IncomingPacket): void {
+    const packet = { ...given, topic: connection.permissions?.topicFor(given.topic) ?? given.topic };
+    const record = this.#recordFrom(connection, packet);
+    this.#options.counters.refused += 1;
+    charge(connection, packet, record.receipt);
+    this.#noteUnwritten(connection, packet, record);
+  }
+
+  #noteUnwritten(connection: Connection, packet: IncomingPacket, record: PublishRecord): void {
+    const { recorder, held } = this.#options;
+    const kind = parseMeshTopic(packet.topic)?.kind;
+    const isReading = record.receipt !== undefined;
+    if (isReading) recorder.noteUnwritten(encodeRecord(record));
+    if (packet.qos > 0 && !record.will) held.noteRefused(connection, packet, isReading);
+    // Gateways get these by subscription, and a repeat is harmless.
+    if (held.isActive && (kind === 'availability' || kind === 'health'))
+      this.#routeVolatile(volatileMessage(packet.topic, Buffer.from(packet.payload)));
   }
 
   takeWill(connection: Connection, will: IncomingPacket): void {
@@ -228,6 +252,8 @@ export class Ingress {
         };
         store.commitWith(record, committed, (error) => {
           if (!isReplay) store.state.feed.forgetBridged(packet.topic);
+          // The remote broker resends any other message, whose age is then unknown.
+          if (packet.qos === 0) recorder.noteUnwritten(encodeRecord(record));
           reject(error);
         });
         return;
@@ -248,7 +274,10 @@ export class Ingress {
     const packet = { ...message, qos: 1, retain: false } as const;
     const record = this.#recordOf(packet, account);
     charge({ share }, packet, record.receipt);
-    await store.commit(record);
+    await store.commit(record).catch((error: unknown) => {
+      this.#options.recorder.noteUnwritten(encodeRecord(record));
+      throw error;
+    });
     counters.published += 1;
     observer.received(packet, account, record.receipt);
   }
@@ -316,10 +345,7 @@ export class Ingress {
   #takeDurable(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
     const { store, counters, observer, clock, sharedSync, isWantedElsewhere } = this.#options;
     const account = connection.identity?.username ?? '';
-    const record: PublishRecord = {
-      ...this.#recordOf(packet, connection.permissions?.account ?? account),
-      clientId: connection.client.id,
-    };
+    const record = this.#recordFrom(connection, packet);
     if (packet.qos === 2 && !isWill && packet.messageId !== undefined) record.messageId = packet.messageId;
     if (isWill) {
       record.will = true;
@@ -339,6 +365,7 @@ export class Ingress {
       connection.pendingPublishes -= 1;
       if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
       observer.journalRefused(connection, error, packet.topic);
+      this.#noteUnwritten(connection, packet, record);
       this.#hold(packet, error, done);
     };
     const isReading = (record.receipt?.shard ?? NO_SHARD) !== NO_SHARD;
@@ -389,6 +416,14 @@ export class Ingress {
     });
   }
 
+  /** A reading that is resent after a refusal keeps its first receive time. */
+  #recordFrom(connection: Connection, packet: IncomingPacket): PublishRecord {
+    const { permissions, identity, client } = connection;
+    const record = { ...this.#recordOf(packet, permissions?.account ?? identity?.username ?? ''), clientId: client.id };
+    if (record.receipt) record.receipt.receivedMs -= this.#options.held.resends.ageMsOf(connection, packet) ?? 0;
+    return record;
+  }
+
   #recordOf({ topic, payload, qos, retain, properties }: IncomingPacket, account: string): PublishRecord {
     const { brokerId, store, clock, recorder } = this.#options;
     const stampMs = retain ? store.hlc.now() : Math.floor(clock.wallMs());
@@ -402,7 +437,7 @@ export class Ingress {
     return shares.length === 0 ? record : { ...record, shares: [...shares] };
   }
 
-  /** The write failed, so nothing is acknowledged. The client is disconnected after HOLD_MS and then retries. */
+  /** The write failed, so nothing is acknowledged. Unless it is command-only, the client is disconnected after HOLD_MS. */
   #hold({ qos }: IncomingPacket, error: unknown, done: Done): void {
     this.noteRefusal(error);
     if (qos === 0) {

@@ -28,12 +28,14 @@ import { ThrottledLog } from './throttled-log.ts';
 /** The memory for packets and uploads that are being received holds this many of the largest size. */
 const UNFINISHED = { packets: 32, bytesMin: 64 * 1_024 * 1_024 };
 
-export interface ListenersOptions {
+type Served = Pick<Connection, 'identity' | 'socket'>;
+
+export interface ListenersOptions<C extends Served = Connection> {
   config: BrokerConfig;
   clock: Clock;
   log: Logger;
-  serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => Connection;
-  observer: DeviceObserver;
+  serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => C;
+  observer: Pick<DeviceObserver, 'loginRefused' | 'publishRefused'>;
   counters: Counters;
   onSocket?: (socket: net.Socket) => void;
   /** Called for each connection closed before it reaches Aedes. */
@@ -56,12 +58,12 @@ export interface HttpClient {
   onAccepted(): void;
 }
 
-export interface Listeners {
+export interface Listeners<C extends Served = Connection> {
   readonly port: number;
   readonly wsPort: number | undefined;
   readonly tlsPort: number | undefined;
   /** Serves an in-process client, without TLS or connection limits. Undefined once closing. */
-  acceptInProcess(stream: Duplex): Connection | undefined;
+  acceptInProcess(stream: Duplex): C | undefined;
   /** Stops accepting; open connections stay open. */
   refuse(): void;
   /** Stops accepting and closes every connection. */
@@ -69,7 +71,7 @@ export interface Listeners {
 }
 
 /** Listens for MQTT over TCP and, if configured, WebSocket and TLS. Throws PORT_TAKEN or CERTIFICATE_INVALID. */
-export async function openListeners(options: ListenersOptions): Promise<Listeners> {
+export async function openListeners<C extends Served>(options: ListenersOptions<C>): Promise<Listeners<C>> {
   const { config, clock, log, observer } = options;
   const { host, port, wsPort, tlsPort } = config.listen;
   const { limits } = config;
@@ -84,7 +86,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     stream: Duplex,
     socket: net.Socket | undefined,
     { onChunk, onClient = () => {} }: { onChunk?: SharedRead['onChunk']; onClient?: () => void } = {},
-  ): Connection => {
+  ): C => {
     if (socket !== undefined) options.onSocket?.(socket);
     const address = socket === undefined ? 'in-process' : (socket.remoteAddress ?? 'unknown');
     const onViolation = (error: LatticeError, { clientId, username }: ViolationContext): void => {
@@ -206,7 +208,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   };
   let closing: Promise<unknown> | undefined;
   const inProcess = new Set<Duplex>();
-  const acceptInProcess = (stream: Duplex): Connection | undefined => {
+  const acceptInProcess = (stream: Duplex): C | undefined => {
     if (closing !== undefined) return undefined;
     inProcess.add(stream.once('close', () => inProcess.delete(stream)));
     return serve(stream, undefined);

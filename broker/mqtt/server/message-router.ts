@@ -129,7 +129,7 @@ export class MessageRouter {
     if (isPersistent) {
       this.#refreshShares(session);
     } else {
-      for (const filter of session.subscriptions.keys()) this.clean.remove(filter, session);
+      for (const filter of session.subscriptions.keys()) this.clean.remove(session.indexedFilter(filter), session);
       session.subscriptions.clear();
     }
     if (this.isConnected(session)) return;

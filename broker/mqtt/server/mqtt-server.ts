@@ -16,6 +16,7 @@ import { ConnectHandler } from './connect-handler.ts';
 import { type Connection, Connections } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import { Handshake } from './handshake.ts';
+import type { HeldConnections } from './held-connections.ts';
 import type { Ingress } from './ingress.ts';
 import { KeyRotation } from './key-rotation.ts';
 import { LivePersistence } from './live-persistence.ts';
@@ -38,6 +39,7 @@ export interface MqttServerOptions {
   messageRouter: MessageRouter;
   ingress: Ingress;
   intake: FairIntake;
+  held: HeldConnections;
   observer: DeviceObserver;
   roaming: Roaming;
   isDraining: () => boolean;
@@ -83,7 +85,13 @@ export class MqttServer {
       discardWill: ({ client }) => this.#presence.discardWill(client),
     });
     this.#switches = switches;
-    store.onFault = () => switches.noteFault();
+    const { held } = options;
+    held.hasAlternative = options.hasAlternative;
+    held.discardWill = ({ client }) => this.#presence.discardWill(client);
+    store.onFault = (error) => {
+      held.noteFault(error);
+      switches.noteFault();
+    };
     const connectHandler = new ConnectHandler({
       ...options,
       switches,

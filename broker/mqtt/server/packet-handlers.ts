@@ -80,8 +80,11 @@ export class PacketHandlers {
     const refusal = packet.topic === FEED_REQUEST_TOPIC ? undefined : ingress.check(connection, incoming);
     if (refusal === undefined && (connection.isCommandOnly || connection.isReported)) {
       // A resent message may report an earlier state.
-      if (!packet.dup) this.#options.switches.report(incoming);
-      if (packet.qos > 0 && connection.isCommandOnly) return Promise.resolve();
+      if (!packet.dup && packet.topic !== FEED_REQUEST_TOPIC) this.#options.switches.report(incoming);
+      if (packet.qos > 0 && connection.isCommandOnly) {
+        if (packet.topic !== FEED_REQUEST_TOPIC) ingress.takeUnwritten(connection, incoming);
+        return Promise.resolve();
+      }
     }
     if (refusal === undefined) return undefined;
     // MQTT 3 has no negative acknowledgement: close the connection, or acknowledge anyway for a lenient account [MQTT-3.3.5-2].

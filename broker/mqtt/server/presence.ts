@@ -131,11 +131,13 @@ export class Presence {
     for (const from of kept?.move?.from ?? []) {
       if (!connection.holders.includes(from)) this.#options.roaming.fetch(client.id, from);
     }
+    // A gateway's session in memory must not get readings either, or it would store them twice.
+    if (connection.isCommandOnly) sender.session.isGateway = connection.identity?.role === 'gateway';
     const stored = connection.isCommandOnly && connection.isResumed ? store.state.sessions.get(client.id) : undefined;
     for (const subscription of stored?.subscriptions.values() ?? []) {
       if (!connection.permissions?.maySubscribe(subscription.topic)) continue;
       sender.session.subscriptions.set(subscription.topic, subscription);
-      messageRouter.clean.add(subscription.topic, sender.session, subscription.qos);
+      messageRouter.clean.add(sender.session.indexedFilter(subscription.topic), sender.session, subscription.qos);
     }
     messageRouter.attach(sender);
     // Unregister a client that disconnected while its will was being stored, or Aedes would keep it forever.

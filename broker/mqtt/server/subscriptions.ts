@@ -143,7 +143,7 @@ export class Subscriptions {
     return this.#inJournalOrder(connection, () => {
       for (const subscription of subscriptions) {
         session.subscriptions.set(subscription.topic, subscription);
-        messageRouter.clean.add(subscription.topic, session, subscription.qos);
+        messageRouter.clean.add(session.indexedFilter(subscription.topic), session, subscription.qos);
       }
     });
   }
@@ -153,7 +153,7 @@ export class Subscriptions {
     if (isPersistent) return store.commit({ kind: 'unsubscribe', clientId: session.clientId, filters });
     return this.#inJournalOrder(connection, () => {
       for (const filter of filters)
-        if (session.subscriptions.delete(filter)) messageRouter.clean.remove(filter, session);
+        if (session.subscriptions.delete(filter)) messageRouter.clean.remove(session.indexedFilter(filter), session);
     });
   }
 

@@ -7,12 +7,14 @@ import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { volatileMessage } from '../../persistence/state/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
+import type { HeldConnections } from './held-connections.ts';
 import type { IncomingPacket } from './ingress.ts';
 import { disconnect } from './replies.ts';
 
 export interface SwitchConnectionsOptions {
   store: BrokerStore;
   clock: Clock;
+  held: Pick<HeldConnections, 'isActive'>;
   isDraining: () => boolean;
   /** Whether another broker is known to accept devices. */
   hasAlternative: () => boolean;
@@ -139,7 +141,8 @@ export class SwitchConnections {
   }
 
   #cannotWrite(): boolean {
-    const { store, clock } = this.#options;
+    const { store, clock, held } = this.#options;
+    if (held.isActive) return true;
     return (store.refusal ?? store.fault) !== undefined || clock.monotonicMs() - this.#faultMs < FAULT_MS;
   }
 
@@ -155,7 +158,7 @@ export class SwitchConnections {
   }
 
   #tick(): void {
-    const { store, clock, isDraining, hasAlternative, serverReference } = this.#options;
+    const { store, clock, isDraining, hasAlternative, serverReference, held } = this.#options;
     const cannotWrite = this.#cannotWrite();
     this.#updateReporting();
     if (cannotWrite) {
@@ -171,6 +174,7 @@ export class SwitchConnections {
       else if (!cannotWrite && connection.isCommandOnly)
         disconnect(connection, REASON.unspecifiedError, 'Reconnect: the broker has recovered.');
       else if (!cannotWrite && !isDraining()) this.#kept.delete(connection);
+      else if (held.isActive && !isDraining() && this.#switchesOf(connection).length === 0) continue;
       else if (ageMs >= SUBSCRIBE_MS && this.#switchesOf(connection).length === 0)
         close('The broker serves only switches.');
       else if (!hasReturned && (hasAlternative() || (store.refusal !== undefined && ageMs >= CUT_OFF_MS))) {

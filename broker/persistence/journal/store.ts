@@ -88,7 +88,7 @@ export class BrokerStore {
   /** The error code of the last write, if it failed. */
   fault: string | undefined;
   /** Called when a write fails, before its own callback. */
-  onFault: () => void = () => {};
+  onFault: (error: unknown) => void = () => {};
   /** While set, every write fails with this error. */
   refusal: LatticeError | undefined;
   /** Called synchronously when a record of local messages is applied, except for fast-path batches. */
@@ -280,7 +280,7 @@ export class BrokerStore {
     }
     const fail = (error: unknown): void => {
       this.fault = codeOf(error);
-      this.onFault();
+      this.onFault(error);
       onFailed(error);
     };
     // Refuse writes before the journal, at its size limit, evicts a segment that recovery still needs.

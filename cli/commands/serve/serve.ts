@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { diskFailureOf } from '../../../core/files/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { startNodeApi } from '../../../server/api.ts';
 import { nodeFile } from '../../../server/folder.ts';
@@ -41,6 +42,11 @@ export async function serve(options: ServeOptions): Promise<number> {
   io().stderr.on('error', () => {});
   const watchdog = startWatchdog(tell);
   try {
+    const fault = existsSync(nodeFile(dataDir, 'node.json')) ? await diskFailureOf(dataDir) : undefined;
+    if (fault !== undefined) {
+      const { awaitDisk } = await import('../../../server/disk-wait.ts');
+      if (!(await awaitDisk({ ...options, dataDir, fault, tell, shutdown: waitForShutdown() }))) return EXIT.ok;
+    }
     await inDataFolder(dataDir, () => runNode(dataDir, options, watchdog), options.encryptionKeyFile);
     return EXIT.ok;
   } catch (error) {

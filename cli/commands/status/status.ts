@@ -2,7 +2,8 @@ import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, diskStateOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { diskFailureOf } from '../../../core/files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import {
   acknowledgedStoreGap,
@@ -116,6 +117,9 @@ export async function status(options: { data: string; json: boolean }): Promise<
   const mesh = await fullStatus(resolve(options.data));
   io().stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${statusText(mesh)}\n`);
   const isNobodyThere = mesh.gateways.length === 0 && mesh.brokers.length === 0;
+  const fault = isNobodyThere ? await diskFailureOf(resolve(options.data)) : undefined;
+  if (fault !== undefined)
+    io().stderr.write(`The disk of ${resolve(options.data)} is ${fault}; repair or replace it.\n`);
   if (isNobodyThere) return EXIT.unreachable;
   return mesh.closed ? EXIT.ok : EXIT.failed;
 }
@@ -417,7 +421,8 @@ function lackOf({ gateways, externalStore, storeProblems }: MeshStatus): string 
 }
 
 function gatewayState({ brokerUp, storeUp, buffer, problems = [] }: GatewayStatus): string {
-  if (buffer.refuses !== undefined) return 'NO SPACE';
+  const disk = problems.map(diskStateOf).find((state) => state !== undefined) ?? 'full';
+  if (buffer.refuses !== undefined) return disk === 'full' ? 'NO SPACE' : `DISK ${disk.toUpperCase()}`;
   if (!problems.every(isDeviceProblem)) return 'UNHEALTHY';
   if (!brokerUp) return 'broker down';
   return storeUp ? 'up' : 'store down';

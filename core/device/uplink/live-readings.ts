@@ -4,6 +4,7 @@ import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../time/index.ts';
 import type { Link } from '../link/index.ts';
 import { messageFor } from './packs.ts';
+import { STALL } from './publisher.ts';
 import type { Timestamps } from './time/index.ts';
 
 export interface LiveReadingsOptions {
@@ -43,6 +44,7 @@ export class LiveReadings {
   readonly #options: LiveReadingsOptions;
   #waiting: string[] = [];
   #waitingBytes = 0;
+  #sentMs = 0;
   #sent: Sent[];
   /** The sent payloads last written to disk. */
   #saved: readonly string[];
@@ -71,6 +73,12 @@ export class LiveReadings {
 
   get unacknowledged(): number {
     return this.#sent.length + this.#waiting.length;
+  }
+
+  /** Whether the broker is connected, but has stopped acknowledging. */
+  get isStalled(): boolean {
+    const { link, windowMax, clock } = this.#options;
+    return link.isUp && this.#sent.length >= windowMax && clock.monotonicMs() - this.#sentMs >= STALL.ms;
   }
 
   start(): void {
@@ -131,6 +139,7 @@ export class LiveReadings {
     for (const each of this.#sent) {
       if (each.isInFlight) continue;
       each.isInFlight = true;
+      this.#sentMs = this.#options.clock.monotonicMs();
       const { kind, payload } = messageFor(each.payload, source, timestamps.nowMs());
       link.publish(kind, payload, { qos: 1 }, () => this.#acknowledge(each));
     }

@@ -1,10 +1,10 @@
 import { LatticeError } from '../../errors/index.ts';
 import type { Gap } from '../../protocol/index.ts';
-import type { Clock } from '../../time/index.ts';
+import { type Clock, waitAtMost } from '../../time/index.ts';
 import type { DurableLog, LogCursor } from '../../wal/index.ts';
 import type { Link } from '../link/index.ts';
 import type { Boots } from './boots.ts';
-import { type Item, Packer } from './packs.ts';
+import { type Item, messageFor, Packer } from './packs.ts';
 import type { Published } from './published.ts';
 import { type BackfillOrder, type Span, Spans } from './spans.ts';
 import type { Timestamps } from './time/index.ts';
@@ -37,6 +37,8 @@ const READ_BYTES = 64 * 1024;
 const NEWEST_COUNT = 64;
 /** Acknowledgements between trims of the log. */
 const TRIM_EVERY = 1_000;
+/** While nothing is acknowledged for `ms`, as when the broker's disk fails, this many of the newest readings pass the full window. */
+export const STALL = { ms: 10_000, readings: 8 };
 
 export class Publisher {
   readonly #options: PublisherOptions;
@@ -109,13 +111,14 @@ export class Publisher {
   #drained: () => void = () => {};
 
   async #fill(): Promise<void> {
-    const { log, windowMax, order } = this.#options;
+    const { log, windowMax, order, clock } = this.#options;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       if (this.#items.length >= windowMax) {
-        await new Promise<void>((resolve) => {
-          this.#wake = resolve;
-        });
+        const [waiting, woken] = [this.#items.length, Promise.withResolvers<void>()];
+        this.#wake = woken.resolve;
+        await waitAtMost(clock, STALL.ms, woken.promise);
+        if (this.#items.length === waiting && !signal.aborted) await this.#preview();
         continue;
       }
       this.#takeDropped();
@@ -125,6 +128,19 @@ export class Publisher {
       if (span === undefined) await log.waitBeyond(end, signal);
       else await this.#take(span);
       this.#pump();
+    }
+  }
+
+  /** Lets alerts see the newest readings. They are published again in their turn, with the same sequence numbers. */
+  async #preview(): Promise<void> {
+    const { log, link, timestamps } = this.#options;
+    const from = Math.max(this.#readTo, log.firstPosition, log.durablePosition - STALL.readings);
+    for (const { position, payload } of link.isUp ? await log.read(from, READ_BYTES) : []) {
+      const stamped = timestamps.published(Buffer.from(payload).toString('utf8'));
+      if (stamped === undefined) return;
+      this.#readTo = position + 1;
+      const message = messageFor(this.#numbered(stamped, position), this.#options.source, timestamps.nowMs());
+      link.publish(message.kind, message.payload, { qos: 1 });
     }
   }
 

@@ -29,7 +29,7 @@ export class Recorder {
 
   /** Records the machine's own sensor values, which need no durability acknowledgement. */
   async recordOwn(values: StatedValues): Promise<void> {
-    if (this.#live === undefined) return this.record(values);
+    if (this.#live === undefined || this.#live.isStalled) return this.record(values);
     this.#live.add(encodeRecord(values, this.#timestamps.now()).toString('utf8'));
     this.recorded++;
   }

@@ -288,7 +288,7 @@ export class MeshModel {
           null,
         bufferReadings: status.buffer.readings,
         bufferBytes: status.buffer.bytes,
-        isFull: status.buffer.refuses !== undefined,
+        isFull: status.buffer.refuses !== undefined && !status.problems?.some(({ code }) => code === 'DISK_FAILED'),
         problems: (status.problems ?? []).flatMap((problem) => (isDeviceProblem(problem) ? [] : problem.reason)),
         deviceProblems: (status.problems ?? []).filter(isDeviceProblem).map(({ reason }) => reason),
         latencyP50Ms: status.latencyMs.p50,

@@ -34,6 +34,8 @@ export const reportSchema = z.object({
   /** This field and the following ones are absent in reports from 0.2.0. */
   role: z.enum(['leader', 'follower', 'alone']).optional(),
   isDiskFull: z.boolean().optional(),
+  /** Its disk fails and others have its shards, so its last-seen times may stand still. */
+  hasHandedOver: z.boolean().optional(),
   heartbeat: heartbeatCallsSchema.optional(),
   upMs: z.number().optional(),
   /** The last time at which the gateway is known to have run before its start. */

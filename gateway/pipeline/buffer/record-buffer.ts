@@ -13,6 +13,7 @@ export interface RecordBufferOptions {
   busy?: { bytes: number; syncMs: number };
   /** Maximum bytes that one sync writes. Once this much is unsynced, every append waits for the disk. Default 4 MiB. */
   groupBytesMax?: number | undefined;
+  onWriteFailed?: () => void;
   /** Called with each sync, for other state that is synced at the same pace. Never rejects. */
   onSync?: () => Promise<void>;
 }
@@ -176,6 +177,7 @@ export class RecordBuffer {
   }
 
   #refuse(error: unknown): void {
+    this.#options.onWriteFailed?.();
     for (const unsynced of this.#queue) unsynced.error = error;
     this.#keep(this.#queue.filter(({ place }) => place === undefined));
     if (this.#queue.length === 0) return;

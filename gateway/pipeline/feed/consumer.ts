@@ -188,7 +188,7 @@ export class FeedConsumer {
 
   /** Commits cursors in a loop, and polls for changes that are not pushed: new brokers, lost commits, other gateways' cursors. */
   async #runRounds(): Promise<void> {
-    const { clock, client } = this.#options;
+    const { clock, client, live } = this.#options;
     const { signal } = this.#stopped;
     const firstMs = clock.monotonicMs();
     let [discoveredMs, refreshedMs] = [firstMs, firstMs];
@@ -196,6 +196,7 @@ export class FeedConsumer {
       const startMs = clock.monotonicMs();
       this.#readCopies();
       this.#commitIfDue(startMs);
+      if (live?.isBlocked() && live.hasRules()) for (const reader of this.#readers.values()) reader.readAhead();
       const pauseMs = (clock.monotonicMs() - startMs) / COMMIT.costShare;
       const discoveryMs = startMs - firstMs < DISCOVERY.eagerMs ? DISCOVERY.eagerIntervalMs : DISCOVERY.intervalMs;
       if (startMs - refreshedMs >= REFRESH_INTERVAL_MS) {

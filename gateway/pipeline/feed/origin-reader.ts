@@ -1,6 +1,4 @@
-import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
-import { RuleHistory, ruleSpansSchema } from '../../../core/inputs/index.ts';
 import {
   deviceKey,
   FEED_WAIT_MS_MAX,
@@ -9,32 +7,27 @@ import {
   parseMeshTopic,
   tipOf,
 } from '../../../core/protocol/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
-import { type Delivery, followLineage, type Journal, type Partition, type Stretch } from '../accounting/index.ts';
+import { delay } from '../../../core/time/index.ts';
+import { followLineage, type Journal, type Partition, type Stretch } from '../accounting/index.ts';
 import type { Readable, RecordBuffer } from '../buffer/index.ts';
 import type { Intake, ShardProgress } from '../ingest/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
+import { type Batch, LIVE_MS, LiveReader, type LiveReaderOptions } from './live-reader.ts';
 import { FetchPacer } from './pacer.ts';
 
-type Batch = Extract<FeedResult, { type: 'batch' }>;
 export type FeedState = Extract<FeedResult, { type: 'state' }>;
 export type Fetch = Omit<Extract<FeedRequest, { type: 'fetch' }>, 'id'>;
 
-export interface OriginReaderOptions {
+export interface OriginReaderOptions extends LiveReaderOptions {
   site: string;
   gateway: string;
   client: Pick<FeedClient, 'request' | 'send' | 'localOrigin'>;
-  /** A clock whose wallMs() returns mesh time. */
-  clock: Clock;
-  log: Logger;
-  delivery: Delivery;
   intake: Pick<Intake, 'takeBatch' | 'forget'>;
   buffer: Pick<RecordBuffer, 'end'>;
   /** The fetch interval once the reader has caught up. Each batch costs a sync of the store. */
   intervalMs: number;
   /** A message on one of these shards ends the pause between fetches. */
   urgentShards?: () => number[] | undefined;
-  owns: (shard: number) => boolean;
   /** Nothing is fetched while this is false. It gets the monotonic time at which the broker last failed to respond. */
   hasSettings?: ((unreachableMs: number) => boolean) | undefined;
   /** Saves the checkpoint. Never rejects. */
@@ -51,8 +44,6 @@ const WAIT_MS = 5_000;
 /** The range of the request timeout. It doubles after each timeout, so that a batch gets through a slow link. */
 const TIMEOUT_MS = { min: 5_000, max: 160_000 };
 const RETRY_MS = { min: 50, max: 1_000 };
-/** A message older than this comes from a backlog. */
-const LIVE_MS = 1_000;
 const URGENT_PAUSE_MS = 100;
 
 export class OriginReader {
@@ -61,7 +52,9 @@ export class OriginReader {
   readonly #gained = new Set<number>();
   /** By shard: when this reader last resumed from a committed cursor instead of its own position, as after a failover. */
   readonly #resumedMs = new Map<number, number>();
-  #rules = { version: '', history: new RuleHistory() };
+  readonly #live: LiveReader;
+  /** Where the batch that is being ingested begins. */
+  #ingesting: Parameters<LiveReader['readAhead']> | undefined;
   #interrupted = new AbortController();
   #timeoutMs = TIMEOUT_MS.min;
   #unreachableMs = Number.NEGATIVE_INFINITY;
@@ -70,6 +63,12 @@ export class OriginReader {
   constructor(origin: string, options: OriginReaderOptions) {
     this.#origin = origin;
     this.#options = options;
+    this.#live = new LiveReader(origin, options);
+  }
+
+  /** Call while the buffer is blocked. Rules then get newer messages until this reader has caught up. */
+  readAhead(): void {
+    if (this.#ingesting?.[0].state === 'up') void this.#live.readAhead(...this.#ingesting);
   }
 
   /**
@@ -78,6 +77,7 @@ export class OriginReader {
    */
   interrupt(gained: Iterable<number> = []): void {
     for (const shard of gained) this.#gained.add(shard);
+    if (this.#gained.size > 0) this.#live.rewind();
     this.#interrupted.abort();
   }
 
@@ -97,6 +97,7 @@ export class OriginReader {
       await delay(clock, this.#retryMs, signal);
       this.#retryMs = Math.min(RETRY_MS.max, 2 * this.#retryMs);
     }
+    this.#live.stopReadingAhead();
   }
 
   #hasSettings(): boolean {
@@ -170,17 +171,13 @@ export class OriginReader {
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
       const isLocal = client.localOrigin === this.#origin;
       const waitMs = isLocal ? FEED_WAIT_MS_MAX : WAIT_MS;
-      const rulesVersion = this.#rules.version;
       const urgent = this.#options.urgentShards?.()?.filter(owns) ?? [];
       const request = {
-        type: 'fetch',
-        origin: this.#origin,
+        ...this.#live.request,
         epoch: journal.epoch,
         lineage: tipOf(journal.lineage),
         from,
         waitMs,
-        rulesVersion,
-        knowsBridges: true,
         ...(urgent.length > 0 && { urgent }),
       } as const;
       const requestedMs = Math.round(clock.wallMs());
@@ -192,18 +189,27 @@ export class OriginReader {
       if (isAtEnd) journal.polledMs = clock.wallMs();
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
       if (batch.type !== 'batch' || signal.aborted || !this.#hasSettings()) return;
+      if (batch.refusedEnd !== undefined) {
+        await this.#live.take(batch);
+        journal.polledMs = clock.wallMs();
+        if (!batch.hasMore) await delay(clock, URGENT_PAUSE_MS, signal);
+        continue;
+      }
       // Rechecks the cursors before declaring a loss, since the broker also trims what another gateway has committed.
       if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
       // While a broker comes or goes, the readers of its journal and of its copy may have fetched the same messages.
       if (journal.hasCopies && owned.some(({ offset }, at) => offset !== from[at]?.[1])) return;
       if (!followLineage(journal, batch.lineage)) return;
       this.#options.onBatch();
-      await this.#ingest(journal, batch, stopped);
+      this.#ingesting = [journal, from];
+      await this.#ingest(journal, batch, stopped).finally(() => (this.#ingesting = undefined));
       this.#retryMs = RETRY_MS.min;
       pacer.note(batch.messages);
       hasMore = batch.hasMore;
       if (hasMore) continue;
       journal.caughtUpMs = requestedMs;
+      // A batch that has waited for the disk was not the last one.
+      if (clock.monotonicMs() - startMs - waitedMs < LIVE_MS) this.#live.stopReadingAhead();
       this.#timeoutMs = TIMEOUT_MS.min;
       const pauseMs = pacer.pauseMs(waitedMs);
       if (pauseMs === 0) continue;
@@ -236,11 +242,7 @@ export class OriginReader {
 
   async #ingest(journal: Journal, batch: Batch, stopped: AbortSignal): Promise<void> {
     const { intake, buffer, clock } = this.#options;
-    if (batch.rules !== undefined)
-      this.#rules = {
-        version: batch.rules.version,
-        history: new RuleHistory(ruleSpansSchema.parse(batch.rules.spans)),
-      };
+    this.#live.noteRules(batch);
     const shards: (ShardProgress & { stretch: Stretch })[] = [];
     for (const { shard, next, lost } of batch.advances) {
       const partition = journal.partitions[shard] as Partition;
@@ -256,7 +258,7 @@ export class OriginReader {
       };
     }
     const { messages, eras } = batch;
-    const rules = this.#rules.history;
+    const rules = this.#live.rules.history;
     const fetched = { origin: this.#origin, messages, eras, rules, shards, backlogEndMs: clock.wallMs() - LIVE_MS };
     try {
       await intake.takeBatch(fetched, stopped, this.#declareLost(journal, batch));

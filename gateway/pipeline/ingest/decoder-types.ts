@@ -90,6 +90,8 @@ export interface IntakeObserver {
 }
 
 export interface DecoderOptions {
+  /** Only updates the live state from readings; see LiveIntake. */
+  isLiveOnly?: boolean;
   observer?: IntakeObserver;
   guard?: CrashGuard | undefined;
   onBrokerHealth?: (site: string, health: BrokerHealth) => void;

@@ -15,7 +15,7 @@ export interface Fetched {
 
 /** This gateway's progress in reading one shard of a broker's feed; see `Arrival` in decoder-types.ts. */
 export interface ShardProgress {
-  counts: Outcomes;
+  counts: Outcomes | undefined;
   /** Messages below this offset may have been read before, by this gateway or another. */
   replayEnd: number;
   /** Messages below this offset arrived while another gateway owned the shard. */

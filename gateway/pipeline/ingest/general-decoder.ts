@@ -80,7 +80,7 @@ export class GeneralDecoder {
       guard?.enter(`${arrival.receivedMs} ${arrival.tieBreak}`);
       if (topic === undefined || topic.kind === 'state' || isBackfill) return this.#decodeUpdates(arrival, isBackfill);
       this.#names.assertLocal(topic);
-      this.#decodeOther(topic, arrival);
+      if (!this.#options.isLiveOnly) this.#decodeOther(topic, arrival);
     } catch (error) {
       this.#refuse(topic, arrival, error);
     } finally {
@@ -238,7 +238,7 @@ export class GeneralDecoder {
       batch.pop();
       throw error;
     }
-    this.#builder.takeReading(index, arrival.era, arrival.mayBeReplay, arrival);
+    if (!this.#options.isLiveOnly) this.#builder.takeReading(index, arrival.era, arrival.mayBeReplay, arrival);
   }
 
   #checkFuture({ tsMs, timeQuality, seq, boot }: NormalReading, receivedMs: number, era: ClockEra): void {

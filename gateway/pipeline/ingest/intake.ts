@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import { parseShardTopic } from '../../../core/protocol/index.ts';
+import { type InputDecoder, parseShardTopic } from '../../../core/protocol/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { FLAGS, NONE, type Shape } from '../../series/index.ts';
@@ -10,6 +10,7 @@ import { Appender, type AppenderOptions } from './appender.ts';
 import { Decoder } from './decoder.ts';
 import type { Arrival, Decoded, DecoderOptions, Refusal } from './decoder-types.ts';
 import type { Fetched } from './fetched.ts';
+import { LiveIntake } from './live-intake.ts';
 import { DELETED, OverwriteLookup, STORED, VACATED } from './overwrites.ts';
 
 const REFILLED_MAX = 50_000;
@@ -18,6 +19,8 @@ const SLICE = { workMax: 300_000, refusals: 50 };
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
+  /** Creates a second decoder for `decoding.inputs`, which does not change the declarations. */
+  forkInputs?: (() => InputDecoder) | undefined;
   /** The store in which to look up old readings; undefined while it is down. */
   lookupStore?: () => Pick<TimeSeriesStore, 'query'> | undefined;
   /** No timestamp is rejected as being in the future while this is false. Default: always true. */
@@ -38,6 +41,7 @@ export class Intake extends Appender {
   /** The deleted points whose timestamps a new reading has taken. The store may not have that reading yet. */
   readonly #refilled = new Set<string>();
   #tieBreak = 0;
+  #live: LiveIntake | undefined;
   /** Brokers whose last batch threw. It is retried without plans, since only the general decoder can reject a single message. */
   readonly #failed = new Set<string>();
   /** The latest append in progress. A duplicate waits for it, so that it is not acknowledged before the original is durable. */
@@ -52,6 +56,11 @@ export class Intake extends Appender {
 
   get counters(): { received: number; refused: number } {
     return this.#decoder.counters;
+  }
+
+  get live(): LiveIntake {
+    this.#live ??= new LiveIntake(this.#options, this.#options.forkInputs?.(), () => this.#nowMs());
+    return this.#live;
   }
 
   get addedRules(): Decoder['addedRules'] {

@@ -110,7 +110,8 @@ export class MeshClient {
     const client = this.#client;
     if (client === undefined || !client.connected || this.#isLeaving)
       throw new LatticeError('UNREACHABLE', 'The broker is unreachable.');
-    if (this.#unacknowledged.size >= UNACKNOWLEDGED_MAX)
+    // QoS 0 has room of its own, since feed requests must pass while a broker's disk fails.
+    if (this.#unacknowledged.size >= UNACKNOWLEDGED_MAX * (options.qos === 0 ? 2 : 1))
       throw new LatticeError('UNREACHABLE', 'The broker is too slow.');
     const body = typeof payload === 'string' ? payload : asBuffer(payload);
     // MQTT.js never settles publishes that are in flight when the connection breaks.

@@ -1,4 +1,5 @@
 export { nextMap } from './core/index.ts';
+export { DiskHandover } from './disk-handover.ts';
 export { reportKey, SHARDS_KEY, weightKey } from './keys.ts';
 export { LoadMeter } from './load.ts';
 export { handOverLosses } from './loss-handover.ts';

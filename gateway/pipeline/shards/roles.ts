@@ -1,5 +1,6 @@
 import { roleIn, SHARD_COUNT, type ShardEntry, type ShardMap, type ShardRole } from '../../../core/protocol/index.ts';
 import { planShards } from './core/index.ts';
+import type { Handovers } from './disk-handover.ts';
 
 export interface RoleChange {
   /** `fromDead` is the subset of `gained` whose owner died without a handover. */
@@ -55,13 +56,18 @@ export class Roles {
     return [...new Set(named as string[])];
   }
 
-  /** Applies a map, and also takes over the shards that it gives to the `covered` (unreachable) gateways. */
-  change(map: ShardMap, covered: readonly string[] = []): RoleChange {
+  /** Applies a map, and also takes over the shards that it gives to the `covered` (unreachable) gateways. Handovers apply last. */
+  change(map: ShardMap, covered: readonly string[] = [], handovers?: Handovers): RoleChange {
     const before = this.#entries;
     this.#map = map;
-    this.#entries = (map.shards.length > 0 ? map.shards : firstShards(this.#members)).map((entry) =>
-      covered.includes(entry.owner) ? { owner: this.#gateway, standBy: entry.owner } : entry,
-    );
+    this.#entries = (map.shards.length > 0 ? map.shards : firstShards(this.#members)).map((planned, shard) => {
+      const entry: ShardEntry = covered.includes(planned.owner)
+        ? { owner: this.#gateway, standBy: planned.owner }
+        : planned;
+      const heirs = handovers?.get(entry.owner) ?? [];
+      const heir = heirs.find((name) => name === entry.standBy) ?? heirs[shard % heirs.length];
+      return heir === undefined ? entry : { ...entry, owner: heir, standBy: entry.owner };
+    });
     const change: RoleChange = { gained: new Set(), fromDead: new Set(), lost: new Set() };
     for (const shard of Array(SHARD_COUNT).keys()) {
       const was = before[shard]?.owner === this.#gateway;

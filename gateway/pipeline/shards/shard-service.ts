@@ -6,6 +6,7 @@ import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { type Coordinator, follow } from '../../cluster/coordination/index.ts';
 import type { LoadReport } from './core/index.ts';
+import type { Handovers } from './disk-handover.ts';
 import { SHARDS_KEY, weightKey } from './keys.ts';
 import { saveMap } from './map-file.ts';
 import { Reporter } from './reporter.ts';
@@ -44,6 +45,7 @@ export class ShardService {
   #latest: ShardMap | undefined;
   #subscribed: readonly number[] = [];
   #covered: readonly string[] = [];
+  #handovers: Handovers = new Map();
   readonly #reporter: Reporter;
   readonly #stopped = new AbortController();
   #watching: Promise<void> = Promise.resolve();
@@ -61,6 +63,11 @@ export class ShardService {
 
   get roles(): Roles {
     return this.#roles;
+  }
+
+  /** Whether other gateways have this one's shards because its disk fails. */
+  get hasHandedOver(): boolean {
+    return (this.#handovers.get(this.#options.gateway)?.length ?? 0) > 0;
   }
 
   start(): void {
@@ -132,11 +139,11 @@ export class ShardService {
     if (this.#latest !== undefined && this.#latest.epoch > this.#roles.epoch) this.#apply(this.#latest);
   }
 
-  /** Temporarily takes over the shards of these unreachable gateways, until the next call. The saved map is unaffected. */
-  cover(gateways: readonly string[]): void {
+  /** Takes over the shards of these unreachable gateways, and applies the handovers, until the next call. The saved map is unaffected. */
+  cover(gateways: readonly string[], handovers: Handovers = new Map()): void {
     const { map } = this.#roles;
-    if (map === undefined || gateways.join() === this.#covered.join()) return;
-    this.#covered = gateways;
+    if (map === undefined || isDeepStrictEqual([gateways, handovers], [this.#covered, this.#handovers])) return;
+    [this.#covered, this.#handovers] = [gateways, handovers];
     this.#apply(map);
   }
 
@@ -171,7 +178,7 @@ export class ShardService {
 
   #apply(map: ShardMap): void {
     const { clock, log, mapFile, subscribe, onLost } = this.#options;
-    const change = this.#roles.change(map, this.#covered);
+    const change = this.#roles.change(map, this.#covered, this.#handovers);
     const { gained, lost, fromDead } = change;
     this.takenOver += fromDead.size;
     if (lost.size > 0) {

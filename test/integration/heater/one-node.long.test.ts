@@ -181,16 +181,18 @@ describeWithPeers('a heater and a polled relay on one node', MODBUS_PEERS, () =>
       }).toThrow(/ENOSPC/);
     }, 100);
     try {
-      await house.expect('OFF', /fresh|stale/);
+      await house.expectVent('off');
+      house.temperature = 20;
+      await house.expect('OFF', /does not hold/);
       house.reboot('ON');
       await house.expect('OFF');
-      await house.expectVent('off');
       await switchPump('off');
     } finally {
       clearInterval(filling);
       rmSync(`${disk}/filler`);
     }
     const { acknowledged } = house;
+    house.temperature = 2;
     await house.expect('ON');
     await soon(() => expect(house.acknowledged).toBeGreaterThan(acknowledged));
   });

@@ -49,7 +49,7 @@ async function startSite(holders: string[] | undefined) {
     const buffer = { end: 0, log: new MemoryLog(), sync: async () => {} };
     const takeBatch = async ({ origin, messages, shards }: Fetched): Promise<void> => {
       for (const { offset } of messages) taken.push(`${origin}/${offset}`);
-      if (messages.length > 0) shards[SHARD]!.counts.stored += messages.length;
+      if (messages.length > 0) shards[SHARD]!.counts!.stored += messages.length;
     };
     const client: FeedClient = new FeedClient(clock, async (payload) => {
       const request = decodeFeedRequest(payload);

@@ -1,0 +1,100 @@
+import { generate, type IConnectPacket, type Packet, parser } from 'mqtt-packet';
+import type { Logger } from 'pino';
+import { followAccounts } from '../core/accounts/index.ts';
+import { Authenticator, type Identity } from '../core/auth/index.ts';
+import { filterMatches } from '../core/protocol/index.ts';
+import type { Clock } from '../core/time/index.ts';
+import type { BrokerConfig } from './config/config.ts';
+import { Counters } from './counters.ts';
+import { ClientAuthenticator, type ClientCertificate, Permissions } from './mqtt/auth/index.ts';
+import { openListeners } from './mqtt/server/index.ts';
+import type { StrictStream } from './mqtt/validation/index.ts';
+
+/** A connection ends after this long, so that its client can try another node, and dead ones do not pile up. */
+const CONNECTION_MS = { alone: 600_000, withPeers: 10_000 };
+const FILTERS_MAX = 256;
+const BAD_LOGIN = { returnCode: 4, reasonCode: 0x86 };
+const UNAVAILABLE = { returnCode: 3, reasonCode: 0x88 };
+
+interface Command {
+  topic: string;
+  payload: string;
+}
+
+export interface CommandServerOptions {
+  config: BrokerConfig;
+  clock: Clock;
+  log: Logger;
+  /** The commands for a client that subscribes now. */
+  current: () => Command[];
+}
+
+/**
+ * Stands in for a broker that cannot open its journal. It only sends commands, at QoS 0, to the accounts that may read them. It
+ * has no stored sessions, so a client must subscribe again.
+ */
+export async function startCommandServer(
+  options: CommandServerOptions,
+): Promise<{ send(command: Command): void; stop(): Promise<void> }> {
+  const { config, clock, current } = options;
+  const authenticator = new Authenticator({ ...config, clock });
+  const policy = { ...config, directory: authenticator.directory };
+  followAccounts({ ...policy, tls: undefined, brokers: [], clock });
+  const logins = new ClientAuthenticator(authenticator, config.allowAnonymous);
+  const clients = new Set<(command: Command) => void>();
+
+  const serve = (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => {
+    const connection = { identity: undefined as Identity | undefined, socket: undefined };
+    let login: IConnectPacket;
+    let filters: string[] = [];
+    let permissions: Permissions | undefined;
+    const write = (packet: Packet): void => {
+      if (stream.writableNeedDrain) stream.destroy();
+      if (!stream.destroyed) stream.write(generate(packet, login));
+    };
+    const send = (command: Command): void => {
+      if (permissions?.mayRead(command.topic) && filters.some((filter) => filterMatches(filter, command.topic)))
+        write({ cmd: 'publish', ...command, qos: 0, retain: false, dup: false });
+    };
+    const admit = async ({ username, password, clientId }: IConnectPacket): Promise<void> => {
+      connection.identity = await logins.identify({ address, certificate, username, password }).catch(() => undefined);
+      permissions = connection.identity && new Permissions(policy, connection.identity, clientId);
+      const connack = { cmd: 'connack', sessionPresent: false } as const;
+      if (!current().some(({ topic }) => permissions?.mayRead(topic)))
+        return stream.closeWith(generate({ ...connack, ...(permissions ? UNAVAILABLE : BAD_LOGIN) }, login));
+      write({ ...connack, returnCode: 0, reasonCode: 0 });
+      if (!stream.destroyed) clients.add(send);
+    };
+    const close = (): void => void stream.destroy();
+    const packets = parser().on('error', close);
+    packets.on('packet', (packet) => {
+      if (packet.cmd === 'connect') {
+        login = packet;
+        admit(packet).catch(close);
+      } else if (packet.cmd === 'subscribe') {
+        filters = [...filters, ...packet.subscriptions.map(({ topic }) => topic)].slice(-FILTERS_MAX);
+        write({ cmd: 'suback', messageId: packet.messageId as number, granted: packet.subscriptions.map(() => 0) });
+        current().forEach(send);
+      } else if (packet.cmd === 'pingreq') write({ cmd: 'pingresp' });
+    });
+    const timer = clock.setTimer(config.links.peers.length > 0 ? CONNECTION_MS.withPeers : CONNECTION_MS.alone, close);
+    stream
+      .on('data', (chunk: Buffer) => packets.parse(chunk))
+      .on('error', close)
+      .on('end', close);
+    stream.on('close', () => {
+      timer.cancel();
+      clients.delete(send);
+    });
+    return connection;
+  };
+
+  const observer = { loginRefused() {}, publishRefused() {} };
+  const listeners = await openListeners({ ...options, serve, observer, counters: new Counters(1), onRefused() {} });
+  return {
+    send(command) {
+      for (const send of clients) send(command);
+    },
+    stop: () => listeners.close(),
+  };
+}

@@ -1,0 +1,75 @@
+import type { Clock } from '../../core/time/index.ts';
+import { IngestedCursor, zeroPerShard } from '../persistence/state/index.ts';
+import type { Batch } from './reader.ts';
+import { AccountNames, type Offsets, type ReadOptions, Scan } from './scan.ts';
+
+/** The oldest record is dropped at any of these limits. Its messages are already counted as refused or dropped. */
+const LIMITS = { records: 4_096, bytes: 4 * 1_024 * 1_024, ageMs: 60_000 };
+
+interface Entry {
+  number: number;
+  atMs: number;
+  record: Buffer;
+  /** The shard of each ingested message. */
+  shards: number[];
+}
+
+/** The latest records that the journal could not write. Gateways read them for alerts and automations, and do not store them. */
+export class RefusedRecords {
+  /** Whether the site has alert rules or automations, as of the last fetch. Undefined until a gateway asks for these records. */
+  hasRules: boolean | undefined;
+  onAdded: () => void = () => {};
+  readonly #clock: Clock;
+  readonly #entries: Entry[] = [];
+  #names: AccountNames | undefined;
+  #bytes = 0;
+  #next: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    // A position from before a restart must not fall among this process's numbers.
+    this.#next = Math.floor(clock.wallMs()) * 1_000;
+  }
+
+  add(record: Buffer): void {
+    const [cursor, shards] = [new IngestedCursor(), [] as number[]];
+    for (cursor.open(record); cursor.next(); ) shards.push(cursor.shard);
+    if (shards.length === 0) return;
+    this.#entries.push({ number: this.#next++, atMs: this.#clock.monotonicMs(), record: Buffer.from(record), shards });
+    this.#bytes += record.length;
+    this.#trim();
+    this.onAdded();
+  }
+
+  /** How long the first record from this position on has waited; undefined if there is none. */
+  waitedMs(position: number | undefined): number | undefined {
+    if (position === undefined || this.#entries.length === 0) return undefined;
+    this.#trim();
+    const first = this.#entries[this.#indexOf(position)];
+    return first && this.#clock.monotonicMs() - first.atMs;
+  }
+
+  /** The messages get sequence numbers from `journalEnd` on, so that the present input rules apply to them. */
+  read(position: number, shards: Offsets, journalEnd: number, options: ReadOptions): Batch {
+    const entries = this.#entries.slice(this.#indexOf(position));
+    const start = { position: journalEnd, offsets: zeroPerShard() };
+    const end = { position: journalEnd + entries.length, offsets: zeroPerShard() };
+    for (const entry of entries) for (const shard of entry.shards) end.offsets[shard]!++;
+    const from = shards.map(([shard]) => [shard, 0] as const);
+    this.#names ??= new AccountNames();
+    const scan = new Scan(from, [start, end], this.#names, options);
+    for (const { record } of entries) if (!scan.isFull) scan.add(record);
+    const left = end.position - scan.position;
+    return { type: 'batch', advances: [], messages: scan.messages(), hasMore: left > 0, refusedEnd: this.#next - left };
+  }
+
+  #indexOf(position: number): number {
+    return position > this.#next ? 0 : Math.max(0, position - (this.#entries[0]?.number ?? 0));
+  }
+
+  #trim(): void {
+    const [entries, oldestMs] = [this.#entries, this.#clock.monotonicMs() - LIMITS.ageMs];
+    while (entries.length > LIMITS.records || this.#bytes > LIMITS.bytes || (entries[0]?.atMs ?? oldestMs) < oldestMs)
+      this.#bytes -= (entries.shift() as Entry).record.length;
+  }
+}

@@ -1,0 +1,42 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { type InputDecoder, SHARD_COUNT } from '../../../core/protocol/index.ts';
+import { DedupIndex } from '../accounting/index.ts';
+import { Decoder } from './decoder.ts';
+import type { Decoded, DecoderOptions } from './decoder-types.ts';
+import type { Fetched, ShardProgress } from './fetched.ts';
+
+const UNCOUNTED: ShardProgress = { counts: undefined, replayEnd: 0, inheritedEnd: 0, resumedMs: undefined };
+const SLICE = { workMax: 300_000, usesPlans: false };
+
+/**
+ * Applies messages to the live state, and thus to alerts and automations, without storing or counting them. They are decoded again
+ * when they can be stored, and must then give the usual points, so this decoder has its own copy of any state that shapes a point.
+ */
+export class LiveIntake {
+  readonly #decoder: Decoder;
+  readonly #shards = new Array<ShardProgress>(SHARD_COUNT).fill(UNCOUNTED);
+  readonly #nowMs: () => number;
+
+  constructor(options: DecoderOptions, inputs: InputDecoder | undefined, nowMs: () => number) {
+    const { observer, guard, onRepeated, stages = [], ...shared } = options;
+    this.#nowMs = nowMs;
+    this.#decoder = new Decoder({
+      ...shared,
+      isLiveOnly: true,
+      dedupIndex: new DedupIndex(),
+      decoding: { site: '', timeZone: 'UTC', ...options.decoding, inputs },
+      stages: stages.map((stage) => stage.fork?.() ?? stage),
+    });
+  }
+
+  async take(fetched: Omit<Fetched, 'shards'>): Promise<void> {
+    let next: Decoded['next'];
+    do {
+      if (next !== undefined) await turn();
+      ({ next } = this.#decoder.decodeFetched({ ...fetched, shards: this.#shards }, this.#nowMs(), {
+        ...SLICE,
+        ...next,
+      }));
+    } while (next !== undefined);
+  }
+}

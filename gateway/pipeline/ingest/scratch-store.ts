@@ -1,0 +1,34 @@
+import type { DeclarationStore } from '../../../core/inputs/index.ts';
+
+/** Beyond this size, the least recently written entry is dropped. */
+const CHARS_MAX = 4 * 1_024 * 1_024;
+
+/** A view of the declarations whose writes stay in memory. Each holds until the underlying value changes. */
+export function scratchStore(base: Required<DeclarationStore>): DeclarationStore {
+  const entries = new Map<string, { value: unknown; hidden: unknown; chars: number }>();
+  let [chars, writes] = [0, 0];
+  const drop = (key: string): void => {
+    chars -= entries.get(key)?.chars ?? 0;
+    entries.delete(key);
+  };
+  return {
+    get revision() {
+      return base.revision + writes;
+    },
+    get(scope, name) {
+      const [entry, value] = [entries.get(`${scope}\0${name}`), base.get(scope, name)];
+      return entry !== undefined && entry.hidden === value ? entry.value : value;
+    },
+    set(scope, name, value) {
+      const key = `${scope}\0${name}`;
+      const entry = { value, hidden: base.get(scope, name), chars: JSON.stringify([key, value]).length };
+      drop(key);
+      entries.set(key, entry);
+      [chars, writes] = [chars + entry.chars, writes + 1];
+      while (chars > CHARS_MAX) drop(entries.keys().next().value as string);
+    },
+    devicesOf: (scope) => base.devicesOf(scope),
+    changedMs: (device, name) => base.changedMs(device, name),
+    nowMs: () => base.nowMs(),
+  };
+}

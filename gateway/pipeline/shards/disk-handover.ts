@@ -1,0 +1,75 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import type { Transport } from '../../cluster/transport/index.ts';
+
+const CHANNEL = 'disk-handover';
+/** In ticks of half a second: how long a fault must last, how long the disk must work again, and how long a frame holds. */
+const TICKS = { fault: 4, recovery: 60, frame: 10 };
+
+/** The fields are present while the sender's disk fails. A frame without them is a healthy gateway's offer to take shards. */
+const frameSchema = z.object({ heirs: z.array(z.string()).optional(), failedMs: z.number().optional() });
+type Frame = z.infer<typeof frameSchema>;
+
+/** For each gateway that has handed over its shards, the gateways that share them. */
+export type Handovers = ReadonlyMap<string, readonly string[]>;
+
+export interface DiskHandoverOptions {
+  gateway: string;
+  transport: Pick<Transport, 'send' | 'onFrame'>;
+  peers: () => readonly string[];
+  hasDiskFault: () => boolean;
+  wallMs: () => number;
+  /** Whether this gateway has the settings and the broker connection that it needs to read shards. */
+  canRead: () => boolean;
+}
+
+/**
+ * Moves shards away from a gateway whose disk fails. It uses no consensus, since that gateway may be the only voter. The gateway asks
+ * its peers, and names those that offer as its heirs; older releases do not respond. If every disk fails, the gateway that failed last
+ * watches all shards, because latest values are not replicated without a disk.
+ */
+export class DiskHandover {
+  readonly stop: () => void;
+  readonly #options: DiskHandoverOptions;
+  readonly #heard = new Map<string, Frame & { tick: number }>();
+  #tick = 0;
+  #faultTicks = 0;
+  #failingUntil = 0;
+  #failedMs = 0;
+
+  constructor(options: DiskHandoverOptions) {
+    this.#options = options;
+    this.stop = options.transport.onFrame(CHANNEL, (peer, bytes) => {
+      const frame = tryParseJson(bytes, frameSchema);
+      if (frame === undefined || !options.peers().includes(peer)) return;
+      this.#heard.set(peer, { ...frame, tick: this.#tick });
+      if (frame.heirs && this.#tick >= this.#failingUntil && options.canRead()) this.#send(peer, {});
+    });
+  }
+
+  /** Call twice a second. */
+  tick(): Handovers {
+    const { gateway, peers, hasDiskFault, wallMs } = this.#options;
+    this.#tick++;
+    this.#faultTicks = hasDiskFault() ? this.#faultTicks + 1 : 0;
+    if (this.#tick >= this.#failingUntil) this.#failedMs = wallMs();
+    if (this.#faultTicks >= TICKS.fault) this.#failingUntil = this.#tick + TICKS.recovery;
+    const handovers = new Map<string, readonly string[]>();
+    for (const [peer, { tick, heirs }] of this.#heard) {
+      if (this.#tick - tick > TICKS.frame) this.#heard.delete(peer);
+      else if (heirs !== undefined) handovers.set(peer, heirs);
+    }
+    if (this.#tick >= this.#failingUntil) return handovers;
+    const names = [...this.#heard.keys()].sort();
+    const healthy = names.filter((name) => !handovers.has(name));
+    const failedMs = (name: string): number => this.#heard.get(name)?.failedMs ?? this.#failedMs;
+    const last = [...names, gateway].sort().reduce((one, other) => (failedMs(other) > failedMs(one) ? other : one));
+    const heirs = healthy.length > 0 || last === gateway ? healthy : [last];
+    for (const peer of peers()) this.#send(peer, { heirs, failedMs: this.#failedMs });
+    return handovers.set(gateway, heirs);
+  }
+
+  #send(peer: string, frame: Frame): void {
+    this.#options.transport.send(peer, CHANNEL, Buffer.from(JSON.stringify(frame)));
+  }
+}

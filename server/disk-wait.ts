@@ -1,0 +1,88 @@
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import { startCommandServer } from '../broker/command-server.ts';
+import { brokerConfigSchema } from '../broker/index.ts';
+import { useEncryption } from '../core/encryption/index.ts';
+import { errnoOf, messageOf } from '../core/errors/index.ts';
+import { diskFailureOf, readMirrored } from '../core/files/index.ts';
+import { loadSettings, type NetworkChoice, readSecrets, settleNetwork } from '../core/local-mesh/index.ts';
+import { systemClock as clock, delay } from '../core/time/index.ts';
+import { notifySaved } from '../gateway/alerts/index.ts';
+import { holdSafeStates } from '../gateway/automations/index.ts';
+import { gatewayConfigSchema } from '../gateway/config.ts';
+import { ownRecord, readState } from './folder.ts';
+import { createNodeLog } from './log.ts';
+import { LOG_LEVEL, type PartConfigs, partConfigs } from './plan.ts';
+import { nodeName } from './roster.ts';
+
+const PROBE_MS = 5_000;
+
+export interface DiskWaitOptions extends NetworkChoice {
+  dataDir: string;
+  encryptionKeyFile?: string | undefined;
+  fault: 'read-only' | 'failing';
+  tell: (text: string) => void;
+  shutdown: Promise<void>;
+}
+
+/** Stands in for a node that starts on a disk that cannot be written. Resolves with true once it can, and with false at a shutdown. */
+export async function awaitDisk(options: DiskWaitOptions): Promise<boolean> {
+  const { dataDir, fault, tell } = options;
+  await useEncryption(options);
+  const [state, secrets] = [await readState(dataDir), readSecrets(dataDir)];
+  if (state === undefined || secrets === undefined || ownRecord(state).isRemoved) return true;
+  const network = await settleNetwork(dataDir, options);
+  const configs = partConfigs({ dataDir, state, secrets, network, settings: loadSettings(dataDir) });
+  const summary =
+    `The disk of ${nodeName(ownRecord(state))} is ${fault}, so it cannot start. ` +
+    'It stores no readings and watches no rules, and sends its switches their safe state. Repair or replace the disk.';
+  tell(`DISK_FAILED: ${summary}`);
+  const ended = new AbortController();
+  void options.shutdown.then(() => ended.abort());
+  const stop = configs.gateway && (await standIn(configs, summary, ended.signal));
+  while (!ended.signal.aborted && (await diskFailureOf(dataDir))) await delay(clock, PROBE_MS, ended.signal);
+  await stop?.();
+  const isRepaired = !ended.signal.aborted;
+  ended.abort();
+  return isRepaired;
+}
+
+/** Notifies the owner and sends the safe states. Resolves with a function that stops the latter. Throws PORT_TAKEN. */
+async function standIn(configs: PartConfigs, summary: string, signal: AbortSignal): Promise<() => Promise<void>> {
+  const log = createNodeLog({ level: LOG_LEVEL, base: null });
+  const config = gatewayConfigSchema.parse(configs.gateway);
+  const { site, dataDir } = config;
+  // This fails if the node is already running, which no lock file can show on such a disk.
+  const server =
+    configs.broker &&
+    (await startCommandServer({
+      config: brokerConfigSchema.parse(configs.broker),
+      clock,
+      log,
+      current: () => safe?.current() ?? [],
+    }));
+  const safe: ReturnType<typeof holdSafeStates> | undefined =
+    server &&
+    holdSafeStates(readSaved(join(dataDir, 'automations.json'), log), { site, clock, log, send: server.send });
+  const atMs = Math.floor(clock.wallMs());
+  const notice = { id: randomUUID(), site, rule: 'site', when: 'node down', device: 'site', devices: [], count: 1 };
+  void notifySaved(
+    readSaved(join(dataDir, 'alerts.json'), log),
+    { ...notice, state: 'firing', severity: 'critical', summary, sinceMs: atMs, atMs },
+    { keys: config, clock, log, signal },
+  );
+  return async () => {
+    await safe?.stop();
+    await server?.stop();
+  };
+}
+
+function readSaved<T>(file: string, log: Logger): T | undefined {
+  try {
+    return JSON.parse(readMirrored(file).toString());
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT') log.error({ file, reason: messageOf(error) }, 'ignoring an unreadable file');
+    return undefined;
+  }
+}
