@@ -81,7 +81,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
     brokerId: id,
     site,
     directory: data.authenticator.directory,
-    counters: new Counters(HEALTH_WINDOWS),
+    counters: new Counters(HEALTH_WINDOWS, deps.clock),
     traffic: new SocketTraffic(),
     messageRouter: new MessageRouter(data.store),
     stopped: stopped.signal,

@@ -1,4 +1,5 @@
-import { Quotas, RecentPercentiles } from '../core/collections/index.ts';
+import { Quotas, RecentPercentiles, RecentRefusals } from '../core/collections/index.ts';
+import type { Clock } from '../core/time/index.ts';
 
 const US_PER_MS = 1_000;
 
@@ -8,12 +9,24 @@ export class Counters {
   delivered = 0;
   refused = 0;
   dropped = 0;
+  /** Abandoned sessions that made room for new ones, and the messages that were dropped with them. */
+  readonly evicted = { sessions: 0, messages: 0 };
   readonly quotas = new Quotas();
+  /** By account, or by address before the login. */
+  readonly refusedClients: RecentRefusals;
   readonly #commitsUs: RecentPercentiles;
 
   /** `windows`: the number of commit latency histograms; rotate() clears the oldest. */
-  constructor(windows: number) {
+  constructor(windows: number, clock: Clock) {
+    this.refusedClients = new RecentRefusals(clock);
     this.#commitsUs = new RecentPercentiles(windows);
+  }
+
+  /** Counts a refused login or upload. `account` is undefined unless the client has authenticated. */
+  noteRefused(account: string | undefined, { code, message }: { code: string; message: string }): void {
+    this.refused += 1;
+    if (account !== undefined && (code === 'SESSIONS_EXHAUSTED' || code === 'CONNECTIONS_EXHAUSTED'))
+      this.refusedClients.note(account, { code, reason: `"${account}" cannot connect. ${message}` });
   }
 
   committed(tookMs: number): void {

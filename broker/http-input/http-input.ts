@@ -95,6 +95,7 @@ export class HttpInput {
       account = identity.username;
       if (!counters.quotas.of('connections', config.limits.connectionsMax).takeUntilClosed(socket, account))
         throw new LatticeError('CONNECTIONS_EXHAUSTED', 'The device has too many connections.');
+      counters.refusedClients.admitted(account, 'CONNECTIONS_EXHAUSTED');
       client.onAccepted();
       closeIn(config.limits.drainTimeoutMs);
       if (!METHODS.includes(request.method ?? '')) throw new LatticeError('PROTOCOL_UNSUPPORTED', 'Use POST or GET.');
@@ -110,7 +111,7 @@ export class HttpInput {
       const error = cause instanceof LatticeError ? cause : unexpected(request, cause);
       const { code, message } = error;
       const username = account ?? this.#logins.find(token).device;
-      counters.refused += 1;
+      counters.noteRefused(account, error);
       this.#log.warn({ code, address, username }, `refused an HTTP request: ${message}`);
       if (account === undefined) observer.loginRefused({ address, username }, error);
       else observer.publishRefused({ address, account }, error);

@@ -28,7 +28,7 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
   return () => {
     const parts = reports();
     const reported: BrokerHealth = Object.assign({}, ...parts);
-    const problems = parts.flatMap((part) => part.problems ?? []);
+    const problems = [...parts.flatMap((part) => part.problems ?? []), ...counters.refusedClients.problems()];
     const refusals = [...counters.quotas.refusals(), ...store.state.retained.quotas.refusals()];
     let queued = 0;
     for (const { queue } of store.state.sessions.values()) queued += queue.size;
@@ -49,6 +49,8 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
       uptimeS: Math.floor((clock.monotonicMs() - startedMs) / MS_PER_S),
       rssBytes: process.memoryUsage.rss(),
       sessions: store.state.sessions.size,
+      sessionsEvictedTotal: counters.evicted.sessions,
+      evictedMessagesTotal: counters.evicted.messages,
       retained: store.state.retained.size,
       retainedBytes: store.state.retained.bytes,
       retainedBytesMax: limits.retainedBytesMax,
@@ -57,7 +59,7 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
       publishedTotal: counters.published,
       deliveredTotal: counters.delivered,
       refusedTotal: counters.refused,
-      droppedTotal: counters.dropped + messageRouter.dropped + store.state.retained.refused,
+      droppedTotal: counters.dropped + counters.evicted.messages + messageRouter.dropped + store.state.retained.refused,
       queued,
       journalBytes: store.log.bytes,
       ...(store.fault === undefined ? {} : { journalFault: store.fault }),

@@ -1,11 +1,20 @@
 import { count, oneLine } from '../../core/command/output.ts';
-import type { GatewayStatus } from '../../core/protocol/index.ts';
+import type { BrokerHealth, GatewayStatus } from '../../core/protocol/index.ts';
 
-export function refusalLines(parts: readonly Pick<GatewayStatus, 'id' | 'refusals'>[]): string[] {
-  return parts.flatMap(({ id, refusals = [] }) =>
-    refusals.map(
+type Part = Pick<GatewayStatus, 'id' | 'refusals' | 'devicesEvictedTotal'> &
+  Pick<BrokerHealth, 'sessionsEvictedTotal' | 'evictedMessagesTotal'>;
+
+/** What each part has refused or evicted at a limit since it started. */
+export function refusalLines(parts: readonly Part[]): string[] {
+  return parts.flatMap((part) => {
+    const { id, refusals = [], devicesEvictedTotal: devices, sessionsEvictedTotal: sessions } = part;
+    const lines = refusals.map(
       (each) =>
         `${id} reached its limit of ${each.limit}: ${count(each.count)} refused for "${oneLine(each.account)}".`,
-    ),
-  );
+    );
+    const dropped = count(part.evictedMessagesTotal ?? 0);
+    if (devices) lines.push(`${id} evicted briefly seen devices: ${count(devices)}; their readings are kept.`);
+    if (sessions) lines.push(`${id} evicted abandoned sessions: ${count(sessions)}; messages dropped: ${dropped}.`);
+    return lines;
+  });
 }

@@ -4,4 +4,5 @@ export { filterRecords } from './filter-records.ts';
 export { getOrCreate } from './get-or-create.ts';
 export { Quota, Quotas, withReserve } from './quota.ts';
 export { RecentPercentiles } from './recent-percentiles.ts';
+export { RecentRefusals } from './recent-refusals.ts';
 export { inSlices, nextTurn } from './slices.ts';

@@ -210,7 +210,7 @@ export const ERROR_CODES = {
     remedy: 'Publish fewer messages at a time, or raise limits.inflightInboundMax or limits.receiveMaximum.',
   },
   SESSIONS_EXHAUSTED: {
-    what: 'The broker or the account has reached its limit of persistent sessions.',
+    what: 'The broker or the account has reached its limit of persistent sessions, and the account has no offline one to evict.',
     remedy:
       'Use a fixed client id or a clean session, or raise limits.sessionsMax, sessionsPerAccountMax or sessionsPerMachineMax.',
   },
@@ -247,6 +247,10 @@ export const ERROR_CODES = {
   JOURNAL_SATURATED: {
     what: "The broker's disk cannot keep up; publishers are under backpressure.",
     remedy: 'Use a faster disk, or lower the message rate.',
+  },
+  DEVICE_REFUSED: {
+    what: 'The site has no room for a new device, and no passer-by that it may evict.',
+    remedy: 'Remove unused devices with `lattice device remove PATTERN`, then replay any dead letters.',
   },
   QUOTA_EXCEEDED: {
     what: 'An account has used up its share of a limit.',

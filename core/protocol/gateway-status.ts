@@ -82,6 +82,8 @@ export const gatewayStatusSchema = z.object({
   store: z.string(),
   shards: z.array(z.int()),
   devices: count,
+  /** Unclaimed, briefly seen devices that this gateway has evicted since startup. */
+  devicesEvictedTotal: count.optional(),
   /** Delivery accounting for the devices that this gateway owns. */
   account: accountSchema,
   /** End-to-end accounting from the brokers; see `meshDelivery`. */
@@ -196,5 +198,12 @@ export function meshAccount(statuses: readonly Pick<GatewayStatus, 'account' | '
 
 /** Whether a problem lies with a device or a switch, so that the gateway that reports it is still healthy. */
 export function isDeviceProblem({ code }: { code: string }): boolean {
-  return ['POLL_FAILED', 'INPUT_FAILED', 'AUTOMATION_FAULT', 'AUTOMATION_UNCONFIRMED', 'ROLLOUT_HALTED'].includes(code);
+  return [
+    'POLL_FAILED',
+    'INPUT_FAILED',
+    'AUTOMATION_FAULT',
+    'AUTOMATION_UNCONFIRMED',
+    'ROLLOUT_HALTED',
+    'DEVICE_REFUSED',
+  ].includes(code);
 }

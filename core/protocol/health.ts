@@ -113,6 +113,9 @@ export const brokerHealthSchema = z.object({
   rssBytes: count,
   connections: count,
   sessions: count,
+  /** Abandoned sessions that made room for new ones since startup, and their queued messages. Older brokers omit both. */
+  sessionsEvictedTotal: count.optional(),
+  evictedMessagesTotal: count.optional(),
   subscriptions: count,
   retained: count,
   /** Retained-message storage; older brokers omit these fields. `retainedRefusedTotal` counts rejections at a limit since startup. */

@@ -67,3 +67,9 @@ export async function kill(node: TestMesh): Promise<void> {
   process.kill(node.pid, 'SIGKILL');
   await node.interrupt();
 }
+
+/** The Prometheus metrics of one of the node's parts. */
+export async function scrape({ endpoints }: TestMesh, url: string | undefined): Promise<string> {
+  const headers = { authorization: basicAuthHeader(endpoints.username, endpoints.password) };
+  return (await fetch(`${url}/metrics`, { headers })).text();
+}

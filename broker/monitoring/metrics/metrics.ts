@@ -21,6 +21,12 @@ const BROKER: Row<BrokerHealth>[] = [
   ['delivered_total', 'Messages delivered to clients', ({ deliveredTotal }) => deliveredTotal],
   ['refused_total', 'Rejected packets and connections', ({ refusedTotal }) => refusedTotal],
   ['dropped_total', 'Messages dropped at a limit', ({ droppedTotal }) => droppedTotal],
+  [
+    'sessions_evicted_total',
+    'Abandoned sessions that made room for new ones',
+    (each) => each.sessionsEvictedTotal ?? 0,
+  ],
+  ['evicted_messages_total', 'Messages dropped with those sessions', (each) => each.evictedMessagesTotal ?? 0],
   ['queued', 'Messages queued for offline or slow sessions', ({ queued }) => queued],
   ['feed_backlog', 'Messages that no gateway has fetched yet', ({ intake }) => intake?.backlogMessages ?? 0],
   ['feed_backlog_age_ms', 'Age of the oldest of those messages', ({ intake }) => intake?.backlogAgeMs ?? 0],

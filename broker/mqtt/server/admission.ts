@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type net from 'node:net';
-import { withReserve } from '../../../core/collections/index.ts';
+import { type RecentRefusals, withReserve } from '../../../core/collections/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
@@ -8,6 +8,7 @@ export interface AdmissionOptions {
   limits: BrokerLimits;
   log: ThrottledLog;
   onRefused: () => void;
+  refusedClients?: RecentRefusals;
   /** Default: the process's open file limit. */
   openFilesMax?: number;
 }
@@ -40,21 +41,26 @@ export class Admission {
   /** Destroys the socket if a limit is reached. */
   admit(socket: net.Socket): void {
     socket.on('error', ignore);
-    const { limits, log, onRefused } = this.#options;
+    const { limits, log, onRefused, refusedClients } = this.#options;
     const { connectionsMax, strangersMax } = limits;
     const openFilesMax = this.#openFilesMax;
     const lacksFiles = this.#open.size >= openFilesMax - Math.min(RESERVED_FILES, openFilesMax / 4);
-    if (lacksFiles || this.#open.size >= withReserve(connectionsMax) || this.#preAuth.size >= strangersMax) {
+    const isFull = lacksFiles || this.#open.size >= withReserve(connectionsMax);
+    const [code, address] = ['CONNECTIONS_EXHAUSTED', socket.remoteAddress ?? 'unknown'];
+    if (isFull || this.#preAuth.size >= strangersMax) {
       onRefused();
-      const address = socket.remoteAddress ?? 'unknown';
-      const fields = { code: 'CONNECTIONS_EXHAUSTED', address, open: this.#open.size, preAuth: this.#preAuth.size };
+      const fields = { code, address, open: this.#open.size, preAuth: this.#preAuth.size };
       const cause = lacksFiles
         ? `: the process may open only ${openFilesMax} files; raise LimitNOFILE or ulimit -n`
         : '';
       log.warn({ ...fields, connectionsMax, strangersMax }, `connection refused${cause}`);
+      const reason = `A client at ${address} cannot connect${cause || ': limits.connectionsMax is reached'}.`;
+      // The limit before the login only delays a fleet that reconnects at once.
+      if (isFull) refusedClients?.note(address, { code, reason });
       socket.destroy();
       return;
     }
+    refusedClients?.admitted(address, code);
     this.#open.add(socket);
     this.#preAuth.add(socket);
     socket.on('close', this.#onClose);

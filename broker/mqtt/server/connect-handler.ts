@@ -71,6 +71,7 @@ export class ConnectHandler {
     const connections = counters.quotas.of('connections', config.limits.connectionsMax);
     if (connection.socket !== undefined && !connections.takeUntilClosed(connection.stream, identity.username))
       throw new LatticeError('CONNECTIONS_EXHAUSTED', `"${identity.username}" has used up limits.connectionsMax.`);
+    counters.refusedClients.admitted(identity.username, 'CONNECTIONS_EXHAUSTED');
     const isExempt = this.#options.switches.admits(connection);
     if (this.#options.isDraining() && !isExempt && !staysWhileDraining(identity.role)) {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);
@@ -121,14 +122,27 @@ export class ConnectHandler {
       records.push({ kind: 'session', clientId, username, isGateway });
     const expiry = expiryS === undefined ? undefined : { intervalS: expiryS };
     if (expiry !== undefined || session?.expiry !== undefined) records.push({ kind: 'expiry', clientId, expiry });
+    let evicted: Promise<void> | undefined;
     if (session === undefined) {
-      this.#checkSessions(clientId, identity);
+      const abandoned = this.#checkSessions(clientId, identity);
+      evicted = abandoned && this.#evict(abandoned, connection.address);
+      this.#options.counters.refusedClients.admitted(username, 'SESSIONS_EXHAUSTED');
       this.#creating.set(clientId, username);
     } else {
       offline.resumed(session);
       this.#dropForbidden(clientId, session, permissions);
     }
-    await Promise.all(records.map((record) => store.commit(record))).finally(() => this.#creating.delete(clientId));
+    const commits = records.map((record) => store.commit(record));
+    await Promise.all([evicted, ...commits]).finally(() => this.#creating.delete(clientId));
+  }
+
+  async #evict({ clientId, username, queue }: Session, address: string): Promise<void> {
+    const { offline, counters, log } = this.#options;
+    const dropped = queue.size;
+    await offline.end(clientId);
+    counters.evicted.sessions += 1;
+    counters.evicted.messages += dropped;
+    log.warn({ code: 'SESSIONS_EXHAUSTED', address, clientId, username, dropped }, 'evicted an abandoned session');
   }
 
   /**
@@ -147,36 +161,36 @@ export class ConnectHandler {
     const reason = error instanceof LatticeError ? error : new LatticeError('INTERNAL', messageOf(error));
     const { client, address, identity } = connection;
     connection.refusal = reason;
-    counters.refused += 1;
+    counters.noteRefused(identity?.username, reason);
     log.warn({ code: reason.code, clientId: client.id, address, username: identity?.username }, reason.message);
     const names = { username: username || connection.certificate?.device?.name, clientId: clientIdOf(client.id) };
     observer.loginRefused({ address, account: identity?.username, ...names }, reason);
     return Object.assign(reason, { returnCode: connackCodeOf(reason) });
   }
 
-  #checkSessions(key: string, { username, role }: Identity): void {
-    if (this.#creating.has(key)) return;
+  /** At a limit, returns the account's session that must make room. Throws SESSIONS_EXHAUSTED if it has none to spare. */
+  #checkSessions(key: string, identity: Identity): Session | undefined {
+    const limit = this.#creating.has(key) ? undefined : this.#reachedLimit(identity);
+    if (limit === undefined) return undefined;
+    const abandoned = this.#options.offline.oldestAbandoned(identity.username);
+    if (abandoned === undefined) throw new LatticeError('SESSIONS_EXHAUSTED', limit);
+    return abandoned;
+  }
+
+  #reachedLimit({ username, role }: Identity): string | undefined {
     const { sessions } = this.#options.store.state;
     const { sessionsMax, sessionsPerAccountMax, sessionsPerMachineMax } = this.#options.config.limits;
-    if (sessions.size + this.#creating.size >= sessionsMax) {
-      throw new LatticeError(
-        'SESSIONS_EXHAUSTED',
-        `The broker has reached its limit of ${sessionsMax} persistent sessions (limits.sessionsMax).`,
-      );
-    }
+    if (sessions.size + this.#creating.size >= sessionsMax)
+      return `The broker has reached its limit of ${sessionsMax} persistent sessions (limits.sessionsMax).`;
     const roleMax = ['operator', 'staff', 'reader', 'client'].includes(role)
       ? sessionsPerAccountMax
       : sessionsPerMachineMax;
     const max = Math.min(roleMax, Math.max(1, Math.floor(sessionsMax * ACCOUNT_SHARE_MAX)));
-    if (sessions.size + this.#creating.size < max) return;
+    if (sessions.size + this.#creating.size < max) return undefined;
     let count = 0;
     for (const session of sessions.values()) if (session.username === username) count += 1;
     for (const owner of this.#creating.values()) if (owner === username) count += 1;
-    if (count >= max)
-      throw new LatticeError(
-        'SESSIONS_EXHAUSTED',
-        `"${username}" has reached its limit of ${max} persistent sessions.`,
-      );
+    return count < max ? undefined : `"${username}" has reached its limit of ${max} persistent sessions.`;
   }
 
   /** Removes the stored subscriptions that the account is no longer permitted to have. */

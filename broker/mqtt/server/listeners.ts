@@ -78,7 +78,12 @@ export async function openListeners<C extends Served>(options: ListenersOptions<
   const throttled = new ThrottledLog(log, clock);
   const certificateOf = clientCertificateReader(config.tls);
   const flusher = new FlushScheduler();
-  const admission = new Admission({ limits, log: throttled, onRefused: options.onRefused });
+  const admission = new Admission({
+    refusedClients: options.counters.refusedClients,
+    limits,
+    log: throttled,
+    onRefused: options.onRefused,
+  });
   const unfinishedBytesMax = Math.max(UNFINISHED.bytesMin, UNFINISHED.packets * limits.packetBytesMax);
   const unfinished = options.counters.quotas.of('unfinished packets and uploads', unfinishedBytesMax);
 

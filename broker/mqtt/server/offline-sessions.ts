@@ -30,6 +30,8 @@ export class OfflineSessions {
   readonly #options: OfflineSessionsOptions;
   readonly #expiries = new Map<string, Timer>();
   readonly #wills = new Map<string, DelayedWill>();
+  /** When another broker last fetched a part of the session. */
+  readonly #fetchedMs = new WeakMap<Session, number>();
   #isStopped = false;
   /** Called when a will is due. */
   holdWill: (clientId: string, publish: () => void) => void = (_, publish) => publish();
@@ -84,7 +86,23 @@ export class OfflineSessions {
   resumedElsewhere(clientId: string): void {
     const session = this.#options.store.state.sessions.get(clientId);
     this.discardWill(clientId);
+    if (session !== undefined) this.#fetchedMs.set(session, this.#options.clock.monotonicMs());
     if (session?.offlineSinceMs !== undefined) this.#scheduleExpiry(session, MIGRATION_GRACE_MS);
+  }
+
+  /** The account's session that has been offline for longest, except for those that are migrating. */
+  oldestAbandoned(username: string): Session | undefined {
+    const { store, clock } = this.#options;
+    let [oldest, oldestMs]: [Session | undefined, number] = [undefined, Number.POSITIVE_INFINITY];
+    for (const session of store.state.sessions.values()) {
+      const { offlineSinceMs = oldestMs, clientId, isGateway, move } = session;
+      if (session.username !== username || offlineSinceMs >= oldestMs || isGateway || store.isEnding(clientId))
+        continue;
+      const fetchedMs = this.#fetchedMs.get(session) ?? Number.NEGATIVE_INFINITY;
+      if (move === undefined && clock.monotonicMs() - fetchedMs > MIGRATION_GRACE_MS)
+        [oldest, oldestMs] = [session, offlineSinceMs];
+    }
+    return oldest;
   }
 
   /** Publishes a delayed will [MQTT-3.1.2-8], and durably discards the session. */

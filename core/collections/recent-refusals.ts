@@ -1,0 +1,31 @@
+const NAMES_MAX = 10;
+/** A little over an hour, so that a sensor that tries hourly is reported without a break. */
+const REPORTED_MS = 75 * 60_000;
+
+type Problem = { code: string; reason: string };
+
+/** The last devices or clients that a limit has refused. Each fails `status` until it is admitted, or stops trying. */
+export class RecentRefusals {
+  readonly #clock: { monotonicMs(): number };
+  readonly #refused = new Map<string, Problem & { name: string; atMs: number }>();
+
+  constructor(clock: { monotonicMs(): number }) {
+    this.#clock = clock;
+  }
+
+  note(name: string, problem: Problem): void {
+    this.#refused.set(name, { ...problem, name, atMs: this.#clock.monotonicMs() });
+    if (this.#refused.size > NAMES_MAX) this.#refused.delete(this.#refused.keys().next().value as string);
+  }
+
+  /** Call when the limit with this error code admits the name. */
+  admitted(name: string, code: string): void {
+    if (this.#refused.get(name)?.code === code) this.#refused.delete(name);
+  }
+
+  problems(isAdmitted?: (name: string) => boolean): Problem[] {
+    for (const { name, atMs } of this.#refused.values())
+      if (this.#clock.monotonicMs() - atMs > REPORTED_MS || isAdmitted?.(name)) this.#refused.delete(name);
+    return Array.from(this.#refused.values(), ({ code, reason }) => ({ code, reason }));
+  }
+}
