@@ -21,7 +21,9 @@ export const storeLimitsSchema = z.strictObject({
     .int()
     .min(1)
     .default(SERIES_MAX)
-    .describe('Series (about 500 B of RAM each); more are quarantined. Default: 100,000 to 1,250,000, by memory.'),
+    .describe(
+      'Series (about 500 B of RAM each); more are quarantined. As many again may belong to devices that have been silent for a day. Default: 100,000 to 1,250,000, by memory.',
+    ),
   newSeriesPerHourMax: z
     .int()
     .min(1)

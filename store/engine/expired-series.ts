@@ -1,3 +1,4 @@
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { PolicyRecord, SeriesRecord } from './catalogue/index.ts';
 import { toTimeNs } from './era.ts';
 import type { Change } from './journal/record.ts';
@@ -42,9 +43,23 @@ export async function dropExpiredSeries(
   }
 }
 
+/** Counts the series of readings and their rollups that have no point since `sinceMs`. */
+export function countIdleSeries({ catalogue, points }: StoreState, sinceMs: number): number {
+  const sinceNs = BigInt(Math.round(sinceMs)) * NS_PER_MS;
+  let count = 0;
+  for (const { policies } of catalogue.databases.values())
+    for (const { measurements } of policies.values())
+      for (const series of measurements.get(MEASUREMENTS.reading)?.seriesByKey.values() ?? [])
+        if (endsBefore(series, points, sinceNs)) count++;
+  return count;
+}
+
 function hasExpired(series: SeriesRecord, points: Points, oldestNs: bigint): boolean {
+  return !points.isInMemory(series.measurement, series.id) && endsBefore(series, points, oldestNs);
+}
+
+function endsBefore(series: SeriesRecord, points: Points, oldestNs: bigint): boolean {
   const { measurement, id, newestMs } = series;
-  if (points.isInMemory(measurement, id)) return false;
   // Skips the read until the cached newest point has expired.
   if (newestMs !== undefined && newestMs > Number(oldestNs / NS_PER_MS)) return false;
   const range = { fromNs: oldestNs, toNs: LATEST_NS, isDescending: true, oldest: undefined };

@@ -8,6 +8,7 @@ import {
   type SeriesRecord,
 } from './catalogue/index.ts';
 import { toEraTime } from './era.ts';
+import { countIdleSeries } from './expired-series.ts';
 import { hasRollups } from './horizon.ts';
 import {
   type IngestContext,
@@ -28,6 +29,8 @@ export const DEFAULT_POLICY = 'autogen';
 
 const NS_PER_MS = 1_000_000n;
 const ALL_NS = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n };
+/** A series is idle after a day without a point. They are counted hourly, from this share of the series limit. */
+const IDLE = { afterMs: 86_400_000, recountMs: 3_600_000, fromShare: 0.75 };
 
 type ExpiryTime = (policy: PolicyRecord) => bigint;
 
@@ -40,7 +43,8 @@ export class StoreState {
   readonly points: Points;
   readonly fences = new Map<string, number>();
   readonly #admission: SeriesAdmission;
-  readonly #limits: IngestLimits;
+  readonly #limits: IngestLimits & SeriesLimits;
+  #idleCountedMs = Number.NEGATIVE_INFINITY;
   /** No limits, for data that the store already accepted once. */
   readonly #unbounded: Pick<IngestContext, 'limits' | 'admission'>;
 
@@ -59,6 +63,7 @@ export class StoreState {
     const fencedBy = request.fence && this.#admit(request.fence);
     if (fencedBy !== undefined) return nothingOf(request, fencedBy);
     this.#admission.at(nowMs);
+    this.#countIdle(nowMs);
     const bounds = request.isOld ? this.#unbounded : { limits: this.#limits, admission: this.#admission };
     return this.#ingest(request, nowMs, { ...bounds, expiryNs, isInTurns: true, requiresUtf8: true });
   }
@@ -68,6 +73,16 @@ export class StoreState {
     if (request.fence !== undefined) this.#admit(request.fence);
     if (request.body.byteLength > 0) this.#makeHome(request);
     this.#ingest(request, nowMs, { ...this.#unbounded, expiryNs: undefined, isInTurns: false, requiresUtf8: false });
+  }
+
+  /** Passers-by keep their readings, but must not lock out new devices. Their series take memory, so at most the limit is exempt. */
+  #countIdle(nowMs: number): void {
+    const { seriesMax } = this.#limits;
+    if (this.catalogue.seriesCount < IDLE.fromShare * seriesMax) this.catalogue.idleSeries = 0;
+    else if (Math.abs(nowMs - this.#idleCountedMs) >= IDLE.recountMs) {
+      this.#idleCountedMs = nowMs;
+      this.catalogue.idleSeries = Math.min(seriesMax, countIdleSeries(this, nowMs - IDLE.afterMs));
+    }
   }
 
   /** Recreates the write's database and policy, in case the log record that created them is damaged. */

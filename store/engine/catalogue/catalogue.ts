@@ -54,6 +54,8 @@ export interface DatabaseRecord {
 export class Catalogue {
   readonly databases = new Map<string, DatabaseRecord>();
   readonly #seriesCounts = { marks: 0, derived: 0, other: 0 };
+  /** The series of devices that have stopped reporting, which the series limit leaves out. */
+  idleSeries = 0;
   #nextId = 1;
   #changes: CatalogueChange[] = [];
 
@@ -62,12 +64,13 @@ export class Catalogue {
   }
 
   get seriesInFullestQuota(): number {
-    return Math.max(...Object.values(this.#seriesCounts));
+    return Math.max(this.#seriesCounts.marks, this.#seriesCounts.derived, this.seriesCountFor(MEASUREMENTS.reading));
   }
 
   /** The count to which the series limit applies. */
   seriesCountFor(measurement: string): number {
-    return this.#seriesCounts[quotaOf(measurement)];
+    const quota = quotaOf(measurement);
+    return this.#seriesCounts[quota] - (quota === 'other' ? this.idleSeries : 0);
   }
 
   #countSeries(measurement: string, added: number): void {
