@@ -6,7 +6,7 @@ import {
   applyAccountMessage,
   cachesOfMesh,
   readAccounts,
-  writeAccount,
+  writeAccounts,
 } from '../../core/accounts/index.ts';
 import {
   type Account,
@@ -120,7 +120,13 @@ export class AccountAdmin extends AccountEditor {
     const siteKey = this.#siteKey;
     // Does not race against `disconnects`: brokers disconnect a user who changes their own password, but the write succeeds.
     if (siteKey === undefined) return callGateways(this.endpoints, ADMIN.writeAccount, { body: { name, record } });
-    return Promise.race([writeAccount(this.clients, { site: this.site, siteKey }, name, record), ...this.disconnects]);
+    return this.saveAll([[name, record]]);
+  }
+
+  protected override saveAll(records: [string, AccountRecord][]): Promise<void> {
+    const siteKey = this.#siteKey;
+    if (siteKey === undefined) return super.saveAll(records);
+    return Promise.race([writeAccounts(this.clients, { site: this.site, siteKey }, records), ...this.disconnects]);
   }
 
   async #connect(): Promise<void> {

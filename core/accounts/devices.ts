@@ -1,4 +1,4 @@
-import type { Grants } from '../auth/index.ts';
+import type { AccountChange, Grants } from '../auth/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../protocol/index.ts';
 import { type Clock, delay } from '../time/index.ts';
@@ -67,21 +67,35 @@ async function issueCredentials<C extends Certificate>(
 
 /** Revokes the device's access, and clears its retained messages and live state. */
 export async function removeDevice(editor: AccountEditor, device: string): Promise<void> {
-  const issue = nextIssue(editor, device);
-  const issues = { issue, issuedSince: issue, removedIssue: issue };
-  await editor.write(device, { role: 'device', isRemoved: true, certificate: undefined, ...issues });
-  await forgetDevice(editor, device);
-  await untilIssue(editor.clock, issue);
+  await untilIssue(editor.clock, await revokeDevices(editor, [device]));
 }
 
-/** Clears the device's retained messages and live state. */
-export async function forgetDevice(editor: AccountEditor, device: string): Promise<void> {
+/** Like `removeDevice`, but the caller must pass the result to `untilIssue`, which several batches can share. */
+export async function revokeDevices(editor: AccountEditor, devices: readonly string[]): Promise<number> {
+  const changes = devices.map((device): [string, AccountChange] => {
+    const issue = nextIssue(editor, device);
+    const issues = { issue, issuedSince: issue, removedIssue: issue };
+    return [device, { role: 'device', isRemoved: true, certificate: undefined, ...issues }];
+  });
+  await editor.writeAll(changes);
+  await forgetDevices(editor, devices);
+  return Math.max(0, ...changes.map(([, { issue = 0 }]) => issue));
+}
+
+/** Clears the devices' retained messages and live state. */
+export async function forgetDevices(editor: AccountEditor, devices: readonly string[]): Promise<void> {
+  if (devices.length === 0) return;
   const { site } = editor;
-  const retained = await editor.retained([`${MESH_ROOT}/${site}/${device}/#`, ...discoveryFilters(site, device)]);
-  const topics = new Set(retained.flatMap((messages) => [...messages.keys()]));
+  const filters = devices.flatMap((device) => [`${MESH_ROOT}/${site}/${device}/#`, ...discoveryFilters(site, device)]);
+  const topics = new Set((await editor.retained(filters)).flatMap((messages) => [...messages.keys()]));
   await Promise.all([...topics].map((topic) => editor.publish(topic, '', true)));
-  // Publish the removal at each broker, so that it queues behind the device's last readings on every path to a gateway.
-  await editor.publish(meshTopic(site, device, 'removed'), '{}', false);
+  await publishRemovals(editor, devices);
+}
+
+/** Publishes at each broker, so that a removal queues behind the device's last readings on every path to a gateway. */
+export async function publishRemovals(editor: AccountEditor, devices: readonly string[]): Promise<void> {
+  const { site } = editor;
+  await Promise.all(devices.map((device) => editor.publish(meshTopic(site, device, 'removed'), '{}', false)));
 }
 
 function nowS(clock: Clock): number {
@@ -92,6 +106,6 @@ function nowS(clock: Clock): number {
  * Waits until the clock reaches `issue` (a creation time in Unix seconds), because `flash` and `lock-out` date passwords and
  * revocations by the clock.
  */
-function untilIssue(clock: Clock, issue: number): Promise<void> {
+export function untilIssue(clock: Clock, issue: number): Promise<void> {
   return delay(clock, Math.min(2_000, Math.max(0, issue * 1_000 - clock.wallMs())));
 }

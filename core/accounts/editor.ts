@@ -9,7 +9,7 @@ import {
 import { LatticeError } from '../errors/index.ts';
 import { isMeshName } from '../protocol/index.ts';
 import type { Clock } from '../time/index.ts';
-import { readRetained } from './retained.ts';
+import { readRetainedOnce } from './retained.ts';
 
 /** The rules for changing a site's accounts, for commands and gateways. A subclass connects, and loads and saves the records. */
 export abstract class AccountEditor {
@@ -27,6 +27,10 @@ export abstract class AccountEditor {
   }
 
   protected abstract save(name: string, record: AccountRecord): Promise<unknown>;
+
+  protected async saveAll(records: [string, AccountRecord][]): Promise<void> {
+    for (const [name, record] of records) await this.save(name, record);
+  }
 
   /** Throws USAGE for an invalid or reserved name, ACCOUNT_EXISTS for one in use. */
   assertAvailable(name: string): void {
@@ -56,13 +60,22 @@ export abstract class AccountEditor {
 
   /** Merges the change into the account's record, and resolves once that is durable at every online broker. */
   async write(name: string, change: AccountChange): Promise<AccountRecord> {
+    const record = this.#changed(name, change);
+    await this.save(name, record);
+    return record;
+  }
+
+  async writeAll(changes: readonly [string, AccountChange][]): Promise<void> {
+    if (changes.length > 0) await this.saveAll(changes.map(([name, change]) => [name, this.#changed(name, change)]));
+  }
+
+  #changed(name: string, change: AccountChange): AccountRecord {
     const updatedMs = Math.max(Math.round(this.clock.wallMs()), this.directory.updatedMs(name) + 1);
     const record = changedRecord(name, this.directory.records.get(name), { ...change, updatedMs });
     // Clear a removed account's ACL, so that a later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined, poll: undefined });
     else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)
       this.#assertSeparate(name, record);
-    await this.save(name, record);
     return record;
   }
 
@@ -72,10 +85,7 @@ export abstract class AccountEditor {
 
   /** The matching retained messages of each online broker. */
   retained(filters: readonly string[]): Promise<Map<string, Buffer>[]> {
-    // Unsubscribes, so that a command for many devices stays within the broker's limit on filters.
-    return this.atEach((client) =>
-      readRetained(client, filters).finally(() => client.unsubscribe([...filters], () => {})),
-    );
+    return this.atEach((client) => readRetainedOnce(client, filters));
   }
 
   protected atEach<T>(request: (client: MqttClient) => Promise<T>): Promise<T[]> {

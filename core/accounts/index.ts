@@ -7,10 +7,20 @@ export {
   markAccountsPending,
   readAccountCache,
 } from './cache.ts';
-export { type Audit, addDevice, forgetDevice, type IssueOptions, removeDevice, rotateDevice } from './devices.ts';
+export {
+  type Audit,
+  addDevice,
+  forgetDevices,
+  type IssueOptions,
+  publishRemovals,
+  removeDevice,
+  revokeDevices,
+  rotateDevice,
+  untilIssue,
+} from './devices.ts';
 export { AccountEditor, assertName } from './editor.ts';
 export { followAccounts } from './follower.ts';
 export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';
 export { type AccountScope, accountFilters, applyAccountMessage, issuedSinceIn } from './messages.ts';
-export { readAccounts, writeAccount } from './records.ts';
+export { readAccounts, writeAccounts } from './records.ts';
 export { readRetained } from './retained.ts';

@@ -2,7 +2,7 @@ import type { MqttClient } from 'mqtt';
 import { type AccountRecord, accountTopic, encodeAccount, escapeUsername } from '../auth/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
-import { readRetained } from './retained.ts';
+import { readRetained, readRetainedOnce } from './retained.ts';
 
 /* Both functions need a client that is logged in as ADMIN_USERNAME. */
 
@@ -12,18 +12,23 @@ export async function readAccounts(client: MqttClient, scope: AccountScope): Pro
     applyAccountMessage(scope, topic, payload);
 }
 
-/** Resolves once the record is durable at every broker. Rejects with PUBLISH_REFUSED. */
-export async function writeAccount(
+/** Resolves once the records are durable at every broker. Rejects with PUBLISH_REFUSED. */
+export async function writeAccounts(
   clients: readonly MqttClient[],
   { site, siteKey }: { site: string; siteKey: string },
-  name: string,
-  record: AccountRecord,
+  records: readonly [name: string, record: AccountRecord][],
 ): Promise<void> {
-  const topic = accountTopic(site, escapeUsername(name));
-  const payload = encodeAccount(siteKey, topic, record);
-  await Promise.all(clients.map((client) => client.publishAsync(topic, payload, { qos: 1, retain: true })));
-  const retained = await Promise.all(clients.map((client) => readRetained(client, [topic])));
-  if (retained.every((messages) => messages.get(topic)?.equals(payload))) return;
+  const messages = records.map(([name, record]) => {
+    const topic = accountTopic(site, escapeUsername(name));
+    return { name, topic, payload: encodeAccount(siteKey, topic, record) };
+  });
+  const topics = messages.map(({ topic }) => topic);
+  const publish = (client: MqttClient): Promise<unknown>[] =>
+    messages.map(({ topic, payload }) => client.publishAsync(topic, payload, { qos: 1, retain: true }));
+  await Promise.all(clients.flatMap(publish));
+  const retained = await Promise.all(clients.map((client) => readRetainedOnce(client, topics)));
+  const lost = messages.find(({ topic, payload }) => !retained.every((kept) => kept.get(topic)?.equals(payload)));
+  if (lost === undefined) return;
   const cause = 'another command changed it at the same time';
-  throw new LatticeError('PUBLISH_REFUSED', `A broker did not keep the account ${name}: ${cause}.`);
+  throw new LatticeError('PUBLISH_REFUSED', `A broker did not keep the account ${lost.name}: ${cause}.`);
 }

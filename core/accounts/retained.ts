@@ -20,3 +20,8 @@ export function readRetained(client: MqttClient, filters: readonly string[]): Pr
     client.subscribe([...filters, BROKERS_TOPIC], { qos: 0 }, (error) => error && fail());
   });
 }
+
+/** Also unsubscribes, so that a command for many devices stays within the broker's limit on filters. */
+export function readRetainedOnce(client: MqttClient, filters: readonly string[]): Promise<Map<string, Buffer>> {
+  return readRetained(client, filters).finally(() => client.unsubscribe([...filters], () => {}));
+}

@@ -29,6 +29,7 @@ export {
   type Upload,
 } from './http/kinds.ts';
 export { createInputs, PAYLOAD_RULES } from './inputs.ts';
+export { hearsPassersBy } from './passers-by.ts';
 export { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
 export { ruleOptions } from './rule-text.ts';
 export {

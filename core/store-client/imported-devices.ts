@@ -10,32 +10,35 @@ export interface ImportedDevice {
   values: Record<string, number>;
 }
 
+type Query = (statement: string) => Promise<Series[]>;
+
 /** Devices are queried in groups of this size, to keep the URL short. */
 const DEVICES_PER_QUERY = 50;
+const SAMPLE_SIZE = 20;
+const [RAW, HOURLY] = [`"${MEASUREMENTS.reading}"`, `"1h"."${MEASUREMENTS.reading}"`];
 
 /**
  * Finds imported devices by querying the store, since alerts and live state never see them. `query` runs InfluxQL with times in
  * epoch ms. Devices that `isWanted` rejects cost only an index lookup.
  */
 export async function importedDevices(
-  query: (statement: string) => Promise<Series[]>,
+  query: Query,
   site: string,
   isWanted: (device: string) => boolean,
 ): Promise<ImportedDevice[]> {
-  const [raw, hourly] = [`"${MEASUREMENTS.reading}"`, `"1h"."${MEASUREMENTS.reading}"`];
   // Without a time condition, InfluxDB 3 lists only the devices of the last day.
-  const [tags] = await query(`SHOW TAG VALUES FROM ${raw} WITH KEY = "device" WHERE "site" = '${site}' AND time > 0`);
-  const names = (tags?.values ?? [])
+  const [tags] = await query(`SHOW TAG VALUES FROM ${RAW} WITH KEY = "device" WHERE "site" = '${site}' AND time > 0`);
+  const wanted = (tags?.values ?? [])
     .map(([, name]) => String(name))
     .filter((name) => isMeshName(name) && isWanted(name));
+  const names = await withoutPassersBy(query, site, wanted);
   const found = new Map<string, ImportedDevice>();
   for (let at = 0; at < names.length; at += DEVICES_PER_QUERY) {
-    const devices = names.slice(at, at + DEVICES_PER_QUERY).map((name) => `"device" = '${name}'`);
-    const where = `WHERE "site" = '${site}' AND (${devices.join(' OR ')}) GROUP BY "device"`;
-    for (const source of [hourly, raw]) {
-      const [fields, column] = source === raw ? ['*', /^last_(.+)$/] : ['/_last$/', /^last_(.+)_last$/];
+    const where = ofDevices(site, names.slice(at, at + DEVICES_PER_QUERY));
+    for (const source of [HOURLY, RAW]) {
+      const [fields, column] = source === RAW ? ['*', /^last_(.+)$/] : ['/_last$/', /^last_(.+)_last$/];
       // Ignore errors from the hourly rollups, whose retention policy does not exist while rollups are off.
-      const read = (statement: string) => (source === raw ? query(statement) : query(statement).catch(() => []));
+      const read = (statement: string) => (source === RAW ? query(statement) : query(statement).catch(() => []));
       for (const { tags, values } of await read(
         `SELECT ${fields} FROM ${source} ${where} ORDER BY time DESC LIMIT 1`,
       )) {
@@ -56,4 +59,28 @@ export async function importedDevices(
     }
   }
   return [...found.values()];
+}
+
+function ofDevices(site: string, names: readonly string[]): string {
+  return `WHERE "site" = '${site}' AND (${names.map((name) => `"device" = '${name}'`).join(' OR ')}) GROUP BY "device"`;
+}
+
+/**
+ * Evicted passers-by are in the store but not in the registry, and too many to look up. So a large family of names, such as
+ * `radio.TPMS.Ford.*`, is skipped if each of a sample was written by a gateway, or has only the rollups of a brief visit left.
+ */
+async function withoutPassersBy(query: Query, site: string, names: readonly string[]): Promise<string[]> {
+  const families = Map.groupBy(names, (name) => name.slice(0, name.lastIndexOf('.') + 1));
+  for (const [prefix, family] of families) {
+    if (prefix === '' || family.length <= DEVICES_PER_QUERY) continue;
+    const sample = family.filter((_, at) => at % Math.ceil(family.length / SAMPLE_SIZE) === 0);
+    const select = async (fields: string, source: string): Promise<Map<unknown, number>> => {
+      const all = await query(`SELECT ${fields} FROM ${source} ${ofDevices(site, sample)} LIMIT 3`).catch(() => []);
+      return new Map(all.map(({ tags, values }) => [tags?.['device'], values.length]));
+    };
+    const [written, readings, hours] = [await select('"tq"', RAW), await select('*', RAW), await select('*', HOURLY)];
+    if (sample.every((name) => written.has(name) || (!readings.has(name) && (hours.get(name) ?? 3) < 3)))
+      families.delete(prefix);
+  }
+  return [...families.values()].flat();
 }

@@ -1,5 +1,5 @@
 import type { MqttClient } from 'mqtt';
-import { readAccounts, readKeyUse, writeAccount } from '../../core/accounts/index.ts';
+import { readAccounts, readKeyUse, writeAccounts } from '../../core/accounts/index.ts';
 import {
   AccountDirectory,
   type AccountRecord,
@@ -38,7 +38,7 @@ export function listKeyUse(site: AccountSite): Promise<[string, string][]> {
 }
 
 export function changeAccount(site: AccountSite, name: string, record: AccountRecord): Promise<void> {
-  return withBrokers(site, (clients) => writeAccount(clients, site, name, record));
+  return withBrokers(site, (clients) => writeAccounts(clients, site, [[name, record]]));
 }
 
 export function adminAccount(siteKey: string): { username: string; password: string } {

@@ -1,5 +1,5 @@
 import type { MqttClient } from 'mqtt';
-import { AccountEditor, readAccounts, writeAccount } from '../../core/accounts/index.ts';
+import { AccountEditor, readAccounts, writeAccounts } from '../../core/accounts/index.ts';
 import { AccountDirectory, type AccountRecord } from '../../core/auth/index.ts';
 import { callDevice } from '../../core/device/calls/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -16,7 +16,7 @@ class BrokerAccounts extends AccountEditor {
   }
 
   protected save(name: string, record: AccountRecord): Promise<void> {
-    return writeAccount(this.clients, this.#keys, name, record);
+    return writeAccounts(this.clients, this.#keys, [[name, record]]);
   }
 }
 

@@ -1,4 +1,4 @@
-export { changeAccount, listAccounts, listKeyUse } from './accounts.ts';
+export { changeAccount, listAccounts, listKeyUse, withBrokers } from './accounts.ts';
 export { Boards } from './boards.ts';
 export { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 export { adminConfigSchema } from './config.ts';

@@ -4,7 +4,7 @@ import {
   type Audit,
   addDevice,
   assertName,
-  forgetDevice,
+  forgetDevices,
   removeDevice,
   rotateDevice,
 } from '../../core/accounts/index.ts';
@@ -117,7 +117,7 @@ export function deviceRoutes(
             const own = names.ownName(device);
             if (input === 'tasmota') await editor.publish(`tele/${own}/LWT`, '', true);
             if (input === 'zigbee2mqtt') await editor.publish(`zigbee2mqtt/${own}/availability`, '', true);
-            await forgetDevice(editor, own);
+            await forgetDevices(editor, [own]);
           }
         });
       return { site, devices: found.map(({ device }) => device).sort() };

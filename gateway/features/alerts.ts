@@ -57,6 +57,10 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
           await service?.moveDevice(change.from, change.to, change.by, change.kind === 'merge');
         else if (change.site === config.site) engine?.watcher.drop(change.device);
       },
+      onForgotten(of, device) {
+        if (of === config.site) engine?.watcher.drop(device);
+        anomalies.detector?.move(of, device);
+      },
       onMoved({ from, to, untilMs }) {
         engine?.watcher.drop(from);
         anomalies.detector?.move(config.site, from, untilMs === undefined ? to : undefined);

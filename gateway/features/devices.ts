@@ -53,6 +53,7 @@ function start({
         warning: sees ? '' : devices.warning([`${site}/${device}`]),
       }));
     },
+    findings: () => state.budget.refused.problems((key) => state.devices.hasReported(key)),
     limits: () => [
       { name: 'devices', used: readings.live.registry.size, max: DEVICES_MAX, advice: ADVICE.devices },
       { name: 'documents', used: state.shared.sizes.docs, max: docsMax, advice: ADVICE.documents },

@@ -6,6 +6,7 @@ import { bridgedNames } from './bridged-names.ts';
 import { consumption } from './consumption.ts';
 import { devices } from './devices.ts';
 import { edits } from './edits.ts';
+import { eviction } from './eviction.ts';
 import { dataExport } from './export.ts';
 import { hub } from './hub.ts';
 import { hubGrafana } from './hub-grafana.ts';
@@ -36,6 +37,7 @@ export const FEATURES: readonly Feature[] = [
   siteSettings,
   metrics,
   devices,
+  eviction,
   bridgedNames,
   sensorList,
   inputs,

@@ -1,20 +1,18 @@
 import { addDevice, type IssueOptions, removeDevice, rotateDevice } from '../../../core/accounts/index.ts';
 import type { Grants } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { matchesPattern, nearNames } from '../../../core/history/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
-import { confirm } from '../../clients/edits.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
 import { type CertificateOptions, type DeviceCertificate, requestCertificate } from './certificate.ts';
 import { writeCertificateFiles } from './certificate-files.ts';
 import { type DeviceCredentials, describeCredentials } from './credentials.ts';
-import { assertDevice, devicesOf } from './list.ts';
+import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
+import { removeMatching } from './remove-matching.ts';
 
 export function deviceAdd(
   device: string,
@@ -73,33 +71,18 @@ export function deviceRemove(
   audited: Audited,
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
+    if (device.includes('*')) return removeMatching(admin, device, options, audited);
     const { site } = admin.endpoints;
     const renamed = await renamedDevices(admin.endpoints);
-    const remove = (name: string): Promise<void> =>
-      audited(options.data, { act: DEVICES.remove.audit, details: { site, device: name } }, () =>
-        removeDevice(admin, ownNameIn(renamed, name)),
-      );
-    if (device.includes('*')) {
-      const names = (await devicesOf(admin)).map((each) => each.device);
-      const devices = names.filter((name) => matchesPattern(device, name));
-      if (devices.length === 0)
-        throw new LatticeError(
-          'ACCOUNT_NOT_FOUND',
-          `No device matches ${JSON.stringify(device)}.${nearNames(device, names)}`,
-        );
-      io().stderr.write(`${device} matches ${devices.length}: ${devices.join(', ')}\n`);
-      await confirm('Remove them and close their connections?', options.yes);
-      for (const name of devices) await remove(name);
-      const text = `Removed ${devices.length}. To delete their history too: lattice data delete --device '${device}'`;
-      return { json: { site, devices, isRemoved: true }, text };
-    }
     const own = ownNameIn(renamed, device);
     if ((renamed.get(own) ?? own) !== device)
       throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${renamed.get(own)}.`);
     // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
     if (admin.directory.records.get(own)?.role !== 'device') await assertDevice(admin, device);
     await confirmRemoval(device, options.yes);
-    await remove(device);
+    await audited(options.data, { act: DEVICES.remove.audit, details: { site, device } }, () =>
+      removeDevice(admin, own),
+    );
     return { json: { site, device, isRemoved: true }, text: `Removed ${device}. Its history stays in the store.` };
   });
 }

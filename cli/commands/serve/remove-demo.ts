@@ -1,4 +1,4 @@
-import { forgetDevice } from '../../../core/accounts/index.ts';
+import { forgetDevices } from '../../../core/accounts/index.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
@@ -19,7 +19,7 @@ export function removeDemo(data: string, signal: AbortSignal): Promise<string> {
     await removeCooling(data, isSimulated);
     await removeExamples(data, isSimulated);
     const shim = (await devicesOf(admin)).find(({ device }) => device === 'this-machine');
-    if (shim?.account === 'derived') await forgetDevice(admin, shim.device);
+    if (shim?.account === 'derived') await forgetDevices(admin, [shim.device]);
     if (devices.length === 0) return 'There are no simulated devices.';
     // The devices go last, since their mark identifies the rest.
     await callSite({ data }, DEVICES.removeSimulated, { body: {} });

@@ -149,6 +149,18 @@ export class SharedDevices {
     return freshnessOf(own, { numbers, seenMs: doc && seenMsOf(doc), freshness });
   }
 
+  /** `key`: site/device. */
+  hasReported(key: string): boolean {
+    return this.#state.doc(DEVICES, key)?.leaf(SEEN_LEAF)?.value !== undefined;
+  }
+
+  /** Calls the listener when any gateway removes a device that a decoder has named. Returns a function that unsubscribes. */
+  onRemoval(listener: () => void): () => void {
+    return this.#state.onChange(({ collection, key, leaf }) => {
+      if (leaf === INPUT_LEAF && this.#state.doc(collection, key)?.leaf(leaf)?.value === undefined) listener();
+    });
+  }
+
   /** The unit that the device states for a metric that is not in the built-in table. */
   statedUnit(site: string, device: string, metric: string): string | undefined {
     return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(UNIT_PREFIX + metric)?.value as string | undefined;

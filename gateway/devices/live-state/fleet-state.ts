@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { messageOf } from '../../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
 import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
@@ -91,7 +91,8 @@ export class FleetState {
     this.#link = link;
     this.budget = new MetricBudget({
       state: shared.state,
-      clock: options.clock,
+      clock: options.stamps.clock,
+      docsMax: options.config.docsMax,
       namesMax: options.config.metricNamesMax,
       set: (key, leaf, value) => this.#set(key, leaf, value),
     });
@@ -339,6 +340,7 @@ export class FleetState {
     try {
       this.shared.write(place, value);
     } catch (error) {
+      if (codeOf(error) === 'STATE_FULL') this.budget.noteRefused(key, 'is not listed');
       this.#noteFull(error);
     }
   }

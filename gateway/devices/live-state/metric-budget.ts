@@ -1,9 +1,10 @@
-import { type Quota, Quotas } from '../../../core/collections/index.ts';
+import { type Quota, Quotas, RecentRefusals } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
-import { countWork, METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
+import { countWork, isProbe, METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
+import { type DeviceDoc, evictionOrder, type PasserBy, passerBy } from './passers-by.ts';
 import { ACCOUNT_LEAF, DEVICES, INPUT_LEAF, metricOf, SEEN_LEAF } from './places.ts';
 
 /** Only devices with fewer metric names than this may add names once the fleet has used half of its limit on names. */
@@ -14,12 +15,15 @@ const RECOUNT_MS = 10_000;
 const RECOUNT_MS_PER_DEVICE = 5;
 /** The cost of a name that is new to its device or to the fleet, in the units of `spend`. */
 const NAME_WORK = { device: 300, fleet: 1_500 };
-
-type Doc = ReturnType<SharedState['state']['doc']>;
+/** Passers-by are evicted above this share of a limit, which is below the share at which `status` warns. */
+const CROWDED_SHARE = 0.75;
+/** Up to this share of the limit, passers-by are not charged, so that a new device need not wait for their eviction. */
+const UNCHARGED_SHARE = 1 / 8;
 
 export interface MetricBudgetOptions {
-  state: Pick<SharedState['state'], 'doc' | 'docs'>;
-  clock: Pick<Clock, 'monotonicMs'>;
+  state: Pick<SharedState['state'], 'doc' | 'docs' | 'sizes'>;
+  clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
+  docsMax: number;
   namesMax: number;
   set: (key: string, leaf: string, value: string) => void;
 }
@@ -30,6 +34,8 @@ export interface MetricBudgetOptions {
  */
 export class MetricBudget {
   readonly quotas = new Quotas();
+  /** By `site/device`. */
+  readonly refused: RecentRefusals;
   readonly #options: MetricBudgetOptions;
   readonly #nameQuota: Quota;
   readonly #deviceQuota = this.quotas.of('devices of hubs', DEVICES_MAX);
@@ -38,6 +44,7 @@ export class MetricBudget {
 
   constructor(options: MetricBudgetOptions) {
     this.#options = options;
+    this.refused = new RecentRefusals(options.clock);
     this.#nameQuota = this.quotas.of('metric names', options.namesMax);
   }
 
@@ -46,9 +53,51 @@ export class MetricBudget {
     const doc = this.#options.state.doc(DEVICES, key);
     if ([ACCOUNT_LEAF, SEEN_LEAF, INPUT_LEAF].some((leaf) => doc?.leaf(leaf)?.value !== undefined)) return;
     this.#recount();
-    if (!this.#deviceQuota.take(account))
+    if (!this.#deviceQuota.take(account)) {
+      this.noteRefused(key, 'is refused');
       throw new LatticeError('QUOTA_EXCEEDED', `"${account}" has added too many devices.`);
+    }
     this.#options.set(key, ACCOUNT_LEAF, account);
+  }
+
+  noteRefused(key: string, effect: 'is refused' | 'is not listed'): void {
+    const reason = `The new device ${deviceOf(key)} ${effect}, because the site has too many devices. Remove unused ones.`;
+    if (!isProbe(deviceOf(key))) this.refused.note(key, { code: 'DEVICE_REFUSED', reason });
+  }
+
+  /** Call after devices were removed. */
+  invalidate(): void {
+    this.#recountMs = undefined;
+  }
+
+  passersBy(site: string): (PasserBy & { device: string })[] {
+    const nowMs = this.#options.clock.wallMs();
+    return [...this.#options.state.docs(DEVICES)].flatMap((doc) => {
+      const found = passerBy(doc, nowMs);
+      return found && doc.key.startsWith(`${site}/`) ? { ...found, device: deviceOf(doc.key) } : [];
+    });
+  }
+
+  /** The passers-by that must go to leave room for new devices, documents and metric names. */
+  surplus(site: string, isKept: (device: string) => boolean = () => false): string[] {
+    const { state, docsMax, namesMax } = this.#options;
+    const candidates = this.passersBy(site).filter(({ device }) => !isKept(device));
+    if (candidates.length === 0) return [];
+    const docs = [...state.docs(DEVICES)];
+    // A removed device's document stays until every gateway knows of the removal.
+    const devices = docs.filter((doc) => [...doc.leaves()].some(({ value }) => value !== undefined)).length;
+    const excess = Math.max(
+      devices - CROWDED_SHARE * this.#deviceQuota.max,
+      state.sizes.docs - (docs.length - devices) - CROWDED_SHARE * docsMax,
+    );
+    this.#recount();
+    const passing = new Set(candidates.map(({ doc }) => doc));
+    const keptNames =
+      this.#names.size > CROWDED_SHARE * namesMax && new Set(docs.filter((doc) => !passing.has(doc)).flatMap(namesOf));
+    const freesName = (doc: DeviceDoc): boolean => keptNames && namesOf(doc).some((name) => !keptNames.has(name));
+    return candidates
+      .sort(evictionOrder)
+      .flatMap(({ doc, device }, at) => (at < excess || freesName(doc) ? device : []));
   }
 
   /** Admits names that are new to the device `key`. Returns the reasons for refused names. */
@@ -93,9 +142,11 @@ export class MetricBudget {
     if (nowMs < (this.#recountMs ?? nowMs)) return;
     for (const counted of [this.#names, this.#nameQuota, this.#deviceQuota]) counted.clear();
     const docs = [...this.#options.state.docs(DEVICES)];
+    const wallMs = this.#options.clock.wallMs();
+    let uncharged = UNCHARGED_SHARE * this.#deviceQuota.max;
     for (const doc of docs) {
       const account = doc.leaf(ACCOUNT_LEAF)?.value as string | undefined;
-      if (account !== undefined) this.#deviceQuota.add(account, 1);
+      if (account !== undefined && !(passerBy(doc, wallMs) && uncharged-- > 0)) this.#deviceQuota.add(account, 1);
       for (const name of namesOf(doc)) this.#add(name, account ?? deviceOf(doc.key));
     }
     this.#recountMs = nowMs + Math.max(RECOUNT_MS, docs.length * RECOUNT_MS_PER_DEVICE);
@@ -104,7 +155,7 @@ export class MetricBudget {
 
 const deviceOf = (key: string): string => key.slice(key.indexOf('/') + 1);
 
-function namesOf(doc: Doc): string[] {
+function namesOf(doc: DeviceDoc | undefined): string[] {
   const names = [...(doc?.leaves() ?? [])].map(({ leaf, value }) => (value === undefined ? undefined : metricOf(leaf)));
   return names.filter((name) => name !== undefined);
 }

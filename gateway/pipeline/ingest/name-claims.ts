@@ -48,6 +48,8 @@ export class NameClaims {
   readonly keys = new Set<string>();
   /** The decoder calls it for a message that got a separate name, but is on the holder's Lattice topic. */
   onSeparated: (wanted: Named) => void = () => {};
+  /** Those of the keys for which a source has a separate name. */
+  readonly #contested = new Set<string>();
   readonly #store: DeclarationStore;
   readonly #evidence: ClaimEvidence;
 
@@ -58,7 +60,9 @@ export class NameClaims {
   /** Call for each scope whose claims were loaded, or changed by another gateway. */
   noteChanged(scope: string): void {
     if (!scope.startsWith(SCOPE)) return;
-    this.keys[this.#store.get(scope, CLAIMS) ? 'add' : 'delete'](scope.slice(SCOPE.length));
+    const key = scope.slice(SCOPE.length);
+    this.keys[this.#store.get(scope, CLAIMS) ? 'add' : 'delete'](key);
+    this.#contested[this.of(key).some(({ isSeparate }) => isSeparate) ? 'add' : 'delete'](key);
     this.revision++;
   }
 
@@ -81,7 +85,7 @@ export class NameClaims {
 
   /** Frees the name of a removed device. Other sources keep their separate names. */
   release({ site, device }: Named): void {
-    for (const key of this.keys) {
+    for (const key of [deviceKey(site, device), ...this.#contested]) {
       if (!key.startsWith(`${site}/`)) continue;
       const [claims, wanted] = [this.of(key), key.slice(site.length + 1)];
       const kept = claims.filter((each) => (each.isSeparate ? separateName(each.source, wanted) : wanted) !== device);

@@ -2,7 +2,13 @@ import { expect, it } from 'vitest';
 import { countWork } from '../../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { MetricBudget } from '../../../../gateway/devices/live-state/metric-budget.ts';
-import { DEVICES, metricLeaf } from '../../../../gateway/devices/live-state/places.ts';
+import {
+  ADDRESS_LEAF,
+  DEVICES,
+  INPUT_LEAF,
+  metricLeaf,
+  SEEN_LEAF,
+} from '../../../../gateway/devices/live-state/places.ts';
 import { folder, gateway } from '../../cluster/crdt/gateways.ts';
 
 const names = (prefix: string, length: number): string[] => Array.from({ length }, (_, at) => prefix + at);
@@ -10,7 +16,10 @@ const names = (prefix: string, length: number): string[] => Array.from({ length 
 async function siteOf(namesMax: number) {
   const shared = await gateway('g1', await folder());
   const set = (key: string, leaf: string, value: string) => shared.write({ collection: DEVICES, key, leaf }, value);
-  return { set, start: () => new MetricBudget({ state: shared.state, clock: new VirtualClock(0), namesMax, set }) };
+  return {
+    set,
+    start: () => new MetricBudget({ state: shared.state, clock: new VirtualClock(0), docsMax: 1_000, namesMax, set }),
+  };
 }
 
 it('reserves half of the names for small devices, and always admits known ones', async () => {
@@ -46,4 +55,55 @@ it("refuses only a full hub's new devices, also after a restart", async () => {
     expect(() => budget.admitDevice('home/more', 'hub')).toThrow('"hub" has added too many devices');
     budget.admitDevice('home/door', 'other-hub');
   }
+});
+
+const HOUR_MS = 3_600_000;
+
+async function receiver() {
+  const shared = await gateway('g1', await folder());
+  const set = (key: string, leaf: string, value: string | number) =>
+    shared.write({ collection: DEVICES, key, leaf }, value);
+  let [startMs, passedMs] = [0, 0];
+  const clock = { monotonicMs: () => passedMs, wallMs: () => startMs + passedMs };
+  const budget = new MetricBudget({ state: shared.state, clock, docsMax: 1_000, namesMax: 100, set });
+  budget.quotas.of('devices of hubs', 0).max = 16;
+  const hear = (device: string, visitMs = 0, input = 'rtl_433'): void => {
+    const key = `home/${device}`;
+    budget.admitDevice(key, 'radio');
+    set(key, INPUT_LEAF, input);
+    startMs = shared.state.doc(DEVICES, key)?.leaf(INPUT_LEAF)?.stampMs ?? 0;
+    set(key, SEEN_LEAF, startMs + visitMs);
+  };
+  return { budget, set, hear, wait: (ms: number) => (passedMs += ms) };
+}
+
+it('names a refused device, and admits it before the passers-by are evicted', async () => {
+  const { budget, hear, wait } = await receiver();
+  hear('parked', 120_000);
+  for (const car of names('car', 15)) hear(car);
+  wait(2 * HOUR_MS);
+  expect(budget.surplus('home')).toEqual([]);
+  expect(() => hear('freezer')).toThrow('too many devices');
+  expect(budget.refused.problems()).toMatchObject([{ reason: expect.stringContaining('freezer is refused') }]);
+  wait(2 * HOUR_MS);
+  expect(budget.refused.problems()).toEqual([]);
+  expect(budget.surplus('home', (device) => device === 'car1')).toEqual(['car0', 'car2', 'car3', 'car4']);
+  expect(budget.surplus('linked')).toEqual([]);
+  expect(() => hear('freezer')).not.toThrow();
+});
+
+it('takes no paired, switchable or long-lived device for a passer-by', async () => {
+  const { budget, set, hear, wait } = await receiver();
+  hear('leak', 0, 'zigbee2mqtt');
+  hear('steady', 2 * HOUR_MS);
+  hear('clock-set-back', -2 * HOUR_MS);
+  hear('relay');
+  set('home/relay', ADDRESS_LEAF, 'relay/set');
+  hear('watch', 0, 'openmqttgateway');
+  wait(1_000 * HOUR_MS);
+  expect(budget.passersBy('home').map(({ device }) => device)).toEqual(['watch']);
+  expect(budget.surplus('home')).toEqual([]);
+  for (const name of names('field', 80)) set('home/watch', metricLeaf(name), 1);
+  budget.invalidate();
+  expect(budget.surplus('home')).toEqual(['watch']);
 });

@@ -1,0 +1,54 @@
+import { publishRemovals, revokeDevices, untilIssue } from '../../../core/accounts/index.ts';
+import { io } from '../../../core/command/io.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { matchesPattern, nearNames } from '../../../core/history/index.ts';
+import { hearsPassersBy } from '../../../core/inputs/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import type { AccountAdmin, AccountOptions } from '../../clients/account-admin.ts';
+import { ownNameIn, renamedDevices } from '../../clients/device-names.ts';
+import { confirm } from '../../clients/edits.ts';
+import { devicesOf } from './list.ts';
+import type { Audited } from './lock-out.ts';
+
+/** Up to this many devices each get their own audit entry. */
+const SINGLY_MAX = 100;
+/** The names of a batch fit in one audit entry. */
+const BATCH_DEVICES = 500;
+
+export async function removeMatching(
+  admin: AccountAdmin,
+  pattern: string,
+  { data, yes }: AccountOptions & { yes: boolean },
+  audited: Audited,
+): Promise<{ json: unknown; text: string }> {
+  const { site } = admin;
+  const [all, renamed] = await Promise.all([devicesOf(admin), renamedDevices(admin.endpoints)]);
+  const namesOf = (list: typeof all): string[] => list.map(({ device }) => device);
+  const ownNamesOf = (list: typeof all): string[] => list.map(({ device }) => ownNameIn(renamed, device));
+  const matching = all.filter(({ device }) => matchesPattern(pattern, device));
+  const devices = namesOf(matching);
+  if (devices.length === 0) {
+    const hint = nearNames(pattern, namesOf(all));
+    throw new LatticeError('ACCOUNT_NOT_FOUND', `No device matches ${JSON.stringify(pattern)}.${hint}`);
+  }
+  io().stderr.write(`${pattern} matches ${devices.length}: ${devices.join(', ')}\n`);
+  await confirm('Remove them and close their connections?', yes);
+  const isBulk = devices.length > SINGLY_MAX;
+  let issue = 0;
+  while (matching.length > 0) {
+    const batch = matching.splice(0, isBulk ? BATCH_DEVICES : 1);
+    // Passers-by have no login or retained message, and a revocation for each would slow down every later command.
+    const { heard = [], others = [] } = Object.groupBy(batch, ({ account, input }) =>
+      isBulk && account === 'none' && input !== 'rule' && hearsPassersBy(input) ? 'heard' : 'others',
+    );
+    const names = namesOf(batch).join(' ');
+    const details = { site, device: isBulk ? pattern : names, ...(isBulk && { devices: names }) };
+    await audited(data, { act: DEVICES.remove.audit, details }, async () => {
+      issue = Math.max(issue, await revokeDevices(admin, ownNamesOf(others)));
+      await publishRemovals(admin, ownNamesOf(heard));
+    });
+  }
+  await untilIssue(admin.clock, issue);
+  const text = `Removed ${devices.length}. To delete their history too: lattice data delete --device '${pattern}'`;
+  return { json: { site, devices, isRemoved: true }, text };
+}
