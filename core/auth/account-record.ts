@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHmac, hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { accountSchema } from './accounts.ts';
 import { grantsSchema } from './grants.ts';
@@ -71,14 +71,21 @@ export function encodeAccount(siteKey: string, topic: string, record: AccountRec
   return Buffer.concat([signed, Buffer.from(signerOf(siteKey).sign(statementOf(topic, signed)), 'hex')]);
 }
 
+/** Hashes of recently verified signatures with their keys and statements, since each part of a node decodes every record. */
+const verified = new Set<string>();
+const VERIFIED_MAX = 4_000;
+
 /** Throws unless the payload was encoded for this topic with the site key that accountKey derives from. */
 export function decodeAccount(accountKey: string, topic: string, payload: Buffer): AccountRecord {
   if (payload[0] !== VERSION) throw new Error(`unknown account record version ${payload[0]}`);
   const [secret = '', publicKey = ''] = accountKey.split('.');
   const signed = payload.subarray(0, -SIGNATURE_BYTES);
   const record = decrypt(secret, topic, signed);
-  if (isSignedBy(publicKey, statementOf(topic, signed), payload.toString('hex', signed.length))) return record;
-  throw new Error('invalid signature');
+  const proof = [publicKey, statementOf(topic, signed), payload.toString('hex', signed.length)] as const;
+  const digest = hash('sha256', JSON.stringify(proof), 'base64');
+  if (!verified.has(digest) && !isSignedBy(...proof)) throw new Error('invalid signature');
+  if (verified.add(digest).size > VERIFIED_MAX) verified.delete(verified.values().next().value as string);
+  return record;
 }
 
 /** Decodes a record from a broker's disk, which may be version 1: unsigned, and encrypted with the site key itself. */

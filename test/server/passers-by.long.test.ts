@@ -40,7 +40,8 @@ it.each(sweep([1], [1, 3]))('makes room in a registry that cars filled a year ag
     [...kept, 'stranger', 'old'].map((id) => probe(id, id === 'warm' ? 5 : -20)),
   );
   await eventually(async () => expect(await listed(node, 'radio.Probe.')).toHaveLength(kept.length + 2));
-  await node.cli('metric set radio.Probe.calibrated temperature --offset 1');
+  await clock.advance(3_000);
+  await eventually(() => node.cli('metric set radio.Probe.calibrated temperature --offset 1'));
   await node.cli('metric add house twice --formula temperature@radio.Probe.formula*2');
   await node.cli('device set radio.Probe.labelled --label Freezer');
   await node.cli('device set radio.Probe.located --location Cellar');
@@ -79,14 +80,14 @@ it.each(sweep([1], [1, 3]))('makes room in a registry that cars filled a year ag
 it('removes many devices in batches, revokes those with a login, and keeps the readings', async () => {
   const { node } = await startSite();
   const [radio, spare] = [await node.json('device add radio --kind rtl_433'), await node.json('device add spare-TPMS')];
-  await hear(node, radio, [...cars(600), probe('own')]);
-  await eventually(async () => expect(await storedCars(node)).toBe(600));
+  await hear(node, radio, [...cars(2_000), probe('own')]);
+  await eventually(async () => expect(await storedCars(node)).toBe(2_000));
   const { devices } = await node.json('device remove *TPMS* --yes');
-  expect(devices).toHaveLength(601);
+  expect(devices).toHaveLength(2_001);
   await eventually(async () => expect(await listed(node, '')).toEqual(['radio', 'radio.Probe.own']));
   await expect(connect(node, spare)).rejects.toThrow('refused');
   const audit = await node.cli('audit list --json');
   expect(audit.match(/"device\.remove"/g)).toHaveLength(2);
-  expect(audit.match(/radio\.TPMS/g)).toHaveLength(600);
-  expect(await storedCars(node)).toBe(600);
+  expect(audit.match(/radio\.TPMS/g)).toHaveLength(2_000);
+  expect(await storedCars(node)).toBe(2_000);
 });

@@ -12,8 +12,8 @@ import type { Audited } from './lock-out.ts';
 
 /** Up to this many devices each get their own audit entry. */
 const SINGLY_MAX = 100;
-/** The names of a batch fit in one audit entry. */
-const BATCH_DEVICES = 500;
+/** The names of a batch fit in one audit entry, and its topic filters in one packet. */
+const BATCH = { devicesMax: 2_000, namesBytesMax: 60_000 };
 
 export async function removeMatching(
   admin: AccountAdmin,
@@ -34,9 +34,11 @@ export async function removeMatching(
   io().stderr.write(`${pattern} matches ${devices.length}: ${devices.join(', ')}\n`);
   await confirm('Remove them and close their connections?', yes);
   const isBulk = devices.length > SINGLY_MAX;
+  const nameBytes = devices.reduce((most, name) => Math.max(most, name.length + 1), 0);
+  const size = isBulk ? Math.min(BATCH.devicesMax, Math.floor(BATCH.namesBytesMax / nameBytes)) : 1;
   let issue = 0;
   while (matching.length > 0) {
-    const batch = matching.splice(0, isBulk ? BATCH_DEVICES : 1);
+    const batch = matching.splice(0, size);
     // Passers-by have no login or retained message, and a revocation for each would slow down every later command.
     const { heard = [], others = [] } = Object.groupBy(batch, ({ account, input }) =>
       isBulk && account === 'none' && input !== 'rule' && hearsPassersBy(input) ? 'heard' : 'others',
