@@ -480,6 +480,20 @@ export const ERROR_CODES = {
   },
   SITE_NOT_FOUND: { what: 'The hub has no site of this name.', remedy: 'List them with `lattice hub sites`.' },
   ALERT_RULE_UNKNOWN: { what: 'The alert rule does not exist.', remedy: 'List rules with `lattice alert list`.' },
+  ALERT_NO_DATA: {
+    what: 'An alert rule gets no fresh value of something that it should watch, or matches no device.',
+    remedy:
+      'See `lattice alert list`. Repair the sensor or correct the rule. If the device is off on purpose, run `lattice device set NAME --away`.',
+  },
+  ALERT_UNDELIVERED: {
+    what: 'A notification has waited for over a minute.',
+    remedy:
+      'Check the internet connection, and try the destination with `lattice alert test`. Correct or remove a wrong one.',
+  },
+  DEVICE_CLOCK_WRONG: {
+    what: "A device's timestamps are steadily over 5 minutes off. Alerts and automations allow for that.",
+    remedy: "Set the device's clock and time zone, or make it send no timestamp.",
+  },
   ALERT_NOT_FIRING: { what: 'There is no firing alert to acknowledge.', remedy: 'See `lattice alert list`.' },
   ALERT_CONTACT_UNKNOWN: { what: 'The contact does not exist.', remedy: 'See `lattice alert contact list`.' },
   ALERT_CONTACT_CONFLICT: {

@@ -63,6 +63,16 @@ export const ALERTS = {
     body: rules.alertAckRequestSchema,
     response: ackResult,
   }),
+  away: operation(
+    'POST /devices/:site/:device/away',
+    'Put a device away, so that no rule reports its silence, or bring it back.',
+    {
+      ...change,
+      audit: 'device.away',
+      body: z.strictObject({ isAway: z.boolean() }),
+      response: z.object({ device: z.string(), isAway: z.boolean() }),
+    },
+  ),
   addContact: operation('POST /alerts/contacts', 'Add or replace a contact.', {
     ...change,
     audit: 'alert.contact.add',

@@ -81,6 +81,12 @@ const waitMsSchema = z
   .int()
   .min(10_000, 'must be at least 10 s')
   .max(30 * DAY_MS, 'must be at most 30 days');
+/** 0: until the alert recovers. */
+const ackForMsSchema = z
+  .int()
+  .min(0)
+  .max(30 * DAY_MS, 'must be at most 30 days')
+  .optional();
 const policy = {
   /** The name that people see. Empty or absent: `name`. */
   label: deviceLabelSchema.shape.label,
@@ -89,6 +95,8 @@ const policy = {
   contacts: z.array(alertNameSchema).max(8).optional(),
   /** The time between reminders of an unacknowledged alert. */
   repeatMs: waitMsSchema.optional(),
+  /** How long an acknowledgement lasts. Default: 4 hours on a new rule; a rule from before 0.5.0 has none. */
+  ackForMs: ackForMsSchema,
   /** Each contact is notified when an alert has been unacknowledged for that long. */
   escalations: z
     .array(z.object({ afterMs: waitMsSchema, contact: alertNameSchema }))
@@ -144,11 +152,18 @@ export const alertAckRequestSchema = z.strictObject({
   /** Only the firing of this time, so that a late request cannot acknowledge the next one. */
   firedAtMs: z.number().optional(),
   comment: z.string().max(200).optional(),
+  /** Default: the rule's `ackForMs`. */
+  forMs: ackForMsSchema,
 });
 export type AlertAckRequest = z.input<typeof alertAckRequestSchema>;
 
 /** Beyond 200 acknowledged alerts of a rule, only the history has `by` and `comment`. */
-const alertAckSchema = z.object({ atMs: z.number(), by: z.string().optional(), comment: z.string().optional() });
+const alertAckSchema = z.object({
+  atMs: z.number(),
+  untilMs: z.number().optional(),
+  by: z.string().optional(),
+  comment: z.string().optional(),
+});
 export type AlertAck = z.infer<typeof alertAckSchema>;
 
 const windowSchema = z
@@ -227,7 +242,7 @@ const aboutMetric = {
   text: z.string().optional(),
   /** The field that the alert is about, if it is about one. */
   metric: z.string().optional(),
-  /** The field has stopped arriving, although its device still reports. */
+  /** The rule has no data: of the field, of its whole device, or for the device `site`, of any. */
   isMissing: z.boolean().optional(),
   /** The alert keeps firing and recovering, which is not notified until it settles. */
   isFlapping: z.boolean().optional(),
@@ -293,6 +308,9 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true,
   severity: policy.severity,
   /** Counts the reminders of an unacknowledged alert, from 1. */
   reminder: z.number().optional(),
+  /** In a reminder or a delayed notification: the latest value. `value` is the one that fired the alert. */
+  currentValue: z.number().optional(),
+  hasAckExpired: z.boolean().optional(),
   /** The alert's page in the console, if the site has a public URL. */
   url: z.string().optional(),
   /** The first 20 affected devices. */
@@ -306,7 +324,7 @@ const alertDeliveriesSchema = z.object({
   delivered: z.number(),
   /** Attempts that failed and were scheduled again. */
   retried: z.number(),
-  /** Permanently rejected by the destination, or still failing after a day. */
+  /** Permanently rejected by the destination, or expired. */
   failed: z.number(),
   /** Dropped because the queue was full. */
   dropped: z.number(),
@@ -334,6 +352,8 @@ export const alertsViewSchema = z.object({
   /** Firing ones first, then the newest. */
   active: z.array(activeAlertSchema),
   contacts: z.array(alertContactSchema).optional(),
+  /** The devices that are put away. */
+  away: z.array(z.string()).optional(),
   deliveries: alertDeliveriesSchema,
 });
 export type AlertsView = z.infer<typeof alertsViewSchema>;

@@ -28,3 +28,6 @@ export function audienceOf(rule: AlertRule, span: (ms: number) => string): strin
     ...(repeatMs === undefined ? [] : [`again every ${span(repeatMs)}`]),
   ];
 }
+
+/** How long an acknowledgement lasts on a new rule. */
+export const ACK_FOR_MS = 4 * 3_600_000;

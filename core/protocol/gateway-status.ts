@@ -89,7 +89,16 @@ export const gatewayStatusSchema = z.object({
   /** End-to-end accounting from the brokers; see `meshDelivery`. */
   delivery: deliveryStatusSchema.optional(),
   /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`, and the faults of its devices; see `isDeviceProblem`. */
-  problems: z.array(z.object({ code: z.string(), reason: z.string(), automation: z.string().optional() })).optional(),
+  problems: z
+    .array(
+      z.object({
+        code: z.string(),
+        reason: z.string(),
+        automation: z.string().optional(),
+        rule: z.string().optional(),
+      }),
+    )
+    .optional(),
   refusals: refusalsSchema,
   /** The use of limits that a large fleet can reach. `advice` says what happens at the limit, and what to do. */
   limits: z.array(z.object({ name: z.string(), used: count, max: count, advice: z.string() })).optional(),
@@ -205,5 +214,8 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'AUTOMATION_UNCONFIRMED',
     'ROLLOUT_HALTED',
     'DEVICE_REFUSED',
+    'ALERT_NO_DATA',
+    'ALERT_UNDELIVERED',
+    'DEVICE_CLOCK_WRONG',
   ].includes(code);
 }

@@ -7,7 +7,7 @@ export class LabelMirror {
   isLoaded = false;
   readonly #deps: () => FollowDeps | undefined;
   readonly #labels = new Map<string, DeviceLabel>();
-  readonly #listeners: ((device: string, isMoved: boolean) => void)[] = [];
+  readonly #listeners: ((device: string, isMoved: boolean, from?: string) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
 
@@ -24,8 +24,8 @@ export class LabelMirror {
   }
 
   /** Calls the listener for each device whose location changes. */
-  onMoved(listener: (device: string) => void): void {
-    this.#listeners.push((device, isMoved) => isMoved && listener(device));
+  onMoved(listener: (device: string, from?: string) => void): void {
+    this.#listeners.push((device, isMoved, from) => isMoved && listener(device, from));
   }
 
   onChange(listener: () => void): void {
@@ -65,9 +65,9 @@ export class LabelMirror {
   }
 
   #set(device: string, label: DeviceLabel | undefined): void {
-    const isMoved = label?.location !== this.locationOf(device);
+    const from = this.locationOf(device);
     if (label === undefined) this.#labels.delete(device);
     else this.#labels.set(device, label);
-    for (const listener of this.#listeners) listener(device, isMoved);
+    for (const listener of this.#listeners) listener(device, label?.location !== from, from);
   }
 }

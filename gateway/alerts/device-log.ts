@@ -25,7 +25,7 @@ export function deviceLog(
     if ((isReminder && !ack) || atMs < query.fromMs || notification.sinceMs >= query.toMs) return [];
     const event = ack ? 'acknowledged' : state !== 'firing' ? 'ended' : isSilenced ? 'began while silenced' : 'began';
     const doubt = isNamed ? '' : ` for ${count} devices, which may include this one`;
-    const text = `“${mirror.rules.get(rule)?.label ?? rule}” ${event}${doubt}${ack?.comment ? `: ${ack.comment}` : ''}`;
+    const text = `“${mirror.rules.get(rule)?.label ?? rule}” ${notification.isMissing ? '(no data) ' : ''}${event}${doubt}${ack?.comment ? `: ${ack.comment}` : ''}`;
     return [{ atMs, text, by: ack?.by }];
   });
   return { entries: entries.sort((a, b) => a.atMs - b.atMs), sinceMs };

@@ -30,13 +30,16 @@ import { Dispatcher } from './dispatcher.ts';
 import { Evaluator, type NewEvent } from './evaluator.ts';
 import { Excursions } from './excursions.ts';
 import { Fallback, type FallbackOptions } from './fallback.ts';
+import { noDataFindings, undeliveredFindings } from './findings.ts';
 import { Heartbeat, type HeartbeatOptions } from './heartbeat.ts';
 import { InboxWriter } from './inbox-writer.ts';
 import { Mirror } from './mirror.ts';
+import { NoData, type NoDataOptions } from './no-data.ts';
 import { Overflow } from './overflow.ts';
 import type { Head } from './records.ts';
 import { Reports } from './reports.ts';
 import { UnconfirmedNotice } from './site-notices.ts';
+import { Stall } from './stall.ts';
 import { Targets, type TargetsOptions } from './targets.ts';
 import { activeAlerts, deliveriesOf } from './views.ts';
 import { Watcher, type WatcherOptions } from './watcher.ts';
@@ -50,11 +53,16 @@ const MERGE_WAIT_MS = 8_000;
 const BACKDATE_MS = 20_000;
 /** A full round reads every last-seen time, so a large fleet has fewer of them. */
 const ROUND_MS_PER_DEVICE = 0.1;
+/** The check for rules without data reads more of each device. */
+const SCAN = { intervalMs: 10_000, msPerDevice: 0.5 };
+/** For this long after a rename, a location that disappears is just following its device. */
+const RENAME_MS = 3_600_000;
 const ANNOUNCED = { max: 1_000, perCommit: 50 };
 const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 
 export interface EngineOptions
   extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
+    Pick<NoDataOptions, 'reporting' | 'hasLogin'>,
     Pick<FallbackOptions, 'disk'> {
   site: string;
   gateway: string;
@@ -107,6 +115,7 @@ export class Engine {
   readonly #outage: BrokerOutage;
   readonly #unconfirmed: UnconfirmedNotice;
   readonly #overflow: Overflow;
+  readonly #noData: NoData;
   readonly #stopped = new AbortController();
   #stops: (() => void)[] = [];
   #running: Promise<void>[] = [];
@@ -130,6 +139,8 @@ export class Engine {
   /** The end of the warm-up (monotonic time), during which conditions such as `silent` and `node down` are not evaluated. */
   #warmMs = 0;
   #fullRoundMs = Number.NEGATIVE_INFINITY;
+  #scanMs = Number.NEGATIVE_INFINITY;
+  readonly #stall: Stall;
 
   constructor(options: EngineOptions) {
     const { site, gateway, agreement, stores, clock, random, log } = options;
@@ -145,7 +156,13 @@ export class Engine {
     [this.#fallback, this.#committer] = [group, committer];
     const bootId = randomDigits(random, 1, 16);
     this.#writer = new InboxWriter({ group, mirror, gateway, bootId, onQueued: () => this.#wake() });
-    labels.onMoved((device) => this.watcher.moved(device));
+    this.#stall = new Stall(clock);
+    this.#noData = new NoData({ ...options, mirror, directory });
+    labels.onMoved((device, from) => {
+      this.watcher.moved(device);
+      if (!labels.isLoaded || options.names.moveSince(device, clock.wallMs() - RENAME_MS) !== undefined) return;
+      for (const [rule, breach] of this.#noData.moved(device, from, clock.wallMs())) this.#writer.add(rule, breach);
+    });
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
     const hasPeers = (): boolean => this.gateways.length > 1;
     this.directory = directory;
@@ -174,7 +191,16 @@ export class Engine {
       onBusy: () => this.#wake(),
       nowMs: () => clock.wallMs(),
     });
-    this.heartbeat = new Heartbeat({ ...options, mirror, peers: () => this.peers() });
+    this.heartbeat = new Heartbeat({
+      ...options,
+      mirror,
+      peers: () => this.peers(),
+      alertingFault: () =>
+        this.#stall.reason ??
+        (undeliveredFindings(mirror, targets, clock.wallMs()).length > 0
+          ? 'a notification cannot be delivered'
+          : undefined),
+    });
     this.reports = new Reports(agreement.transport, clock);
     this.evaluator = new Evaluator({
       site,
@@ -270,6 +296,11 @@ export class Engine {
       this.#every(INTERVAL_MS.report, needsReport, async () => {
         if (needsProbe() || rounds++ % 2 === 0) await this.#report();
       }),
+      this.#every(
+        INTERVAL_MS.report,
+        () => this.mirror.rules.size > 0 || this.#stall.reason !== undefined,
+        async () => this.#stall.check(this.mirror.rules.size > 0 ? this.reports.fresh() : undefined),
+      ),
       this.#every(INTERVAL_MS.round, canLead, () => this.#lead()),
       this.#every(INTERVAL_MS.round, canAnnounce, () => this.#commitAnnounced()),
       this.#every(
@@ -328,6 +359,17 @@ export class Engine {
       ...(heartbeat && { heartbeat }),
       ...(this.isAlone && { alone: this.cause() }),
     };
+  }
+
+  /** What keeps the rules from watching or notifying. One gateway reports for the site. */
+  findings(): NonNullable<GatewayStatus['problems']> {
+    if (!this.isActing && !this.isAlone) return [];
+    const [nowMs, stall] = [this.#options.clock.wallMs(), this.#stall.reason];
+    return [
+      ...noDataFindings(this.mirror, this.directory, nowMs),
+      ...undeliveredFindings(this.mirror, this.targets, nowMs),
+      ...(stall === undefined ? [] : [{ code: 'ALERT_NO_DATA', reason: `Alerts may be missed: ${stall}.` }]),
+    ];
   }
 
   /** Why this gateway is on its own. */
@@ -445,6 +487,7 @@ export class Engine {
     const automations = automationFaults(this.#options.automationProblems());
     for (const event of this.#unconfirmed.step(automations.unconfirmed, this.isAlone)) this.announce(event);
     return {
+      ...this.#stall.report(this.#writer),
       automations,
       ...own,
       currentShards,
@@ -464,13 +507,25 @@ export class Engine {
       clock.monotonicMs() - this.#fullRoundMs >=
       Math.max(INTERVAL_MS.fullRound, this.#seenMs.size * ROUND_MS_PER_DEVICE);
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
-    const view = isFull ? await this.#siteView() : undefined;
+    const isScan = isFull && isSettled && clock.monotonicMs() >= Math.max(this.#warmMs, this.#scanMs);
+    const view = isFull ? await this.#siteView(isScan) : undefined;
+    const scan =
+      isScan && view?.isWarm && this.#hasDeviceRules() ? await this.#noData.scan(view, clock.wallMs()) : undefined;
+    if (view !== undefined) view.noData = scan?.levels;
     await this.evaluator.round(view, isSettled && this.reports.isSettled(), signal).catch((error: unknown) => {
       // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.
       if (codeOf(error) === 'COORDINATION_REJECTED') this.#dispatcher.poll(signal);
       throw error;
     });
     this.#dispatcher.poll(signal);
+    if (isFull) this.#stall.noteRound();
+    if (scan === undefined) return;
+    this.#scanMs = clock.monotonicMs() + Math.max(SCAN.intervalMs, this.#seenMs.size * SCAN.msPerDevice);
+    await this.#committer.commit(scan.writes, signal);
+  }
+
+  #hasDeviceRules(): boolean {
+    return [...this.mirror.rules.values()].some(({ condition }) => isAboutDevices(condition));
   }
 
   #awaitsMerge(): boolean {
@@ -491,11 +546,12 @@ export class Engine {
     this.#seenMs.clear();
   }
 
-  async #siteView(): Promise<SiteView> {
+  async #siteView(isScan: boolean): Promise<SiteView> {
     const { site, devices, seenLagMs, clock, machines } = this.#options;
     const { rules, states } = this.mirror;
     const isNeeded = [...rules.values()].some(
-      ({ name, condition }) => condition.kind === 'silent' || (isAboutDevices(condition) && states.has(name)),
+      ({ name, condition }) =>
+        condition.kind === 'silent' || (isAboutDevices(condition) && (isScan || states.has(name))),
     );
     const startMs = clock.monotonicMs();
     const names: string[] = [];
@@ -512,7 +568,7 @@ export class Engine {
     }
     const [isWarm, nowMs] = [startMs >= this.#warmMs, clock.wallMs()];
     if (!isWarm) this.#seenMs.clear();
-    else if (names.length !== this.#seenMs.size)
+    else if (isNeeded && names.length !== this.#seenMs.size)
       this.#seenMs = new Map(names.map((name) => [name, this.#seenMs.get(name) ?? nowMs]));
     const reports = this.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
@@ -532,6 +588,7 @@ export class Engine {
       seenLagMs: seenLagMs + Math.floor(clock.monotonicMs() - startMs),
       isUntracked: (rule, device) => this.mirror.isFull(rule) && this.#overflow.rulesOf(device).includes(rule.name),
       isWarm,
+      isAway: (device) => this.mirror.away.has(device),
       isCovered,
       alone,
       directory: { ...this.directory, isLoaded: this.#options.labels.isLoaded },

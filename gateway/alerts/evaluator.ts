@@ -15,12 +15,14 @@ import {
   parseCondition,
   type Rule,
   type SiteView,
+  severityOf,
   siteLevels,
   step,
   subjectOf,
   type Transition,
   writtenWhen,
 } from './core/index.ts';
+import { isStillFiring } from './expiry.ts';
 import type { Mirror, RuleState } from './mirror.ts';
 import { movedAlerts, past } from './moves.ts';
 import {
@@ -37,8 +39,10 @@ import {
 
 /** Limit on undelivered events, which are kept even beyond the history's limit. Above it, the oldest is dropped. */
 const QUEUE_MAX = 5_000;
+/** Up to this many of the oldest are kept because their alerts still fire. */
+const SPARED_MAX = 500;
 /**
- * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 62 alert transitions,
+ * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 64 alert transitions,
  * a commit stays within the KV store's limit of 128 operations.
  */
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
@@ -84,7 +88,10 @@ export class Evaluator {
    */
   async round(site: SiteView | undefined, isSettled: boolean, signal: AbortSignal): Promise<void> {
     const { mirror, committer } = this.#options;
-    const names = new Set(mirror.inbox.keys());
+    // Of several rules that miss the same device, the first one notifies.
+    const rank = (rule: Rule): number => ['critical', 'warning', 'info'].indexOf(severityOf(rule));
+    const scanned = site?.noData ? [...mirror.rules.values()].sort((a, b) => rank(a) - rank(b)) : [];
+    const names = new Set([...scanned.map(({ name }) => name), ...mirror.inbox.keys()]);
     if (site !== undefined) {
       for (const name of mirror.states.keys()) names.add(name);
       for (const { name, condition } of mirror.rules.values())
@@ -130,7 +137,7 @@ export class Evaluator {
       : site?.isWarm === true;
     const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
-    for (const observation of untracked) this.#options.onUntracked(rule, observation, nowMs);
+    for (const observation of untracked) if (!observation.noData) this.#options.onUntracked(rule, observation, nowMs);
     const events = transitions.flatMap((transition) => this.record(rule, transition, head));
     return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }
@@ -154,13 +161,17 @@ export class Evaluator {
     reason?: string,
   ): Operation[] {
     const { isSilenced, isReminder, followUp, atMs } = transition;
-    const members = transition.members.map(([device, { sinceMs }]) => `${device} ${sinceMs}`).sort();
+    const members = transition.members
+      .map(([device, { sinceMs, unmutedMs }]) => `${device} ${(followUp && unmutedMs) ?? sinceMs}`)
+      .sort();
     const id = eventId(rule.id, { ...transition, atMs: isReminder && !followUp ? atMs : 0, members, reason });
     const { site, directory } = this.#options;
     const notification = notificationOf(rule, transition, { id, site, reason, names: directory });
     const escalatedMs = transition.members.reduce((most, [, alert]) => Math.max(most, alert.escalatedMs ?? 0), 0);
     let targets = isSilenced || transition.ack ? [] : targetsOf(rule, escalatedMs);
-    if (followUp?.escalatedTo) targets = ['mqtt', ...followUp.escalatedTo.map(contactTarget)];
+    const skipped = transition.members.reduce((bits, [, { noData }]) => bits & (noData?.skipped ?? 0), -1);
+    if (!followUp && !transition.hasAckExpired) targets = targets.filter((_, at) => !(skipped & (1 << at)));
+    if (followUp?.escalatedTo && !followUp.reminder) targets = ['mqtt', ...followUp.escalatedTo.map(contactTarget)];
     else if (followUp) {
       // Reminders must not pile up for a destination that is down.
       const waiting = [...this.#options.mirror.queue.values()].filter(
@@ -168,7 +179,7 @@ export class Evaluator {
           name === rule.name && state === 'firing' && device === notification.device && metric === notification.metric,
       );
       targets = targets.filter((target) => !waiting.some((event) => event.targets.includes(target)));
-      if (targets.length === 0) return [];
+      if (targets.length === 0 && !followUp.escalatedTo) return [];
     }
     return this.enqueue({ notification, isSilenced, isReminder, targets }, head);
   }
@@ -187,10 +198,15 @@ export class Evaluator {
     const { events, queue } = this.#options.mirror;
     const operations: Operation[] = [];
     let excess = queue.size - QUEUE_MAX;
+    let spared = 0;
     let old = events.size - ALERT_HISTORY_MAX;
-    for (const [key, { targets }] of events) {
+    for (const [key, event] of events) {
+      const { targets } = event;
       if (old-- <= 0 || operations.length === PER_COMMIT.trimmed) break;
-      if (targets.length > 0 && excess-- <= 0) continue;
+      if (targets.length > 0) {
+        if (excess <= 0 || (spared < SPARED_MAX && isStillFiring(event, this.#options.mirror) && ++spared)) continue;
+        excess--;
+      }
       head.dropped += targets.length;
       operations.push({ op: 'delete', range: { key } });
     }

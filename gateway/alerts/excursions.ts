@@ -3,7 +3,7 @@ import { duration } from '../../core/command/output.ts';
 import { DEVICES_MAX } from '../../core/process/index.ts';
 import { isProbe, type MetricValue } from '../../core/protocol/index.ts';
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
-import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
+import { correctedMsOf, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
   type Alert,
   alertVerdictOf,
@@ -64,6 +64,8 @@ interface Track {
   open: Map<Rule, Excursion>;
   /** When the last old reading arrived. */
   oldMs: number;
+  /** How slow the device's clock was known to be at the start. */
+  offsetMs: number;
   /** The first current reading, which waits because a device may send it ahead of the rest of its buffer. */
   current?: Reading | undefined;
 }
@@ -107,12 +109,16 @@ export class Excursions {
     for (let index = from; index < to; index++) {
       const receivedMs = batch.receivedMs[index] as number;
       const isHistory = batch.has(index, FLAGS.history);
-      const atMs = Math.min(batch.tsMs[index] as number, isHistory ? nowMs : receivedMs);
+      const takenMs = correctedMsOf(batch, index);
+      const offsetMs = takenMs - (batch.tsMs[index] as number);
+      const atMs = Math.min(takenMs, isHistory ? nowMs : receivedMs);
       const isOld = isHistory || nowMs - atMs > AGE_MS.min;
       if (isOld ? nowMs - atMs > AGE_MS.max : this.#tracks.size === 0) continue;
       const { device: row, series, metricCount } = batch.shapes[index] as Shape;
       if (row.site !== site || batch.has(index, FLAGS.removed)) continue;
-      const track = this.#tracks.get(row.device) ?? (isOld ? this.#track(row.device, atMs) : undefined);
+      // What looked like a backlog has turned out to be a slow clock.
+      if (offsetMs - (this.#tracks.get(row.device)?.offsetMs ?? offsetMs) > AGE_MS.min) this.#tracks.delete(row.device);
+      const track = this.#tracks.get(row.device) ?? (isOld ? this.#track(row.device, atMs, offsetMs) : undefined);
       if (track === undefined || track.rules.length === 0) continue;
       const reading: Reading = { metrics: {}, atMs, lagMs: isHistory ? 0 : Math.min(receivedMs - atMs, LAG_MS_MAX) };
       for (let field = 0; field < metricCount; field++)
@@ -156,7 +162,7 @@ export class Excursions {
     }
   }
 
-  #track(device: string, atMs: number): Track | undefined {
+  #track(device: string, atMs: number, offsetMs: number): Track | undefined {
     const { mirror, directory, onBusy } = this.#options;
     if (this.#tracks.size >= LIMITS.devices) {
       this.discarded++;
@@ -177,7 +183,7 @@ export class Excursions {
     onBusy();
     const latest = { metrics: {}, atMs: 0, lagMs: 0 };
     const entry = rules.length === 0 ? undefined : directory.entryOf(device);
-    return getOrCreate(this.#tracks, device, () => ({ rules, entry, latest, open, oldMs: 0 }));
+    return getOrCreate(this.#tracks, device, () => ({ rules, entry, latest, open, oldMs: 0, offsetMs }));
   }
 
   #apply(device: string, track: Track, { metrics, atMs, lagMs }: Reading): void {
@@ -228,7 +234,12 @@ export class Excursions {
       const { state, sinceMs, atMs, devices, count } = notification;
       const overlaps =
         notification.rule === rule.name && state === 'resolved' && sinceMs <= toMs + lagMs && atMs >= fromMs;
-      if (overlaps && (devices.includes(device) || (count > devices.length && count > LIMITS.named))) return true;
+      if (
+        overlaps &&
+        !notification.isMissing &&
+        (devices.includes(device) || (count > devices.length && count > LIMITS.named))
+      )
+        return true;
     }
     return false;
   }

@@ -19,12 +19,14 @@ export interface HeartbeatOptions {
   peers: () => Report[];
   /** How many readings this gateway has stored, and why it cannot store any at present. */
   storage: () => { stored: number; fault: string | undefined };
+  /** Why the site cannot evaluate its rules or deliver their notifications. */
+  alertingFault?: () => string | undefined;
   keys: SiteKeyRing;
   clock: Clock;
   log: Logger;
 }
 
-/** Calls an outside monitor while readings are being stored. Of the gateways that can, the first by name does. */
+/** Calls an outside monitor while readings are being stored and watched. Of the gateways that can, the first by name does. */
 export class Heartbeat {
   readonly own: HeartbeatCalls = { calls: 0, failures: 0, paused: 'no reading has been stored yet' };
   readonly #options: HeartbeatOptions;
@@ -69,7 +71,7 @@ export class Heartbeat {
     const { own } = this;
     const { secret, intervalMs, idleMs } = this.#setting();
     const nowMs = clock.monotonicMs();
-    own.paused = this.#pausedBy(nowMs, idleMs);
+    own.paused = this.#pausedBy(nowMs, idleMs) ?? this.#options.alertingFault?.();
     const isOthers = peers().some(
       (peer) =>
         peer.gateway < gateway && peer.heartbeat && (peer.heartbeat.paused ?? peer.heartbeat.failure) === undefined,

@@ -38,13 +38,13 @@ export interface InboxWriterOptions {
 export class InboxWriter {
   /** Counts the observations dropped because the queue was full. The device's next reading produces them again. */
   discarded = 0;
+  batches = 0;
   /** By device and rule name: the latest observation that the replicated alert state does not reflect yet. */
   readonly inFlight = new Map<string, Map<string, Queued>>();
   readonly #options: InboxWriterOptions;
   #queue: Queued[] = [];
   #writing: Batch | undefined;
   #written: Batch[] = [];
-  #batches = 0;
 
   constructor(options: InboxWriterOptions) {
     this.#options = options;
@@ -128,7 +128,7 @@ export class InboxWriter {
     );
     const { gateway, bootId } = this.#options;
     const items = this.#queue.splice(0, end < 0 ? this.#queue.length : end);
-    return { id: `${gateway}-${bootId}-${++this.#batches}`, items };
+    return { id: `${gateway}-${bootId}-${++this.batches}`, items };
   }
 }
 

@@ -41,6 +41,7 @@ export function metricAlerts(
     .filter(({ state, devices }) => state === 'resolved' && devices.includes(device));
   const active = activeAlerts(mirror, nowMs).filter((alert) => alert.state === 'firing' && alert.device === device);
   const firings = [...ended, ...active]
+    .filter(({ isMissing }) => !isMissing)
     .filter((alert) => (alert.metric === undefined ? watching.has(alert.rule) : alert.metric === metric))
     .map((alert) => ({ rule: alert.rule, fromMs: alert.sinceMs, ...('atMs' in alert && { toMs: alert.atMs }) }));
   return { thresholds, firings };

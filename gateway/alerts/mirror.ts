@@ -5,6 +5,7 @@ import { type Clock, delay } from '../../core/time/index.ts';
 import { type Coordinator, follow, type KeyValue, type Operation } from '../cluster/coordination/index.ts';
 import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf } from './core/index.ts';
 import {
+  type AwayRecord,
   type Bucket,
   type ContactRecord,
   type EventRecord,
@@ -39,6 +40,8 @@ export class Mirror {
   readonly records = new Map<string, KeyValue>();
   readonly rules = new Map<string, Rule>();
   readonly contacts = new Map<string, ContactRecord>();
+  /** By device. */
+  readonly away = new Map<string, AwayRecord>();
   /** By KV key. */
   readonly overflows = new Map<string, OverflowRecord>();
   /** Both maps are keyed by rule name. A rule's `inbox` entries are in write order. */
@@ -129,7 +132,7 @@ export class Mirror {
 
   load(keyValues: readonly KeyValue[], revision: number): void {
     this.loads++;
-    for (const map of [this.records, this.contacts, this.overflows]) map.clear();
+    for (const map of [this.records, this.contacts, this.away, this.overflows]) map.clear();
     for (const map of [this.rules, this.states, this.inbox, this.open, this.events, this.queue, this.#buckets])
       map.clear();
     [this.head, this.headRevision] = [NO_HEAD, 0];
@@ -147,6 +150,7 @@ export class Mirror {
       if (kind === 'head') [this.head, this.headRevision] = [(value as Head) ?? NO_HEAD, stored?.modRevision ?? 0];
       else if (kind === 'state') this.#applyBucket(key, name, value as Bucket | undefined);
       else if (kind === 'contacts') assign(this.contacts, name, value as ContactRecord | undefined);
+      else if (kind === 'away') assign(this.away, name, value as AwayRecord | undefined);
       else if (kind === 'overflow') assign(this.overflows, key, value as OverflowRecord | undefined);
       else if (kind === 'rules') {
         const record = value as RuleRecord | undefined;

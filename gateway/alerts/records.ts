@@ -21,6 +21,7 @@ const BUCKETS = 16;
 
 export const ruleKey = (name: string): string => `${PREFIX}rules/${name}`;
 export const contactKey = (name: string): string => `${PREFIX}contacts/${name}`;
+export const awayKey = (device: string): string => `${PREFIX}away/${device}`;
 export const overflowKey = (ruleId: string, bootId: string): string => `${PREFIX}overflow/${ruleId}/${bootId}`;
 export const statePrefix = (name: string): string => `${PREFIX}state/${name}/`;
 export const inboxKey = (name: string, batch: string): string => `${PREFIX}inbox/${name}/${batch}`;
@@ -43,6 +44,13 @@ export interface Bucket {
 export interface InboxEntry {
   ruleId: string;
   observations: Observation[];
+}
+
+/** A device whose silence is expected. */
+export interface AwayRecord {
+  sinceMs: number;
+  /** Its last-seen time, once it has fallen silent. */
+  offMs?: number;
 }
 
 export interface ContactRecord {
@@ -69,6 +77,8 @@ export interface EventRecord {
   isSilenced: boolean;
   isReminder: boolean;
   targets: Target[];
+  /** The targets that have rejected it, and are already counted as failed. */
+  refused?: Target[];
 }
 
 export const contactTarget = (name: string): Target => `contact/${name}`;

@@ -12,6 +12,7 @@ import {
   type alertRuleRequestSchema,
   type RecurringSilence,
 } from '../../core/protocol/alert-rules.ts';
+import { ACK_FOR_MS } from '../../core/protocol/alert-selection.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
@@ -34,7 +35,7 @@ import {
   writtenWhen,
 } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
-import { contactKey, put, ruleKey } from './records.ts';
+import { awayKey, contactKey, put, ruleKey } from './records.ts';
 
 const SILENCES_MAX = 100;
 const DESTINATIONS_MAX = 8;
@@ -42,7 +43,7 @@ const DESTINATIONS_MAX = 8;
 export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
 export type RuleChange = z.output<typeof alertRuleChangeSchema>;
 
-type Policy = Audience & Pick<RuleRecord, 'label' | 'severity' | 'repeatMs'>;
+type Policy = Audience & Pick<RuleRecord, 'label' | 'severity' | 'repeatMs' | 'ackForMs'>;
 type Silence = { device: string; between?: string };
 
 export interface RuleBookOptions {
@@ -129,6 +130,7 @@ export class RuleBook {
         severity = old.severity,
         contacts = old.contacts,
         repeatMs = old.repeatMs,
+        ackForMs = old.ackForMs,
         escalations = old.escalations,
       } = change;
       const request = {
@@ -145,6 +147,7 @@ export class RuleBook {
         severity,
         contacts,
         repeatMs: repeatMs ?? undefined,
+        ackForMs,
         escalations,
       };
       const record = this.#record(request, known, by);
@@ -169,6 +172,14 @@ export class RuleBook {
       const until = record.until && { until: movedWhen(record.until, from, to) };
       return { ...record, ...until, ...recurring, when: storedWhen(movedWhen(when, from, to)), device, silences };
     };
+    const away = await this.#options.group.get(awayKey(from));
+    if (away !== undefined) {
+      const moves = isMerge ? [] : [put(awayKey(to), JSON.parse(away.value))];
+      await this.commit({ act: ALERTS.away.audit, details: { from, to, by } }, [
+        ...moves,
+        { op: 'delete', range: { key: away.key } },
+      ]);
+    }
     const { keyValues } = await this.#options.group.range({ prefix: ruleKey('') });
     for (const { value } of keyValues) {
       const record = JSON.parse(value) as RuleRecord;
@@ -262,6 +273,7 @@ export class RuleBook {
       silences: known?.silences ?? [],
       recurringSilences: known?.recurringSilences,
       ...policyOf(request),
+      ackForMs: request.ackForMs ?? (known === undefined ? ACK_FOR_MS : known.ackForMs),
       createdBy: by,
       createdAtMs,
     };
@@ -317,8 +329,8 @@ export function plain(details: object): Act['details'] {
   return JSON.parse(JSON.stringify(details));
 }
 
-function policyOf({ label, severity, contacts, repeatMs, escalations }: Policy): Policy {
-  return { label: label || undefined, severity, contacts, repeatMs, escalations };
+function policyOf({ label, severity, contacts, repeatMs, ackForMs, escalations }: Policy): Policy {
+  return { label: label || undefined, severity, contacts, repeatMs, ackForMs, escalations };
 }
 
 export function existing<T>(name: string, known: T | undefined): T {

@@ -52,7 +52,7 @@ export class Scoped {
   ): boolean {
     const known = this.#site.mirror.rules.get(rule);
     if (isAboutSites(when ?? known?.when)) return this.#sees.site?.(device) === true;
-    if (!this.#sees(device, metric)) return false;
+    if (!this.#sees(device, metric) || (device === 'site' && !this.#devices.includes(device))) return false;
     if (known !== undefined && !this.#reads(known.condition, device)) return false;
     return when === undefined || when === known?.when ? known !== undefined : this.#reads(parseCondition(when), device);
   }

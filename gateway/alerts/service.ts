@@ -38,7 +38,16 @@ import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
 import { plainWords } from './plain-words.ts';
-import { type EventRecord, HEAD_KEY, HEARTBEAT_KEY, put, stateWrites, targetsOf } from './records.ts';
+import {
+  type AwayRecord,
+  awayKey,
+  type EventRecord,
+  HEAD_KEY,
+  HEARTBEAT_KEY,
+  put,
+  stateWrites,
+  targetsOf,
+} from './records.ts';
 import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { Scoped } from './scoped.ts';
 import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
@@ -87,7 +96,14 @@ export class AlertService {
         ...(units && at < WORDED_MAX && { text: activeText(alert, mirror, directory, units, nowMs) }),
       }));
     const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };
-    return { rules, active, deliveries, ...(!scoped && { contacts: this.contacts.list() }) };
+    const away = [...mirror.away.keys()].filter((device) => sees?.(device) !== false && directory.entryOf(device));
+    return {
+      rules,
+      active,
+      deliveries,
+      ...(away.length > 0 && { away }),
+      ...(!scoped && { contacts: this.contacts.list() }),
+    };
   }
 
   async rules(sees?: Sees): Promise<AlertRule[]> {
@@ -150,6 +166,16 @@ export class AlertService {
     return this.#book.moveDevice(from, to, by, isMerge);
   }
 
+  /** Throws DEVICE_UNKNOWN. */
+  async setAway(device: string, isAway: boolean, by: string): Promise<{ device: string; isAway: boolean }> {
+    if (isAway && !this.#hasReported(this.#options.entryOf(device)))
+      throw new LatticeError('DEVICE_UNKNOWN', `No device named ${device} has reported.`);
+    const record: AwayRecord = { sinceMs: Math.floor(this.#options.clock.wallMs()) };
+    const act = { act: ALERTS.away.audit, details: { device, isAway, by } };
+    await this.#book.update(awayKey(device), act, () => (isAway ? record : undefined));
+    return { device, isAway };
+  }
+
   remove(name: string, by: string): Promise<void> {
     return this.#book.remove(name, by);
   }
@@ -185,7 +211,9 @@ export class AlertService {
       if (this.engine.isAlone || mirror.revision < revision)
         throw new LatticeError('COORDINATION_UNAVAILABLE', 'The acknowledgement cannot be saved yet.');
       const [rule, head] = [existing(name, mirror.rules.get(name)), { ...mirror.head }];
-      const { alerts, transitions } = acknowledge(mirror.alertsOf(rule), isChosen, ack);
+      const { forMs = rule.ackForMs } = request;
+      const expiring = { ...ack, ...(forMs && { untilMs: ack.atMs + forMs }) };
+      const { alerts, transitions } = acknowledge(mirror.alertsOf(rule), isChosen, expiring);
       if (transitions.length === 0)
         throw new LatticeError('ALERT_NOT_FIRING', `${name} has no ${pattern === '*' ? '' : 'such '}firing alert.`);
       const devices = transitions.flatMap(({ members }) => members.map(([key]) => subjectOf(key).device));

@@ -5,15 +5,19 @@ import type { Clock } from '../../core/time/index.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
 import { isAboutSites, severityOf } from './core/index.ts';
+import { refreshed } from './current.ts';
 import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
 import type { EventRecord, Target } from './records.ts';
 
-type Event = Pick<EventRecord, 'notification' | 'sequence'>;
+type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<Pick<EventRecord, 'queuedMs' | 'isReminder'>>;
+
+/** A notification that has waited longer gets the present value. */
+const PROMPT_MS = 10_000;
 
 export interface TargetsOptions {
-  mirror: Pick<Mirror, 'rules' | 'contacts'>;
+  mirror: Mirror;
   publicUrl: () => string | undefined;
   /** The site's units, since a destination belongs to no user. */
   units?: () => UnitSystem | undefined;
@@ -37,9 +41,12 @@ export class Targets {
   }
 
   /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
-  async send(target: Target, { notification: queued, sequence }: Event, signal: AbortSignal): Promise<boolean> {
-    const { mirror, keys, publish, publicUrl } = this.#options;
-    const [rule, base] = [mirror.rules.get(queued.rule), publicUrl()];
+  async send(target: Target, event: Event, signal: AbortSignal): Promise<boolean> {
+    const { mirror, keys, publish, publicUrl, directory, clock } = this.#options;
+    const { notification: stored, sequence, isReminder, queuedMs = clock.wallMs() } = event;
+    const [rule, base] = [mirror.rules.get(stored.rule), publicUrl()];
+    const isLate = isReminder || Math.abs(clock.wallMs() - queuedMs) > PROMPT_MS;
+    const queued = rule && isLate ? refreshed(stored, rule, mirror, directory) : stored;
     // A notice about the whole site only borrows a rule's destinations.
     const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
     const notification = {
@@ -85,6 +92,11 @@ export class Targets {
       // Wording must never keep an alert quiet, as with a time zone that this node does not know.
       return undefined;
     }
+  }
+
+  exists(target: Target, rule: string): boolean {
+    const { rules, contacts } = this.#options.mirror;
+    return target.startsWith('contact/') ? contacts.has(nameOf(target)) : rules.has(rule);
   }
 
   labelOf(target: Target, rule: string): string {

@@ -17,6 +17,7 @@ import {
   severityOf,
   subjectOf,
 } from './core/index.ts';
+import { currentOf } from './current.ts';
 import type { Mirror } from './mirror.ts';
 import { type Naming, plainWords } from './plain-words.ts';
 import type { EventRecord } from './records.ts';
@@ -61,6 +62,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
     severity: severityOf(rule),
     contacts: rule.contacts,
     repeatMs: rule.repeatMs,
+    ackForMs: rule.ackForMs,
     escalations: rule.escalations,
     createdBy,
     createdAtMs,
@@ -93,7 +95,7 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
   return active.sort((a, b) => a.state.localeCompare(b.state) || b.sinceMs - a.sinceMs);
 }
 
-/** An active alert in the owner's words, with the value that set it off. */
+/** An active alert in the owner's words, with its present value, or the one that set it off if `atMs` is its start. */
 export function activeText(
   active: ActiveAlert,
   mirror: Mirror,
@@ -105,7 +107,8 @@ export function activeText(
   const members: [string, Alert][] = [[key, mirror.alertsOf(rule).get(key) as Alert]];
   const flags = { isGroup: false, isSilenced: false, isReminder: false, remaining: 0 };
   const sent = notificationOf(rule, { state: 'firing', atMs, members, ...flags }, { id: '', site: '', names });
-  return plainWords(sent, names, units).text;
+  const current = atMs === active.sinceMs ? undefined : currentOf(rule, key, mirror, names);
+  return plainWords({ ...sent, ...current }, names, units).text;
 }
 
 export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {

@@ -105,7 +105,7 @@ export function deviceWarnings(
   const warnings =
     lagging.length === 0
       ? []
-      : [`Readings of ${listed(lagging)} arrive over 5 min old and are not evaluated; check their clocks.`];
+      : [`Readings of ${listed(lagging)} arrive over 5 min old, so alerts may be late; check their clocks.`];
   const lacking = inputs.flatMap((input) => {
     const sources = input.device === undefined ? entries : [devices.get(input.device) ?? []].flat();
     if (sources.some((entry) => has(entry, input))) return [];

@@ -11,26 +11,28 @@ import {
 } from '../series/index.ts';
 import {
   Cadence,
+  comparable,
   type DeviceRules,
   type Gauge,
   gaugeOf,
   type Input,
   isBatteryLow,
+  isClimate,
   isSampled,
   keyOf,
   own,
   quantityOf,
+  type ReportingLearner,
   type RuleIndex,
   readsField,
   type Sample,
+  sendsOnChange,
 } from './core/index.ts';
 
 /** A user may change a field's unit, and a declared role reaches the live state late, so quantities are looked up again. */
 const RECHECK_MS = 10_000;
 const ABSENT = -1;
 const UNAVAILABLE = -2;
-
-const isClimate = (field: string): boolean => /^(?:temperature|humidity|co2)$/.test(quantityOf(field)?.name ?? '');
 
 interface Plan {
   fields: readonly Field[];
@@ -43,6 +45,7 @@ interface Plan {
 export interface WatchedOptions {
   entryOf: (device: string) => DeviceEntry | undefined;
   freshnessOf: (device: string) => Freshness | undefined;
+  isPeriodic: (device: string) => boolean;
   /** How long to wait after a lookup found no change, if longer than RECHECK_MS. */
   recheckMs: () => number;
   /** Called when a device that `battery low` covers sends a new set of fields. */
@@ -114,6 +117,10 @@ export class Field extends Cadence {
     return typeof value === 'number' && value > low && value < high;
   }
 
+  get needsNumber(): boolean {
+    return this.gauge === undefined && this.groups.every(({ high, isRemote }) => high > -Infinity && !isRemote);
+  }
+
   get isMissing(): boolean {
     return this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.isOverdue);
   }
@@ -140,6 +147,7 @@ export class Watched {
   isNative = false;
   /** The receive time of its newest reading, at any gateway. */
   heardMs = 0;
+  learner: ReportingLearner | undefined;
   #elsewhereMs = 0;
   readonly #options: WatchedOptions;
   #shape: Shape | undefined;
@@ -157,9 +165,16 @@ export class Watched {
     // Expects the metrics from before a restart, a failover or a new rule.
     const entry = rules.thresholds.length === 0 ? undefined : this.#options.entryOf(this.device);
     const { metrics = {} } = entry ?? {};
+    const saved = entry && this.#options.isPeriodic(this.device) ? this.#options.freshnessOf(this.device) : undefined;
+    const wasPeriodic = (name: string): boolean =>
+      saved !== undefined &&
+      saved[0] !== staleAfterMs(0) &&
+      !Object.hasOwn(saved[1], name) &&
+      !sendsOnChange(entry?.input);
     const names = Object.keys(metrics).filter(
       (name) =>
-        typeof metrics[name] === 'number' && (isClimate(name) || (metrics[name] !== 0 && isSampled(name, entry))),
+        typeof metrics[name] === 'number' &&
+        (isClimate(name) || wasPeriodic(name) || (metrics[name] !== 0 && isSampled(name, entry))),
     );
     if (names.length === 0) return;
     this.assign(names);
@@ -169,6 +184,7 @@ export class Watched {
       const [limitMs] = ageLimitOf(freshness, field.name);
       field.stored ??= own(metrics, field.name) as number;
       field.isExpected = true;
+      field.wasPeriodic = metrics[field.name] !== 0 && wasPeriodic(field.name);
       field.savedLimitMs = limitMs === staleAfterMs(0) ? 0 : limitMs;
     }
   }
@@ -201,6 +217,11 @@ export class Watched {
         continue;
       }
       const value = shape.kinds[slot] === 'boolean' ? liveValue(batch, index, slot) : batch.value(index, slot);
+      // A probe that sends an error text in place of its number has failed.
+      if (typeof value === 'string' && field.isExpected && field.needsNumber && typeof comparable(value) !== 'number') {
+        [field.isUnavailable, isQuiet] = [true, false];
+        continue;
+      }
       field.arrive(value, takenMs, isBundled);
       if (field.scales !== undefined) field.learnScale(field.scales);
       field.isSentAlone = shape.metricCount === 1;
@@ -264,7 +285,8 @@ export class Watched {
     );
     // Firmware with a topic for each metric has them on different shards, which other gateways may own.
     const hasClimate =
-      names.some(isClimate) && (names.length > 1 || this.#options.entryOf(this.device)?.input === undefined);
+      names.some((name) => isClimate(name)) &&
+      (names.length > 1 || this.#options.entryOf(this.device)?.input === undefined);
     return PLANS.set(shape, { fields: this.fields, slots, hasClimate });
   }
 }

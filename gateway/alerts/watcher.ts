@@ -6,7 +6,8 @@ import type { Detector } from '../analytics/anomalies/index.ts';
 import { ageLimitOf } from '../devices/live-state/index.ts';
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import type { IsDeleted } from '../edits/index.ts';
-import { type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
+import { correctedMsOf, type DeviceRow, FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../series/index.ts';
+import { refersTo } from './core/coverage.ts';
 import {
   alertVerdictOf,
   causeText,
@@ -14,6 +15,7 @@ import {
   type Input,
   isBatteryLow,
   isOptional,
+  isPeriodic,
   keyOf,
   type Latest,
   type Observation,
@@ -30,9 +32,10 @@ import type { Directory } from './directory.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Mirror } from './mirror.ts';
 import type { Overflow } from './overflow.ts';
+import { ReportingLog, type ReportingStore } from './reporting-log.ts';
 import { type Field, Watched, type WatchedOptions } from './watched.ts';
 
-/** Readings that were older than this on arrival are not evaluated. The margin allows for inaccurate device clocks. */
+/** An older backfill is not evaluated, and an older live reading only if no other follows it. A slow clock does not count. */
 const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
 /** A reading older than `afterMs` is held back until no newer one follows, so that only the device's newest is evaluated. */
 const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
@@ -75,6 +78,7 @@ export interface WatcherOptions {
   hasPeers: () => boolean;
   overflow: Overflow;
   freshnessOf: WatchedOptions['freshnessOf'];
+  reporting: ReportingStore;
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
 
@@ -92,6 +96,7 @@ export class Watcher {
   readonly #entries = new Map<string, DeviceEntry | undefined>();
   /** The other devices' values with which each rule was last evaluated. */
   readonly #remoteValues = new WeakMap<Rule, string>();
+  readonly #reporting: ReportingLog;
   #index = new RuleIndex([]);
   #rulesVersion = 0;
   /** The time at the last tick, cached to avoid a clock call for each reading. */
@@ -100,7 +105,9 @@ export class Watcher {
 
   constructor(options: WatcherOptions) {
     this.#options = options;
+    this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
     this.#watchedOptions = {
+      isPeriodic: (device) => [options.reporting.get(device).reporting].some((saved) => saved && isPeriodic(saved)),
       entryOf: options.directory.entryOf,
       freshnessOf: options.freshnessOf,
       recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
@@ -124,25 +131,30 @@ export class Watcher {
     const row = (batch.shapes[index] as Shape).device;
     if (row.site !== site) return;
     const { device } = row;
-    const tsMs = batch.tsMs[index] as number;
+    const tsMs = takenMsOf(batch, index);
     // Ignores the receive time of backfilled readings and replayed dead letters.
     const isReceived = !batch.has(index, FLAGS.history) && batch.has(index, FLAGS.live | FLAGS.fed);
     const receivedMs = isReceived ? batch.receivedMs[index] : undefined;
     const ageMs = (receivedMs ?? this.#nowMs) - tsMs;
-    if (ageMs > (receivedMs === undefined ? AGE_MS_MAX.backfill : AGE_MS_MAX.live)) {
-      if (receivedMs !== undefined && this.lagging.size < LAGGING_MAX) this.lagging.add(device);
-      return;
-    }
-    if (this.lagging.size > 0) this.lagging.delete(device);
+    const isOld = ageMs > (receivedMs === undefined ? AGE_MS_MAX.backfill : AGE_MS_MAX.live);
+    if (isOld && receivedMs !== undefined && this.lagging.size < LAGGING_MAX) this.lagging.add(device);
+    if (!isOld && this.lagging.size > 0) this.lagging.delete(device);
     const watched = this.#watched(device);
     const atMs = receivedMs ?? Math.min(tsMs, this.#nowMs);
     const takenMs = Math.min(tsMs, atMs);
-    if (takenMs < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs) return;
+    const isOutdated = takenMs < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs;
+    if (isOutdated || (isOld && receivedMs === undefined)) {
+      // A hub republishes a device's last reading at each of its starts.
+      if (receivedMs !== undefined || takenMs > watched.newestMs) this.#reporting.note(watched, batch, index, false);
+      watched.newestMs = Math.max(watched.newestMs, takenMs);
+      return;
+    }
     if (watched.shard < 0) watched.firstMs = this.#nowMs;
     else if (watched.shard !== batch.shard[index]) watched.hasSeveralShards = true;
     watched.shard = batch.shard[index] as number;
     watched.heardMs = atMs;
     const isNormal = watched.track(batch, index, takenMs);
+    this.#reporting.note(watched, batch, index, !isOld);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
     const lagMs = atMs - takenMs;
     const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
@@ -240,7 +252,7 @@ export class Watcher {
     for (let index = from; index < to; index++) {
       if (batch.has(index, FLAGS.known)) continue;
       detector.noteBatch(batch, index, index + 1);
-      this.#noteDetected((batch.shapes[index] as Shape).device, batch.tsMs[index] as number);
+      this.#noteDetected((batch.shapes[index] as Shape).device, correctedMsOf(batch, index));
     }
   }
 
@@ -268,8 +280,8 @@ export class Watcher {
     this.#entries.clear();
     if (this.#options.mirror.revision === 0) return;
     let released = 0;
-    for (const [device, { metrics, atMs, heldMs }] of this.#held) {
-      if (Math.abs(nowMs - heldMs) < (isCaughtUp ? LATE.holdMs : LATE.holdMsMax)) continue;
+    for (const [device, { metrics, atMs, heldMs, lagMs }] of this.#held) {
+      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? LATE.holdMs : LATE.holdMsMax)) continue;
       if (++released > RELEASED_PER_TICK) break;
       this.#held.delete(device);
       const watched = this.#watched(device);
@@ -351,7 +363,8 @@ export class Watcher {
     const ofDevice = new Set<Rule>();
     for (const field of watched.fields) {
       const isFresh = Object.hasOwn(metrics, field.name) && !field.isUnavailable;
-      const reads = (rule: Rule): boolean => field.groups.some(({ rules }) => rules.includes(rule));
+      const reads = (rule: Rule): boolean =>
+        field.groups.some(({ rules, isRemote }) => !isRemote && rules.includes(rule));
       if (field.isMissing && !this.#options.hasOldPeer() && this.#isAwaited(device, field)) {
         const missing = {
           device: field.missingKey,
@@ -362,11 +375,10 @@ export class Watcher {
         for (const { rules } of field.groups) for (const rule of rules) this.#report(rule, watched, missing);
       }
       if (!isFresh) continue;
-      for (const rule of this.#openRules(field.missingKey))
-        this.#report(rule, watched, { device: field.missingKey, level: 'clear', ...moment });
+      if (watched.learner?.learned.skippedMs === undefined) this.#endMissing(watched, field, moment);
       // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
       const [openOnDevice, openOnField] = [this.#openRules(device).filter(reads), this.#openRules(field.key)];
-      const breached = field.groups.flatMap((group) => (field.isNormal(group) ? [] : group.rules));
+      const breached = field.groups.flatMap((group) => (group.isRemote || field.isNormal(group) ? [] : group.rules));
       for (const rule of new Set([...breached, ...openOnDevice, ...openOnField])) {
         const isPerField =
           (rule.condition as Threshold).isPerField && !openOnDevice.includes(rule) && !this.#options.hasOldPeer();
@@ -375,6 +387,13 @@ export class Watcher {
       }
     }
     for (const rule of ofDevice) this.#check(rule, device, device, (input) => this.#latest(watched, input), moment);
+  }
+
+  #endMissing(watched: Watched, { missingKey }: Field, moment: Moment): void {
+    const location = this.#options.directory.locationOf(watched.device);
+    for (const rule of this.#openRules(missingKey))
+      if (selects(rule.selector, watched.device, location) || refersTo(rule, watched.device))
+        this.#report(rule, watched, { device: missingKey, level: 'clear', ...moment });
   }
 
   #isAwaited(device: string, { name, value, stored, isUnavailable }: Field): boolean {

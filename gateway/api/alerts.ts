@@ -5,7 +5,11 @@ import { ALERTS } from '../../core/operations/alerts.ts';
 import type { AlertService } from '../alerts/index.ts';
 import { router } from './router.ts';
 
-export function alertRoutes(app: FastifyInstance, alerts: AlertService | undefined): void {
+export function alertRoutes(
+  app: FastifyInstance,
+  alerts: AlertService | undefined,
+  inPath: (params: { site: string; device: string }) => string,
+): void {
   const route = router(app, { invalid });
   const service = (): AlertService => {
     if (alerts !== undefined) return alerts;
@@ -21,6 +25,7 @@ export function alertRoutes(app: FastifyInstance, alerts: AlertService | undefin
   route(ALERTS.silence, ({ params, body, user, sees }) => service().silence(params.name, body, user, sees));
   route(ALERTS.unsilence, ({ params, query, user, sees }) => service().unsilence(params.name, user, query, sees));
   route(ALERTS.ack, ({ params, body, user, sees }) => service().acknowledge(params.name, body, user, sees));
+  route(ALERTS.away, ({ params, body, user }) => service().setAway(inPath(params), body.isAway, user));
   route(ALERTS.addContact, ({ body, user }) => service().contacts.add(body, user));
   route(ALERTS.removeContact, ({ params, user }) => service().contacts.remove(params.name, user));
   route(ALERTS.heartbeat, () => service().heartbeat());

@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../core/time/index.ts';
 import { readsField } from '../alerts/core/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../devices/registry/index.ts';
 import type { IsDeleted } from '../edits/index.ts';
-import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
+import { FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../series/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
@@ -132,7 +132,7 @@ export class Tap {
     // A replayed dead letter is neither live nor fed.
     if (watched === null || batch.has(index, FLAGS.history) || !batch.has(index, FLAGS.live | FLAGS.fed)) return;
     const waitedMs = clock.wallMs() - (batch.receivedMs[index] as number);
-    const ageMs = Math.max(waitedMs, clock.wallMs() - (batch.tsMs[index] as number));
+    const ageMs = Math.max(waitedMs, clock.wallMs() - takenMsOf(batch, index));
     const isCatchingUp = ageMs > LATE.afterMs && Math.abs(watched.ageMs - ageMs) > LATE.gainMs;
     watched.ageMs = ageMs;
     if (this.#shards.size < CACHE.devicesMax) this.#shards.set(device, batch.shard[index] as number);

@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../core/protocol/index.ts';
-import { AlertService, type AlertServiceOptions, fillAlertMetrics } from '../alerts/index.ts';
+import { AlertService, type AlertServiceOptions, clockFindings, fillAlertMetrics } from '../alerts/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
 import { alertRoutes } from '../api/index.ts';
 import { restartLagMs } from '../devices/live-state/index.ts';
@@ -35,7 +35,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
     return {
       service,
       alerting: engine,
-      routes: (app) => alertRoutes(app, service),
+      routes: (app) => alertRoutes(app, service, site.devices.inPath),
       observe(batch, from, to) {
         engine?.excursions.note(batch, from, to);
         if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
@@ -71,6 +71,13 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
         if (typeof open === 'object' && isDeleted(open.metric, open.value, entry.lastSeenMs))
           anomalies.detector?.move(config.site, entry.device);
       },
+      findings: () =>
+        engine === undefined
+          ? []
+          : [
+              ...engine.findings(),
+              ...clockFindings(site.readings.live.registry.devices(), engine.directory, site.clock.wallMs()),
+            ],
       status: () => ({ alerts: engine?.status() }),
       fillMetrics(registry) {
         anomalies.fillMetrics(registry);
@@ -124,6 +131,12 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     labels: site.devices.labels,
     names: site.fleet.names,
     freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
+    hasLogin: site.devices.hasLogin,
+    reporting: {
+      get: (device) => state.devices.presence(config.site, device),
+      set: (device, reporting) => state.noteReporting(config.site, device, reporting),
+      freshness: (device) => state.devices.latest(config.site, device, site.devices.live(device))?.freshness,
+    },
     get seenLagMs() {
       return lagMs + restartLagMs(savedDevices, clock.monotonicMs() - startedMs);
     },

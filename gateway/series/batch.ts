@@ -142,6 +142,15 @@ export class ReadingBatch {
     return kind === 'number' ? value : kind === 'boolean' ? value === 1 : (this.strings[value] as string);
   }
 
+  /** The sum of a reading's numbers and booleans: a cheap way to notice that it differs from another. */
+  sum(index: number): number {
+    const { kinds, metricCount } = this.shapes[index] as Shape;
+    let sum = 0;
+    for (let field = 0; field < metricCount; field++)
+      if (kinds[field] !== 'string') sum += this.values[(this.valueAt[index] as number) + field] as number;
+    return sum;
+  }
+
   /** The reading as an object. This allocates, so it is only for rare paths: dead letters, traces, overflow. */
   reading(index: number): StampedReading {
     const { device: row, series } = this.shapes[index] as Shape;

@@ -62,11 +62,12 @@ export function deviceDirectory(
   };
   const ownName = (device: string, site?: string): string => namesIn(site)?.ownName(device) ?? device;
   const nameOf = (own: string, site?: string): string => namesIn(site)?.nameOf(own) ?? own;
-  const has = (device: string, site = ownSite): boolean => {
-    const record = site === ownSite ? accounts.records.get(ownName(device)) : undefined;
-    const hasLogin = record?.role === 'device' && !record.isRemoved && nameOf(ownName(device)) === device;
-    return hasLogin || entryIn(site, device) !== undefined;
+  const hasLogin = (device: string): boolean => {
+    const record = accounts.records.get(ownName(device));
+    return record?.role === 'device' && !record.isRemoved && nameOf(ownName(device)) === device;
   };
+  const has = (device: string, site = ownSite): boolean =>
+    (site === ownSite && hasLogin(device)) || entryIn(site, device) !== undefined;
   function* allNames(): Generator<{ site: string; device: string }> {
     for (const each of listed()) if (isCurrent(each)) yield each;
     for (const own of accounts.records.keys()) if (has(nameOf(own))) yield { site: ownSite, device: nameOf(own) };
@@ -112,6 +113,7 @@ export function deviceDirectory(
     nameOf,
     mergedWith: (device, site, sinceMs) => namesIn(site)?.mergedWith(device, sinceMs) ?? [],
     has,
+    hasLogin,
     warning,
     inPath({ site, device }) {
       if (site === ownSite) return device;
@@ -140,6 +142,7 @@ export interface DeviceDirectory {
   mergedWith: (device: string, site: string, sinceMs: number) => string[];
   /** Whether a device that has reported or has a login goes by this name. */
   has: (device: string) => boolean;
+  hasLogin: (device: string) => boolean;
   /** A sentence with the nearest name for each `DEVICE` or `SITE/DEVICE`, name or pattern, that no device has. Empty if none. */
   warning: (given: readonly string[], use?: NameUse) => string;
   /** The device in a route's path. Throws USAGE if it belongs to another site. */

@@ -31,11 +31,19 @@ interface SettingOptions extends Options, DestinationOptions {
   contact?: string[];
   /** 0: never. */
   repeat?: number;
+  ackExpires?: number;
   escalate?: AlertRuleRequest['escalations'];
 }
 
-function policyOf({ label, severity, contact: contacts, repeat, escalate: escalations }: SettingOptions) {
-  return { label, severity, contacts, repeatMs: repeat === 0 ? null : repeat, escalations };
+function policyOf({
+  label,
+  severity,
+  contact: contacts,
+  repeat,
+  ackExpires: ackForMs,
+  escalate: escalations,
+}: SettingOptions) {
+  return { label, severity, contacts, repeatMs: repeat === 0 ? null : repeat, ackForMs, escalations };
 }
 
 export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {
@@ -103,9 +111,12 @@ export async function testRule(options: RuleOptions): Promise<number> {
   return result.results.every(({ ok }) => ok) ? EXIT.ok : EXIT.failed;
 }
 
-export async function acknowledge(options: RuleOptions & { comment?: string }): Promise<number> {
+export async function acknowledge(options: RuleOptions & { comment?: string; for?: number }): Promise<number> {
   const { name, device, comment } = options;
-  const result = await callSite(options, ALERTS.ack, { ...ofRule(options), body: { device, comment } });
+  const result = await callSite(options, ALERTS.ack, {
+    ...ofRule(options),
+    body: { device, comment, forMs: options.for },
+  });
   return printResult(
     options.json,
     result,

@@ -15,6 +15,8 @@ function durationOf(text: string): number {
   return ms;
 }
 
+const expiryOf = (text: string): number => (text === '' || text === 'never' ? 0 : durationOf(text));
+
 function hysteresisOf(text: string): number | 'default' {
   if (text === 'default') return text;
   if (!/^(\d+\.?\d*|\.\d+)$/.test(text)) throw new InvalidArgumentError('Expected a number such as 0.5.');
@@ -67,6 +69,7 @@ function ruleOptions(command: Command): Command {
     .addOption(new Option('--severity <level>', 'default: critical; warning for battery low').choices(ALERT_SEVERITIES))
     .option('--contact <name>', 'notify this contact (see `lattice alert contact`); repeatable', patterns)
     .option('--repeat <duration>', 'remind this often until acknowledged', (text) => (text ? durationOf(text) : 0))
+    .option('--ack-expires <duration>', 'when an acknowledgement expires, or never (default: 4h)', expiryOf)
     .option(
       '--escalate <after:contact>',
       'notify a contact if unacknowledged for this long; repeatable',
@@ -98,6 +101,7 @@ Conditions:
   'automation fault'    an automation is locked out, has a stale input or is not obeyed; --device matches its name
   'site silent'         a site stops reporting to this hub; --device matches its name
 
+A rule on devices also notifies when it has no data, as from a dead sensor.
 Firing and recovery each notify once, unless --repeat is given. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
 
 Examples:
@@ -140,6 +144,11 @@ Examples:
     .run(async (options, name) => (await load()).testRule({ ...options, name }));
   ruleCommand('ack', "acknowledge a rule's firing alerts, which stops their reminders and escalation")
     .option('--device <pattern>', 'only these devices or nodes (default: all)')
+    .option(
+      '--for <duration>',
+      "when the acknowledgement expires, or never (default: the rule's --ack-expires)",
+      expiryOf,
+    )
     .option('--comment <text>', 'shown with the alert, and kept in its history')
     .details(
       "\nThe next firing needs a new acknowledgement.\n\nExample:\n  $ lattice alert ack freezer --comment 'On my way'",

@@ -40,12 +40,16 @@ export function ruleText(verb: string, rule: AlertRule): string {
   ].join('\n');
 }
 
-export function listText({ rules, active, deliveries }: AlertsView): string {
+export function listText({ rules, active, deliveries, away }: AlertsView): string {
   if (rules.length === 0) return 'There are no alert rules. See `lattice alert add --help`.';
   const byRule = Map.groupBy(active, ({ rule }) => rule);
   const stateOf = ({ name }: AlertRule): string =>
-    [...Map.groupBy(byRule.get(name) ?? [], ({ state }) => state)]
-      .map(([state, alerts]) => `${count(alerts.length)} ${state === 'firing' ? 'FIRING' : state}`)
+    [
+      ...Map.groupBy(byRule.get(name) ?? [], ({ state, isMissing }) =>
+        state === 'pending' ? state : isMissing ? 'NO DATA' : 'FIRING',
+      ),
+    ]
+      .map(([state, alerts]) => `${count(alerts.length)} ${state}`)
       .join(', ') || 'ok';
   const ruleRows = rules.map((rule) => [
     rule.name,
@@ -65,7 +69,9 @@ export function listText({ rules, active, deliveries }: AlertsView): string {
         `${state}${isFlapping ? ' (flapping)' : ''}${isSilenced ? ' (silenced)' : ''}`,
       ],
       ...[time(sinceMs), isMissing ? 'missing' : String(value ?? '')],
-      ack ? `${time(ack.atMs)} ${ack.by ?? ''}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : '',
+      ack
+        ? `${time(ack.atMs)} ${ack.by ?? ''}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}${ack.untilMs ? ` (until ${time(ack.untilMs)})` : ''}`
+        : '',
     ]);
   return [
     table(['RULE', 'WHEN', 'FOR', 'DEVICES', 'STATE', 'NOTIFIES', 'SEVERITY'], ruleRows),
@@ -80,6 +86,7 @@ export function listText({ rules, active, deliveries }: AlertsView): string {
       ? [`… and ${count(active.length - ACTIVE_SHOWN_MAX)} more; --json lists all.`]
       : []),
     '',
+    ...(away ? [`Put away: ${oneLine(away.join(', '), 500)}`] : []),
     ...deliveryLines(deliveries),
   ].join('\n');
 }

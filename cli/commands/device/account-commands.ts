@@ -64,10 +64,15 @@ Polling settings that are not given stay as they are.
 Examples:
   $ lattice device set kitchen --label 'Freezer 2' --location Cellar
   $ lattice device set kitchen --location ''
+  $ lattice device set pool --away
   $ lattice device set meter --every 1m --map meter.yaml`)
     .option('--label <text>', 'display name, up to 100 characters')
-    .option('--location <text>', 'where the device is, up to 100 characters');
+    .option('--location <text>', 'where the device is, up to 100 characters')
+    .option('--away', 'put it away for the season: no rule reports its silence, until it reports again')
+    .option('--no-away', 'expect its readings again');
   withPolling(set).run(async (options, name) => {
+    if (options.away !== undefined)
+      return (await import('./labels.ts')).setAway(name, options, hasPollOptions(options));
     if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options, audited);
     return (await import('./labels.ts')).deviceSet(name, options);
   });

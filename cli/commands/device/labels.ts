@@ -5,6 +5,7 @@ import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/index.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
@@ -13,6 +14,22 @@ export async function deviceSet(device: string, options: AccountOptions & Device
   const set = await setLabel(device, options);
   const text = `${device}\n  Label       ${set.label ?? '-'}\n  Location    ${set.location ?? '-'}`;
   return printResult(options.json, set, text);
+}
+
+export async function setAway(
+  device: string,
+  options: AccountOptions & DeviceLabel & { away: boolean },
+  hasOthers: boolean,
+): Promise<number> {
+  assertName(device);
+  if (hasOthers || (options.label ?? options.location) !== undefined)
+    throw new LatticeError('USAGE', 'Give --away or --no-away without other settings.');
+  const endpoints = loadEndpoints(resolve(options.data));
+  const call = { params: { site: endpoints.site, device }, body: { isAway: options.away } };
+  const text = options.away
+    ? `${device} is put away. Switch it off within a day; it is watched again as soon as it returns.`
+    : `${device} is expected to report again.`;
+  return printResult(options.json, await callGateways(endpoints, ALERTS.away, call), text);
 }
 
 export function setLabel(device: string, options: AccountOptions & DeviceLabel): Promise<DeviceLabel> {

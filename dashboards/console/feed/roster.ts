@@ -63,7 +63,9 @@ export class DeviceRoster {
     const view = await gateways.read(ALERTS.view).catch(() => undefined);
     if (view === undefined) return;
     const rules = new Set(view.rules.filter(({ when }) => /^\s*silent\s*$/i.test(when)).map(({ name }) => name));
-    const firing = view.active.filter(({ rule, state }) => state === 'firing' && rules.has(rule));
+    const firing = view.active.filter(
+      ({ rule, state, isMissing }) => state === 'firing' && !isMissing && rules.has(rule),
+    );
     devices.silent(new Map(firing.map(({ device, firedAtMs, sinceMs }) => [device, firedAtMs ?? sinceMs])));
   }
 

@@ -16,7 +16,8 @@ export function acknowledge(
   const members = open.length > 0 ? open : firing;
   const alerts = new Map(before);
   let room = DETAILED_MAX - [...before.values()].filter((alert) => alert.ack?.by !== undefined).length;
-  for (const [key, alert] of members) alerts.set(key, { ...alert, ack: room-- > 0 ? ack : { atMs: ack.atMs } });
+  for (const [key, alert] of members)
+    alerts.set(key, { ...alert, ack: room-- > 0 ? ack : { atMs: ack.atMs, untilMs: ack.untilMs } });
   const isGroup = members.length > EVENTS_MAX;
   const parts = isGroup ? [members] : members.map((one) => [one]);
   const transitions = parts.map((part) => ({

@@ -29,6 +29,8 @@ export class Cadence {
   isSampled = false;
   /** The age at which the metric went stale before this process first saw its device; 0 if unknown. */
   savedLimitMs = 0;
+  /** It came with every report of a periodic device before this process first saw that device. */
+  wasPeriodic = false;
   #equalGaps = 0;
   #quietMs = 0;
   #atMs = Number.NaN;
@@ -51,7 +53,10 @@ export class Cadence {
   get #quietMsMax(): number {
     const isRegular = this.#equalGaps >= (this.#evidence < 0 ? EQUAL_GAPS.afterIrregular : EQUAL_GAPS.needed);
     // A power or a flow that is sent on change comes to rest at 0.
-    const isDue = this.isClimate || (this.isSampled && this.value !== 0 && (isRegular || this.savedLimitMs > 0));
+    const isDue =
+      this.isClimate ||
+      (this.wasPeriodic && this.value === undefined) ||
+      (this.isSampled && this.value !== 0 && (isRegular || this.savedLimitMs > 0));
     if (!isDue || (this.#evidence < 0 && !isRegular)) return Infinity;
     const leastMs = isRegular ? QUIET_MS.regular : Math.max(QUIET_MS.unknown, this.savedLimitMs);
     return Math.max(GAPS_OVERDUE * this.#longestMs, leastMs);

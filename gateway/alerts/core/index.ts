@@ -1,7 +1,7 @@
 export { acknowledge } from './acknowledge.ts';
 export { BATTERY_LOW, type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
 export { Cadence } from './cadence.ts';
-export { type Level, levelOf } from './comparison.ts';
+export { comparable, type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export {
@@ -9,12 +9,24 @@ export {
   type Alert,
   type Alerts,
   endAll,
+  type NoDataCause,
   type Observation,
   step,
   type Transition,
+  transition,
 } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';
-export { isHeldState, isInVolts, isOptional, isSampled, own, quantityOf } from './quantity.ts';
+export {
+  isClimate,
+  isHeldState,
+  isInVolts,
+  isOptional,
+  isSampled,
+  own,
+  quantityOf,
+  sendsOnChange,
+} from './quantity.ts';
+export { firstReporting, isPeriodic, type Reporting, ReportingLearner } from './reporting.ts';
 export {
   type Audience,
   CLOCK_STEP_MS,
@@ -41,7 +53,7 @@ export {
   type SiteView,
   siteLevels,
 } from './site-levels.ts';
-export { keyOf, subjectOf } from './subject.ts';
+export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 export { type Names, notificationOf } from './summary.ts';
 export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, type Threshold } from './threshold.ts';
 export { checkThreshold, withUntil } from './until.ts';

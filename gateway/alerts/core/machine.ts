@@ -19,6 +19,17 @@ import { subjectOf } from './subject.ts';
 type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'> &
   Silences;
 
+export type NoDataCause = 'unknown' | 'offline' | 'battery' | 'late' | 'broker' | 'stalled' | 'moved' | 'unmatched';
+
+/** Marks an alert about a whole device, or a whole rule, that has no data. */
+interface NoData {
+  cause: NoDataCause;
+  /** A bit for each of the rule's targets that another rule notifies. */
+  skipped?: number | undefined;
+  /** For `moved`: a hash of the rule's selector, since editing that accepts the move. */
+  selection?: number;
+}
+
 /** A change in whether a device or node breaches a rule's condition. */
 export interface Observation {
   /** The alert's key; see `subjectOf`. */
@@ -31,6 +42,9 @@ export interface Observation {
   detail?: string | undefined;
   /** Earlier readings were skipped, so it is unknown how long the condition held. */
   isLate?: boolean | undefined;
+  noData?: NoData;
+  /** With `noData`: the time of the last reading. */
+  sinceMs?: number;
 }
 
 export interface Alert {
@@ -41,6 +55,7 @@ export interface Alert {
   lastMs: number;
   value?: number | undefined;
   detail?: string | undefined;
+  noData?: NoData | undefined;
   firedAtMs?: number;
   /** No firing notification was sent, because of a silence. */
   isMuted?: boolean;
@@ -50,7 +65,7 @@ export interface Alert {
   end?: Pick<Observation, 'atMs' | 'value' | 'detail'> & { isGone: boolean };
   /** Present after a recent recovery. */
   flap?: Flap | undefined;
-  /** When a muted alert was notified. This and the fields below end with the firing. */
+  /** When a muted alert was notified, or its acknowledgement ended. This and the fields below end with the firing. */
   unmutedMs?: number;
   ack?: AlertAck | undefined;
   reminders?: number | undefined;
@@ -74,6 +89,7 @@ export interface Transition {
   isReminder: boolean;
   followUp?: FollowUp;
   ack?: AlertAck;
+  hasAckExpired?: true;
   /** The alert began to flap at this time, or has breached steadily since then. */
   flapping?: { isOver: boolean; sinceMs: number };
 }
@@ -107,6 +123,9 @@ const FOLLOW_UPS_MAX = 10;
 /** A metric must be missing for at least this long, since sensors fail single readings. */
 const MISSING_MS_MIN = 20_000;
 
+/** Leaves time to edit a rule after its devices' location. */
+const EDIT_MS = 60_000;
+
 /** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` has the observations that got no alert, as at ALERTS_PER_RULE_MAX. */
 export function step(
   rule: Rule,
@@ -138,6 +157,7 @@ export function step(
     ...fire(rule, alerts, input, false),
     ...fire(rule, alerts, input, true),
     ...remind(rule, alerts, nowMs),
+    ...expireAcks(rule, alerts, input),
     ...followUp(rule, alerts, input),
   ];
   return {
@@ -146,6 +166,8 @@ export function step(
     untracked,
   };
 }
+
+const isEdited = ({ cause }: NoData): boolean => cause === 'moved' || cause === 'unmatched';
 
 function isMissing(key: string): boolean {
   return subjectOf(key).isMissing === true;
@@ -186,30 +208,38 @@ function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockS
 
 function observe(rule: Rule, known: Alert | undefined, seen: Observation, input: Step): Alert | undefined {
   const { nowMs, clockStep } = input;
-  const { level, atMs, value, detail } = seen;
+  const { level, atMs, value, detail, noData } = seen;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
   if (known === undefined || known.phase === 'over') {
     if (level !== 'breach') return undefined;
-    const sinceMs = rule.condition.kind === 'silent' ? atMs : Math.max(atMs, rule.createdAtMs);
+    const { sinceMs = rule.condition.kind === 'silent' ? atMs : Math.max(atMs, rule.createdAtMs) } = seen;
     return {
       phase: 'pending',
       sinceMs,
       lastMs: atMs,
       value,
       detail,
+      noData,
       flap: swung(known?.flap, atMs, rule.flapWindowMs),
     };
   }
   const { end, ...open } = known;
   if (level === 'breach') {
-    if (end === undefined) return undefined;
+    // Muting makes `remind` notify the destinations that another rule no longer does.
+    const hasUntold = noData !== undefined && ((known.noData?.skipped ?? 0) & ~(noData.skipped ?? 0)) !== 0;
+    const again = { ...open, lastMs: atMs, noData, ...(hasUntold && known.phase === 'firing' && { isMuted: true }) };
+    if (end === undefined) return hasUntold ? again : undefined;
     const flap = swung(known.flap, atMs, rule.flapWindowMs);
-    if (flap === undefined) return { ...open, lastMs: atMs, flap };
-    return { ...open, lastMs: atMs, value, detail, flap: { ...flap, state: flap.state ?? 'due' } };
+    if (flap === undefined) return { ...unacknowledged(again, nowMs), flap };
+    return { ...again, value, detail, flap: { ...flap, state: flap.state ?? 'due' } };
   }
   if (end !== undefined) return undefined;
   const isGone = level === 'gone';
-  const hasHeld = heldMs(rule, known.sinceMs, atMs, clockStep) >= forMsOf(rule, seen.device) && !isGone && !seen.isLate;
+  const hasHeld =
+    heldMs(rule, known.sinceMs, atMs, clockStep) >= forMsOf(rule, seen.device) &&
+    !isGone &&
+    !seen.isLate &&
+    !known.noData;
   if (known.phase === 'pending' && !hasHeld)
     return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs, flap: known.flap };
   if (level === 'band') return undefined;
@@ -223,12 +253,19 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
 /** Fires either the alerts of missing metrics or the others, since a group has one wording. */
 function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: boolean): Transition[] {
   const { nowMs, isSettled, clockStep } = input;
-  const isDue = ({ end, sinceMs }: Alert, forMs: number): boolean =>
-    end !== undefined || forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= forMs);
+  const isDue = ({ end, sinceMs, lastMs, noData }: Alert, forMs: number): boolean => {
+    if (noData === undefined)
+      return end !== undefined || forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= forMs);
+    return isSettled && Math.abs(nowMs - lastMs) >= (isEdited(noData) ? EDIT_MS : MISSING_MS_MIN);
+  };
   const due = [...alerts].filter(
     ([key, alert]) => alert.phase === 'pending' && isMissing(key) === ofMissing && isDue(alert, forMsOf(rule, key)),
   );
   if (due.length === 0) return [];
+  // Devices are moved one by one, but reported together.
+  if (due.some(([, { noData }]) => noData?.cause === 'moved'))
+    for (const [key, alert] of alerts)
+      if (alert.phase === 'pending' && alert.noData?.cause === 'moved' && !isDue(alert, 0)) due.push([key, alert]);
   const groups = new Set(
     [...alerts].flatMap(([key, { group, isMuted }]) => (isMuted || isMissing(key) !== ofMissing ? [] : (group ?? []))),
   );
@@ -236,7 +273,9 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
   const fresh: Member[] = [];
   for (const [device, alert] of due) {
     const isMuted = isSilenced(rule, device, nowMs);
-    const group = isMuted ? undefined : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
+    // A device without data never joins a group unnamed, since its failure may be unrelated.
+    const group =
+      isMuted || alert.noData ? undefined : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
     const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, device));
     const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
     // Swings that are not much longer than `forMs` are damped by that already.
@@ -264,6 +303,29 @@ function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transiti
     .map((each) => ({ ...each, atMs: nowMs, isReminder: true }));
 }
 
+/** Ends an acknowledgement. Reminders and escalations then start over. */
+function unacknowledged(alert: Alert, nowMs: number): Alert {
+  if (alert.ack === undefined) return alert;
+  return { ...alert, ack: undefined, unmutedMs: Math.floor(nowMs), reminders: undefined, escalatedHash: undefined };
+}
+
+/** Reports the alerts that have outlasted their acknowledgement. One from the future was made under a wrong clock. */
+function expireAcks(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }: Step): Transition[] {
+  const members: Member[] = [];
+  for (const [key, alert] of isSettled ? alerts : []) {
+    const { ack, end } = alert;
+    if (ack?.untilMs === undefined || end !== undefined || isSilenced(rule, key, nowMs)) continue;
+    if (nowMs >= ack.untilMs || ack.atMs > nowMs + CLOCK_STEP_MS) members.push([key, unacknowledged(alert, nowMs)]);
+  }
+  for (const member of members) alerts.set(...member);
+  return [...Map.groupBy(members, ([key]) => isMissing(key)).values()].map((alike) => ({
+    ...transition('firing', nowMs, alike),
+    isGroup: alike.length > 1,
+    isReminder: true,
+    hasAckExpired: true,
+  }));
+}
+
 /** Returns the escalations and reminders of unacknowledged alerts. Reminders that were missed in an outage count as one. */
 function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
   const { repeatMs, escalations = [] } = rule;
@@ -272,23 +334,37 @@ function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, cl
   const due = [...alerts].flatMap(([key, alert]): { member: Member; followUp: FollowUp }[] => {
     const { phase, end, ack, group, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = alert;
     if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
-    const waitedMs = heldMs(rule, group ?? unmutedMs ?? firedAtMs, nowMs, clockStep);
+    const waitedMs = heldMs(rule, unmutedMs ?? group ?? firedAtMs, nowMs, clockStep);
     // After an edit of the steps that have passed, they are taken again.
     const doneMs = escalatedMs > 0 && alert.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
     const steps = escalations.filter(({ afterMs }) => doneMs < afterMs && afterMs <= waitedMs);
+    const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);
+    const isReminderDue = reminder > 0 && reminder !== alert.reminders;
     if (steps.length > 0) {
       const afterMs = Math.max(...steps.map((each) => each.afterMs));
       const escalatedTo = [...new Set(steps.map(({ contact }) => contact))];
-      const escalated = { ...alert, escalatedMs: afterMs, escalatedHash: hashUpTo(afterMs) };
-      return [{ member: [key, escalated], followUp: { afterMs, escalatedTo } }];
+      const escalated = {
+        ...alert,
+        escalatedMs: afterMs,
+        escalatedHash: hashUpTo(afterMs),
+        ...(isReminderDue && { reminders: reminder }),
+      };
+      return [{ member: [key, escalated], followUp: { afterMs, escalatedTo, ...(isReminderDue && { reminder }) } }];
     }
-    const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);
-    if (reminder <= 0 || reminder === alert.reminders) return [];
+    if (!isReminderDue) return [];
     const afterMs = reminder * (repeatMs as number);
     return [{ member: [key, { ...alert, reminders: reminder }], followUp: { afterMs, reminder } }];
   });
   return [...Map.groupBy(due, ({ member, followUp }) => JSON.stringify([isMissing(member[0]), followUp])).values()]
-    .flatMap((alike) => (alike.length < groupMin(rule) ? alike.map((one) => [one]) : [alike]))
+    .flatMap((alike) =>
+      alike.length <
+      groupMin(
+        rule,
+        alike.map(({ member }) => member),
+      )
+        ? alike.map((one) => [one])
+        : [alike],
+    )
     .slice(0, FOLLOW_UPS_MAX)
     .map((part) => {
       const [members, followUp] = [part.map(({ member }) => member), part[0]?.followUp as FollowUp];
@@ -305,7 +381,9 @@ function noteFlapping(alerts: Map<string, Alert>, nowMs: number): Transition[] {
     if (phase !== 'firing' || flap?.state === undefined || transitions.length >= FLAP_NOTICES_MAX) continue;
     const isOver = flap.state === 'reported';
     if (isOver && (end !== undefined || !isSteady(flap, nowMs))) continue;
-    alerts.set(key, { ...alert, flap: { ...flap, state: isOver ? undefined : 'reported' } });
+    // An acknowledgement from before the last recovery does not cover this breach.
+    const settled = isOver && (alert.ack?.atMs ?? 0) < flap.atMs ? unacknowledged(alert, nowMs) : alert;
+    alerts.set(key, { ...settled, flap: { ...flap, state: isOver ? undefined : 'reported' } });
     // A group's members are only damped, since a notice for each would undo the grouping.
     if (group === undefined)
       transitions.push({ ...transition('firing', nowMs, [[key, alert]]), flapping: { isOver, sinceMs: flap.atMs } });
@@ -314,7 +392,7 @@ function noteFlapping(alerts: Map<string, Alert>, nowMs: number): Transition[] {
 }
 
 function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
-  if (members.length < groupMin(rule))
+  if (members.length < groupMin(rule, members))
     return members.map((one) => {
       const { firedAtMs = nowMs, flap } = one[1];
       const flapping = flap?.state === 'reported' && { flapping: { isOver: false, sinceMs: flap.atMs } };
@@ -364,8 +442,8 @@ export function endAll(alerts: Alerts, nowMs: number): Transition[] {
   ];
 }
 
-function groupMin({ condition }: Rule): number {
-  return condition.kind === 'silent' ? GROUP_MIN.silent : GROUP_MIN.other;
+function groupMin({ condition }: Rule, members: Member[]): number {
+  return condition.kind === 'silent' || members.every(([, { noData }]) => noData) ? GROUP_MIN.silent : GROUP_MIN.other;
 }
 
 function lastEndMs(members: readonly Member[]): number {

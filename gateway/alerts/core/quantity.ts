@@ -164,10 +164,18 @@ export function isHeldState(field: string, value: MetricValue | null, notes: Fie
   return (value === 0 || value === 1) && TWO_STATES.test(wordsOf(field));
 }
 
+export function sendsOnChange(input = ''): boolean {
+  return ON_CHANGE_INPUT.test(input);
+}
+
+export function isClimate(field: string, notes?: FieldNotes): boolean {
+  return /^(?:temperature|humidity|co2)$/.test(quantityOf(field, notes)?.name ?? '');
+}
+
 /** Whether a numeric field is a sensor's measurement that its firmware probably sends at intervals. */
 export function isSampled(field: string, notes: FieldNotes = {}): boolean {
   const words = wordsOf(field);
-  if (ON_CHANGE_INPUT.test(notes.input ?? '') || own(rolesOf({ [field]: 0 }, notes.roles), field)) return false;
+  if (sendsOnChange(notes.input) || own(rolesOf({ [field]: 0 }, notes.roles), field)) return false;
   if ([NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words))) return false;
   return quantityOf(field, notes) !== undefined || GAUGED.test(words);
 }

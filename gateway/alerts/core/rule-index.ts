@@ -9,6 +9,8 @@ export interface InputRules {
   low: number;
   high: number;
   rules: Rule[];
+  /** The rules read it for other devices, so only its absence is reported here. */
+  isRemote?: true;
 }
 
 export interface DeviceRules {
@@ -43,6 +45,12 @@ export class RuleIndex {
         continue;
       }
       if (condition.inputs.some(({ device }) => device !== undefined)) this.remote.push(rule);
+      for (const { device, ...input } of condition.inputs) {
+        if (device === undefined) continue;
+        const named = getOrCreate(this.#selectors, device, () => ({ selector, inputs: new Map(), anomalies: [] }));
+        const create = (): InputRules => ({ input, low: -Infinity, high: Infinity, rules: [], isRemote: true });
+        getOrCreate(named.inputs, JSON.stringify(input), create).rules.push(rule);
+      }
       // Any change of an input that only `until` reads may release a breach.
       const ending = condition.inputs.filter((input) => !condition.references.includes(input));
       for (const { inputs, operator, limit } of [

@@ -4,6 +4,7 @@ import { heartbeatCallsSchema } from '../../../core/protocol/heartbeat.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { type Level, levelOf } from './comparison.ts';
+import { refersTo } from './coverage.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { byMachine, type Machines } from './machines.ts';
 import { isOptional } from './quantity.ts';
@@ -11,7 +12,7 @@ import { isAboutDevices, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
 import { isSilenced } from './silences.ts';
 import { type SiteContacts, silentSites } from './silent-sites.ts';
-import { keyOf, subjectOf } from './subject.ts';
+import { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
 
@@ -37,6 +38,9 @@ export const reportSchema = z.object({
   /** Its disk fails and others have its shards, so its last-seen times may stand still. */
   hasHandedOver: z.boolean().optional(),
   heartbeat: heartbeatCallsSchema.optional(),
+  /** Whether the gateway has lately finished a round over the rules, and whether its observations are stuck. Absent before 0.5.0. */
+  isEvaluating: z.boolean().optional(),
+  isStuck: z.boolean().optional(),
   upMs: z.number().optional(),
   /** The last time at which the gateway is known to have run before its start. */
   lastRanMs: z.number().optional(),
@@ -82,6 +86,9 @@ export interface SiteView {
   isCovered: (rule: Rule) => boolean;
   /** Whether the rule is full, and the device has been reported as beyond its limit. */
   isUntracked?: (rule: Rule, device: string) => boolean;
+  /** In the rounds that check for it: the changes in what a rule has no data of. */
+  noData?: ((rule: Rule, alerts: Alerts) => Observation[]) | undefined;
+  isAway?: (device: string) => boolean;
   /** Present while this gateway is on its own. Noticing that takes time, so nodes count as down since `downSinceMs`. */
   alone?: { cause: string; downSinceMs: number | undefined } | undefined;
 }
@@ -111,23 +118,28 @@ export function siteLevels(
   // During a failover, no gateway reports the faults of automations.
   for (const name of rule.condition.kind === 'automation fault' ? alerts.keys() : [])
     if (!nodes?.has(name)) nodes?.set(name, { level: isSettled ? 'clear' : undefined });
-  const observations: Observation[] = [];
+  const observations = site.noData?.(rule, alerts) ?? [];
   /** Ends both alerts of a missing probe, since its last value would keep the other one firing. */
   const isGivenUp = (device: string, metric: string | undefined): boolean => {
     const missing = metric === undefined ? undefined : alerts.get(keyOf({ device, metric, isMissing: true }));
     return missing?.phase === 'firing' && isOptional(site.directory.entryOf(device), metric as string);
   };
-  for (const [key, { phase, lastMs }] of alerts) {
-    const { device, metric } = subjectOf(key);
+  for (const [key, { phase, lastMs, noData }] of alerts) {
+    const { device, metric, isMissing } = subjectOf(key);
     // Waits before marking a device as gone, since a new device's first alert can reach the leader before its registry entry.
     if (
       phase === 'over' ||
+      key === NO_DEVICE ||
       (nodes === undefined && Math.abs(nowMs - lastMs) <= site.seenLagMs + SYNC_MS && !site.seenMs.has(device))
     )
       continue;
     if (!(nodes ?? site.seenMs).has(device)) observations.push({ device: key, level: 'gone', atMs: nowMs });
     else if (
-      (nodes === undefined && site.directory.isLoaded && !covers(rule, site, device)) ||
+      (nodes === undefined &&
+        site.directory.isLoaded &&
+        !covers(rule, site, device) &&
+        !noData &&
+        !(isMissing && refersTo(rule, device))) ||
       isGivenUp(device, metric)
     )
       observations.push({ device: key, level: 'gone', atMs: nowMs, detail: 'is no longer watched' });
@@ -162,7 +174,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
   const devices = rule.device.includes('*') ? site.seenMs.keys() : rule.selector.devices;
   for (const device of devices) {
     const seenMs = site.seenMs.get(device);
-    if (seenMs === undefined) continue;
+    if (seenMs === undefined || site.isAway?.(device)) continue;
     const alert = alerts.get(device);
     const silentMs = nowMs - seenMs;
     if (alert?.phase === 'firing' && alert.end === undefined) {

@@ -5,12 +5,20 @@ export interface Subject {
   isMissing?: boolean | undefined;
 }
 
+/** The key of the alert of a rule that has no device to watch. */
+export const NO_DEVICE = 'site?';
+
 export function keyOf({ device, metric, isMissing }: Subject): string {
-  return metric === undefined ? device : `${device}${isMissing ? '?' : '/'}${metric}`;
+  if (isMissing) return `${device}?${metric ?? ''}`;
+  return metric === undefined ? device : `${device}/${metric}`;
 }
 
 export function subjectOf(key: string): Subject {
   const at = key.search(/[/?]/);
   if (at < 0) return { device: key };
-  return { device: key.slice(0, at), metric: key.slice(at + 1), ...(key[at] === '?' && { isMissing: true }) };
+  return {
+    device: key.slice(0, at),
+    metric: key.slice(at + 1) || undefined,
+    ...(key[at] === '?' && { isMissing: true }),
+  };
 }

@@ -1,6 +1,6 @@
 import { duration, oneLine } from '../../../core/command/output.ts';
 import type { AlertNotification, DeviceLabel } from '../../../core/protocol/index.ts';
-import type { Alert, Transition } from './machine.ts';
+import type { Alert, NoDataCause, Transition } from './machine.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
 import { subjectOf } from './subject.ts';
 import { type Check, isBatteryLow, type Threshold } from './threshold.ts';
@@ -11,6 +11,17 @@ const NAMED_MAX = { summary: 5, payload: 20 };
 const FLAPPING = {
   begun: '. The alert is flapping; the next notification comes when it has settled',
   over: '. The alert has stopped flapping and is still firing',
+};
+
+const CAUSES: Record<NoDataCause, string> = {
+  unknown: '',
+  offline: 'the connection is offline',
+  battery: 'the battery was low',
+  late: 'readings arrive, but too late to be checked',
+  broker: 'Lattice cannot receive readings',
+  stalled: 'Lattice is not processing readings',
+  moved: 'the location has changed',
+  unmatched: '',
 };
 
 interface Field {
@@ -27,17 +38,23 @@ export interface Names {
   entryOf(device: string): FieldTexts;
 }
 
-/** `reason` replaces the recovery wording when the alert ended otherwise, as by removal of the rule. */
+/** `reason` replaces the recovery wording when the alert ended otherwise, as by removal of the rule, and `values` the values. */
 export function notificationOf(
   rule: Described,
   transition: Transition,
-  { id, site, reason, names }: { id: string; site: string; reason?: string | undefined; names: Names },
+  {
+    id,
+    site,
+    reason,
+    names,
+    values,
+  }: { values?: string; id: string; site: string; reason?: string | undefined; names: Names },
 ): AlertNotification {
   const { condition } = rule;
   const { state, atMs, members, isGroup, flapping, followUp, ack } = transition;
   const devices = [...new Set(members.map(([key]) => subjectOf(key).device))].sort();
   const [key, alert] = members[0] as [string, Alert];
-  const { device, isMissing, metric = soleMetric(condition) } = subjectOf(key);
+  const { device, isMissing, metric = isMissing ? undefined : soleMetric(condition) } = subjectOf(key);
   const value = isGroup ? undefined : state === 'firing' ? alert.value : alert.end?.value;
   const labelOf = (name: string): DeviceLabel | undefined =>
     isAboutDevices(condition) ? names.labelOf(name) : undefined;
@@ -51,10 +68,13 @@ export function notificationOf(
   const subject = isGroup ? `${devices.length} ${nounOf(condition)}s` : titleOf(device);
   const text = isGroup
     ? groupText(rule, transition, devices.map(titleOf), isMissing)
-    : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
+    : values
+      ? `${subject}: ${values}`
+      : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
   const note = flapping === undefined ? '' : flapping.isOver ? FLAPPING.over : FLAPPING.begun;
-  const asOf = condition.kind.endsWith('silent') || isGroup ? '' : ' (when the alert fired)';
-  const waiting = followUp === undefined ? '' : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
+  const asOf = condition.kind.endsWith('silent') || isGroup || isMissing ? '' : ' (when the alert fired)';
+  const expired = transition.hasAckExpired ? `${asOf}. The acknowledgement has expired` : '';
+  const waiting = followUp === undefined ? expired : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
   const outcome = ack ? `acknowledged by ${ack.by}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : reason;
   return {
     id,
@@ -70,6 +90,7 @@ export function notificationOf(
     ...(field && { metric }),
     ...(field?.unit && { unit: field.unit }),
     ...(isMissing && { isMissing }),
+    ...(transition.hasAckExpired && { hasAckExpired: true }),
     ...(flapping?.isOver === false && { isFlapping: true }),
     ...(ack && { ack }),
     ...(followUp?.escalatedTo && { escalatedTo: followUp.escalatedTo }),
@@ -121,8 +142,9 @@ function singleText(
   // A machine's `node down` alert begins with the machine's name.
   const subject = (condition.kind === 'node down' && name !== 'site' && detail?.split(' ')[0]) || name;
   if (end?.isGone && state === 'resolved')
-    return `${subject}${field && end.detail ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
+    return `${subject}${field && end.detail && !alert.noData && end.detail !== 'was put away' ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
   const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
+  if (alert.noData) return pick(...noDataTexts(alert.noData.cause, name, atMs - sinceMs));
   switch (condition.kind) {
     case 'threshold':
       return `${name}: ${pick(...thresholdTexts(condition, when, alert, field))}`;
@@ -156,9 +178,21 @@ function singleText(
   }
 }
 
+function noDataTexts(cause: NoDataCause, name: string, silentMs: number): [firing: string, resolved: string] {
+  if (cause === 'unmatched')
+    return ['No data: no device matches the rule and reports its values', 'The rule has a device to watch again'];
+  if (cause === 'moved')
+    return [`${name} is no longer watched by this rule: ${CAUSES.moved}`, `${name} is watched again`];
+  const time = silentMs > 0 ? ` for ${duration(silentMs)}` : '';
+  return [
+    `${name}: no data${time}, so it is not watched${CAUSES[cause] && `; ${CAUSES[cause]}`}`,
+    `${name} is reporting again`,
+  ];
+}
+
 function groupText(
   { condition, when }: Described,
-  { state, remaining }: Transition,
+  { state, remaining, members }: Transition,
   devices: string[],
   isMissing = false,
 ): string {
@@ -166,7 +200,10 @@ function groupText(
   const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
   const subject = `${devices.length} ${nounOf(condition)}${devices.length === 1 ? '' : 's'}`;
   if (state === 'resolved')
-    return `${subject} recovered: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
+    return `${subject} ${members.every(([, { end, noData }]) => noData && end?.isGone) ? 'no longer watched' : 'recovered'}: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
+  const [cause, ...others] = new Set(members.map(([, { noData }]) => noData && CAUSES[noData.cause]));
+  if (cause !== undefined)
+    return `No data from ${subject}: ${names}${cause && others.length === 0 ? `; ${cause}` : ''}`;
   if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;
   return condition.kind.endsWith('silent') ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
 }

@@ -33,6 +33,7 @@ import {
   NAMES_LEAF,
   OUT_OF_RANGE_PREFIX,
   RAW_PREFIX,
+  REPORTING_LEAF,
   ROLE_PREFIX,
   SEEN_LEAF,
   STATES_PREFIX,
@@ -175,6 +176,20 @@ export class SharedDevices {
   /** When a device last went online or offline. */
   availabilityChangedMs(site: string, device: string): number | undefined {
     return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(AVAILABILITY_LEAF)?.stampMs;
+  }
+
+  /** The saved reporting pattern and last-seen time, and since when the device is offline. */
+  presence<T>(
+    site: string,
+    device: string,
+  ): { reporting: T | undefined; seenMs: number | undefined; offlineMs: number | undefined } {
+    const doc = this.#state.doc(DEVICES, `${site}/${device}`);
+    const availability = doc?.leaf(AVAILABILITY_LEAF);
+    return {
+      reporting: doc?.leaf(REPORTING_LEAF)?.value as T | undefined,
+      seenMs: doc && seenMsOf(doc),
+      offlineMs: availability?.value === 'offline' ? availability.stampMs : undefined,
+    };
   }
 
   meta(site: string, device: string): DeviceMeta | undefined {

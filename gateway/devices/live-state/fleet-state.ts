@@ -27,6 +27,7 @@ import {
   metricLeaf,
   NAMES_LEAF,
   RAW_PREFIX,
+  REPORTING_LEAF,
   SEEN_LEAF,
   TYPE_PREFIX,
 } from './places.ts';
@@ -265,6 +266,10 @@ export class FleetState {
 
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {
     this.#set(deviceKey(site, device), AVAILABILITY_LEAF, availability);
+  }
+
+  noteReporting(site: string, device: string, reporting: object): void {
+    this.#set(deviceKey(site, device), REPORTING_LEAF, reporting as StateValue);
   }
 
   noteMeta(site: string, device: string, meta: DeviceMeta): void {

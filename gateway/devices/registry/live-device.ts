@@ -10,6 +10,7 @@ import {
   nextIntervalMs,
   type ReadingBatch,
   Shape,
+  takenMsOf,
 } from '../../series/index.ts';
 
 export interface DeviceEntry extends DeviceSnapshot {
@@ -134,7 +135,7 @@ export class LiveDevice {
     let change = 0;
     this.#seenMs = seenMs;
     this.tsMs = batch.tsMs[index] as number;
-    if (seenMs - this.tsMs > LATE_MS) this.lateMs = seenMs;
+    if (seenMs - takenMsOf(batch, index) > LATE_MS) this.lateMs = seenMs;
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
       cells[WIDTH * slot + INTERVAL] = nextIntervalMs(

@@ -13,6 +13,8 @@ import { withoutUrls } from './problems.ts';
 
 const MINUTE_MS = 60_000;
 
+const VALUE_FRESH_MS = 300_000;
+
 /** A key and its JSON, which is undefined if the item is invalid. */
 export type Encoded = [key: string, json: string | undefined];
 
@@ -20,12 +22,15 @@ export function alertItems({ mirror, directory }: AlertService['engine'], { conf
   const firing = activeAlerts(mirror, clock.wallMs()).filter(({ state }) => state === 'firing');
   return firing.map((alert) => {
     const { rule, device, metric, isMissing } = alert;
-    // A duration in the text would be out of date at the hub.
-    const [text, us] = (['metric', 'us'] as const).map((units) =>
-      withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)).replace(
-        /has been silent for .*/,
-        'is silent',
-      ),
+    // A duration or a present value in the text would be out of date at the hub.
+    const asOf =
+      alert.value !== undefined && clock.wallMs() - alert.sinceMs > VALUE_FRESH_MS ? ' (when the alert fired)' : '';
+    const [text, us] = (['metric', 'us'] as const).map(
+      (units) =>
+        withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)).replace(
+          /has been silent for .*/,
+          'is silent',
+        ) + asOf,
     );
     const item = {
       ...alert,

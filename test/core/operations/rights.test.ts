@@ -108,6 +108,7 @@ POST /alerts/rules/:name operator console alert.edit
 DELETE /alerts/rules/:name operator console alert.remove
 POST /alerts/rules/:name/silence operator console alert.silence
 POST /alerts/rules/:name/ack operator console alert.ack
+POST /devices/:site/:device/away operator console device.away
 POST /alerts/contacts operator console alert.contact.add
 DELETE /alerts/contacts/:name operator console alert.contact.remove
 DELETE /alerts/rules/:name/silence operator console alert.unsilence

@@ -453,7 +453,12 @@ describe('flapping', () => {
     expect(site.states).toEqual(['firing', 'resolved', 'firing']);
     expect((await site.service.view()).active).toMatchObject([{ isFlapping: true }]);
     await site.pass(3 * gapS * S + 10 * S);
-    expect(site.sent.map(({ isFlapping }) => isFlapping ?? false)).toEqual([false, false, true, false]);
+    expect(site.sent.filter(({ isMissing }) => !isMissing).map(({ isFlapping }) => isFlapping ?? false)).toEqual([
+      false,
+      false,
+      true,
+      false,
+    ]);
     expect(site.summaries[3]).toMatch(
       readings === 9 ? /^resolved/ : /^firing.* is 1 °C.*stopped flapping and is still firing$/,
     );
@@ -536,7 +541,9 @@ describe('after an edit', () => {
     }
     site.devices.delete('barn');
     await site.pass(20 * S);
-    expect((await site.service.view()).active.map(({ device }) => device)).toEqual(devices);
+    expect(
+      (await site.service.view()).active.filter(({ isMissing }) => !isMissing).map(({ device }) => device),
+    ).toEqual(devices);
     expect(site.states).toEqual(states);
     expect(await site.service.history({ device: 'shed', limit: 9 })).toHaveLength(devices.length);
   });

@@ -16,7 +16,7 @@ import {
 import { seededRandom } from '../../../core/random/index.ts';
 import { aborted, delay, StepLog, VirtualClock } from '../../../core/time/index.ts';
 import { changeLabel, LabelMirror } from '../../../gateway/admin/index.ts';
-import type { Report } from '../../../gateway/alerts/core/index.ts';
+import type { Report, Reporting } from '../../../gateway/alerts/core/index.ts';
 import { AlertService, type SiteContacts } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog, selfEnrolling } from '../../../gateway/cluster/audit-log/index.ts';
@@ -68,6 +68,10 @@ export class Site {
   report: Partial<Report> = {};
   readonly #gateways = new Map<string, Gateway>();
   readonly #freshness = new Map<string, Freshness>();
+  readonly reporting = new Map<string, Reporting>();
+  readonly offlineMs = new Map<string, number>();
+  /** The last-seen times without the reading that is being sent. */
+  readonly #savedMs = new Map<string, number>();
   readonly #author = { name: 'gateway', key: createSigningKey() };
   readonly #trust = new StepLog(
     () => this.clock.monotonicMs(),
@@ -150,7 +154,6 @@ export class Site {
       meta: undefined,
       metrics: {},
     };
-    this.#noteArrival(this.#gateways.get(via) ?? this.#first, device, Object.keys(metrics), lastSeenMs);
     this.devices.set(device, { ...known, lastSeenMs, metrics: { ...known.metrics, ...values } });
     const { service, detector, table } = this.#gateways.get(via) ?? this.#first;
     const batch = batchOf([reading], table, isBackfill ? FLAGS.history : FLAGS.fed);
@@ -160,10 +163,18 @@ export class Site {
     service.engine.watcher.note(batch, 0);
     service.engine.excursions.note(batch, 0, 1);
     service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
+    this.#noteArrival(this.#gateways.get(via) ?? this.#first, known, Object.keys(metrics), lastSeenMs);
+    this.#savedMs.set(device, lastSeenMs);
   }
 
   /** Updates the device's freshness, as the live state does. */
-  #noteArrival({ arrivals }: Gateway, device: string, names: string[], lastSeenMs: number): void {
+  #noteArrival(
+    { arrivals }: Gateway,
+    before: Pick<DeviceEntry, 'device' | 'metrics'> & Partial<DeviceEntry>,
+    names: string[],
+    lastSeenMs: number,
+  ): void {
+    const { device, metrics, lastSeenMs: seenMs } = before;
     arrivals[device] ??= {};
     const own = arrivals[device];
     for (const name of names) {
@@ -173,7 +184,6 @@ export class Site {
     const forEachArrival = (visit: (name: string, seenMs: number, intervalMs: number) => void): void => {
       for (const [name, arrival] of Object.entries(own)) visit(name, ...arrival);
     };
-    const { metrics = {}, lastSeenMs: seenMs } = this.devices.get(device) ?? {};
     const saved = { numbers: Object.keys(metrics), seenMs, freshness: this.#freshness.get(device) };
     this.#freshness.set(device, freshnessOf({ lastSeenMs, forEachArrival }, saved));
   }
@@ -188,9 +198,10 @@ export class Site {
     this.#trust.record({ byMs, toMs: this.clock.wallMs(), cause: 'correction' });
   }
 
-  async pass(ms: number): Promise<void> {
-    for (let left = ms; left > 0; left -= STEP_MS) {
-      this.clock.advance(Math.min(STEP_MS, left));
+  /** Each loop of a gateway runs once in a step. */
+  async pass(ms: number, stepMs = STEP_MS): Promise<void> {
+    for (let left = ms; left > 0; left -= stepMs) {
+      this.clock.advance(Math.min(stepMs, left));
       await turn();
     }
   }
@@ -291,6 +302,16 @@ export class Site {
       entryOf: (device) => this.devices.get(device),
       names: new DeviceNames(this),
       freshnessOf: (device) => this.#freshness.get(device),
+      hasLogin: () => false,
+      reporting: {
+        get: (device) => ({
+          reporting: this.reporting.get(device),
+          seenMs: this.#savedMs.get(device),
+          offlineMs: this.offlineMs.get(device),
+        }),
+        set: (device, reporting) => this.reporting.set(device, reporting),
+        freshness: (device) => this.#freshness.get(device),
+      },
       devices: {
         entries: () => this.#entries(),
         lastSeen: () => this.#lastSeen(),

@@ -33,7 +33,9 @@ async function simulate(seed: number): Promise<void> {
     if (chance(0.004) && site.nodes.size === 2 && repairs.size === 0)
       site.stepClock((chance(0.5) ? 1 : -1) * 7_200_000);
     if (chance(0.03)) site.send('greenhouse', { temperature: 50 }, { flags: FLAGS.history | FLAGS.fed });
-    if (chance(0.03)) site.send('greenhouse', { temperature: 50 }, chance(0.5) ? { ageMs: 40_000 } : { waitedMs: 3e6 });
+    if (chance(0.03))
+      for (const backlog of chance(0.5) ? [{ ageMs: 80_000 }, { ageMs: 40_000 }] : [{ waitedMs: 3e6 }])
+        site.send('greenhouse', { temperature: 50 }, backlog);
     if (repairs.has(second)) repairedAt = second;
     repairs.get(second)?.();
     repairs.delete(second);

@@ -57,6 +57,7 @@ export const USES: Use[] = [
   labelled('device set $name --label $tag'),
   labelled(`POST ${DEVICE}/label {"label":"$tag"}`),
   labelled(`POST /api/gateway${DEVICE}/label {"label":"$tag"}`),
+  { run: `POST ${DEVICE}/away {"isAway":true}`, shows: '"away":\\[[^\\]]*"$name"', in: 'GET /alerts' },
   level('query last(level)+where+device+=+"$name" --json'),
   level('GET /query?q=last(level)+where+device="$name"'),
   level('data export --device $name'),

@@ -4,6 +4,7 @@ import type { ActiveAlert, AlertAckRequest } from '../../../../../core/protocol/
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';
+import { exactDuration } from '../../format.ts';
 import { useRuleLabel } from './wording.ts';
 
 /** A button for one alert or, without a device, for all firing alerts of a rule. */
@@ -14,7 +15,8 @@ export function Acknowledge({
   metric,
   firedAtMs,
 }: Partial<ActiveAlert> & { rule: string }) {
-  const { reload } = useAlerts();
+  const { data, reload } = useAlerts();
+  const forMs = data?.rules.find(({ name }) => name === rule)?.ackForMs;
   // Keeps the firing for which the dialog was opened.
   const [body, setBody] = useState<AlertAckRequest>();
   const heading = `Acknowledge ${useRuleLabel()(rule)}`;
@@ -27,7 +29,10 @@ export function Acknowledge({
       </button>
       {body && (
         <FormDialog title={heading} submitLabel="I am on it" onSubmit={save} onClose={() => setBody(undefined)}>
-          <p>Reminders stop, and nobody else is notified, until the alert recovers.</p>
+          <p>
+            Reminders stop, and nobody else is notified,{' '}
+            {forMs ? `for ${exactDuration(forMs)}` : 'until the alert recovers'}.
+          </p>
           <TextField
             label="Comment"
             placeholder="optional"

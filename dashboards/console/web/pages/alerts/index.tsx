@@ -97,7 +97,7 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
   const [silencing, setSilencing] = useState<{ rule: string; device: string }>();
   const mayOperate = useMayOperate();
   return (
-    <Card title="Active alerts" hint={view.active.length > 0 && 'with the values that set them off'}>
+    <Card title="Active alerts">
       <Table
         label="Active alerts"
         rows={view.active}
@@ -111,7 +111,9 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
             cell: ({ rule, ruleLabel = rule, state, severity, isSilenced, isFlapping, ...alert }) => (
               <>
                 {state === 'firing' ? (
-                  <Badge tone={toneOf([{ severity }])}>{FIRING[severity ?? 'critical']}</Badge>
+                  <Badge tone={toneOf([{ severity }])}>
+                    {alert.isMissing ? 'No data' : FIRING[severity ?? 'critical']}
+                  </Badge>
                 ) : (
                   <Badge tone="warn">Pending</Badge>
                 )}{' '}
@@ -129,6 +131,11 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
                 <>
                   Acknowledged {ack.by && `by ${ack.by}`} <Ago atMs={ack.atMs} />
                   {ack.comment && `: ${ack.comment}`}
+                  {ack.untilMs && (
+                    <p class="hint">
+                      Until <Time atMs={ack.untilMs} />
+                    </p>
+                  )}
                 </>
               ) : (
                 alert.state === 'firing' && (mayOperate ? <Acknowledge {...alert} /> : 'Not acknowledged')

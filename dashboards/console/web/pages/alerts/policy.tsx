@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { AlertRule } from '../../../../../core/protocol/alert-rules.ts';
+import { ACK_FOR_MS } from '../../../../../core/protocol/alert-selection.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { SelectField, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
@@ -18,6 +19,8 @@ export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
   const [severity, setSeverity] = useState(rule?.severity);
   const [contacts, setContacts] = useState(rule?.contacts);
   const [repeat, setRepeat] = useState(rule?.repeatMs ? exactDuration(rule.repeatMs) : '');
+  const ackForMs = rule === undefined ? ACK_FOR_MS : rule.ackForMs;
+  const [ackFor, setAckFor] = useState<string>();
   const [steps, setSteps] = useState(
     rule?.escalations?.map(({ contact, afterMs }) => ({ contact, after: exactDuration(afterMs) })),
   );
@@ -27,6 +30,7 @@ export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
     severity,
     contacts,
     repeatMs: optional(durationMsOf, 'Remind every', repeat),
+    ackForMs: ackFor === undefined ? undefined : (optional(durationMsOf, 'Acknowledgement lasts', ackFor) ?? 0),
     escalations: steps?.map(({ contact, after }) => ({ contact, afterMs: durationMsOf('After', after) })),
   });
   const fields = (
@@ -40,6 +44,13 @@ export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
         />
         <TextField label="Remind every" name="repeatMs" placeholder="never" value={repeat} onInput={setRepeat} />
       </div>
+      <TextField
+        label="Acknowledgement lasts"
+        name="ackForMs"
+        placeholder="until the alert ends"
+        value={ackFor ?? (ackForMs ? exactDuration(ackForMs) : '')}
+        onInput={setAckFor}
+      />
       <Checklist label="Notify at once" all={names} checked={contacts ?? []} onChange={setContacts} />
       {rows.map((row, at) => {
         const set = (key: keyof typeof row) => (value: string) =>

@@ -167,8 +167,9 @@ function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf:
 }
 
 function State({ alerts }: { alerts: AlertsView['active'] }) {
-  const firing = alerts.filter(({ state }) => state === 'firing').length;
+  const firing = alerts.filter(({ state, isMissing }) => state === 'firing' && !isMissing).length;
   if (firing > 0) return <Badge tone={toneOf(alerts)}>{count(firing)} firing</Badge>;
+  if (alerts.some(({ state }) => state === 'firing')) return <Badge tone={toneOf(alerts)}>No data</Badge>;
   return alerts.length > 0 ? <Badge tone="warn">{count(alerts.length)} pending</Badge> : <Badge tone="ok">OK</Badge>;
 }
 

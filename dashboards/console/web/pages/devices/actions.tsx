@@ -4,6 +4,7 @@ import type { DeviceRow } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Dialog, FormDialog } from '../../components/index.ts';
 import { navigate } from '../../router.ts';
+import { AwayButton } from '../alerts/away.tsx';
 import { DeleteDataDialog, MoveDialog } from '../explore/edit-history.tsx';
 import { CredentialsView, type Kind, KindField, kindOf } from './credentials.tsx';
 import { LabelDialog } from './label-dialog.tsx';
@@ -35,6 +36,7 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled
       <button type="button" class="quiet" onClick={() => setOpen('delete')}>
         Delete data
       </button>
+      <AwayButton params={params} name={props.row?.name ?? name} />
       {hasLogin && (
         <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
           Rotate password

@@ -72,7 +72,7 @@ export function Attention({ overview }: { overview: Overview }) {
         {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, metric, isMissing, sinceMs, firedAtMs, ...alert }) => (
           <li key={`${rule} ${device} ${metric} ${isMissing}`}>
             <Badge tone={toneOf([alert])}>
-              {alert.isSilenced ? 'Silenced' : alert.ack ? 'Acknowledged' : 'Firing'}
+              {alert.isSilenced ? 'Silenced' : alert.ack ? 'Acknowledged' : isMissing ? 'No data' : 'Firing'}
             </Badge>
             <a href={`/alerts/${rule}`}>{alertText({ ...alert, device, metric })}</a>
             <span class="hint">

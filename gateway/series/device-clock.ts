@@ -1,0 +1,60 @@
+import { FLAGS, type ReadingBatch } from './batch.ts';
+import { Column, DeviceRow, type Shape } from './rows.ts';
+
+/*
+ * Distinguishes a slow device clock from a backlog. Both give readings that are old on arrival, but a backlog is sent faster than it was
+ * measured, so its lag changes, while that of a slow clock stays the same. A stopped clock gives new values with the same timestamp.
+ */
+
+/** A smaller lag is taken as it is. */
+const LAG_MS_MIN = 30_000;
+/** A lag must be steady over this long. */
+const SPAN_MS_MIN = 5_000;
+/** Timestamps may be in whole seconds. */
+const JITTER_MS = 1_500;
+const CHANGES_MIN = 3;
+
+export interface DeviceClock {
+  /** How far the clock is behind; 0 until that is confirmed. */
+  offsetMs: number;
+  /** The receive time and lag of the reading with which the next ones are compared, and the time since the one before it. */
+  atMs: number;
+  lagMs: number;
+  spanMs: number;
+  /** The last timestamp, the first shape that had it, the sum of that shape's values, and how often the sum has changed. */
+  last?: { tsMs: number; shape: Shape; sum: number; changes: number };
+}
+
+const CLOCKS = new Column<DeviceRow, DeviceClock>(DeviceRow);
+
+export const deviceClockOf = (row: DeviceRow): DeviceClock | undefined => CLOCKS.get(row);
+
+/** When a reading was taken, by the site's clock. Call it with each device's newest readings; repeated calls change nothing. */
+export function takenMsOf(batch: ReadingBatch, index: number): number {
+  const [tsMs, atMs] = [batch.tsMs[index] as number, batch.receivedMs[index] as number];
+  const shape = batch.shapes[index] as Shape;
+  const [lagMs, known] = [atMs - tsMs, CLOCKS.get(shape.device)];
+  if (lagMs <= LAG_MS_MIN && known === undefined) return tsMs;
+  if (batch.has(index, FLAGS.history | FLAGS.receiveTimed) || !batch.has(index, FLAGS.live | FLAGS.fed)) return tsMs;
+  if (lagMs <= LAG_MS_MIN) return CLOCKS.set(shape.device, undefined) ?? tsMs;
+  const clock = known ?? CLOCKS.set<DeviceClock>(shape.device, { offsetMs: 0, atMs, lagMs, spanMs: 0 });
+  if (lagMs < clock.offsetMs - LAG_MS_MIN) clock.offsetMs = 0;
+  const [spanMs, sum, { last }] = [atMs - clock.atMs, batch.sum(index), clock];
+  if (last?.tsMs !== tsMs) {
+    clock.last = { tsMs, shape, sum, changes: 0 };
+    const isSteady = Math.abs(lagMs - clock.lagMs) <= Math.min(JITTER_MS + spanMs / 10, LAG_MS_MIN + spanMs / 100);
+    if (isSteady && spanMs >= SPAN_MS_MIN) clock.offsetMs = lagMs;
+    if (!isSteady || spanMs >= SPAN_MS_MIN) Object.assign(clock, { atMs, lagMs, spanMs });
+  } else if (last.shape === shape && last.sum !== sum) {
+    last.sum = sum;
+    if (++last.changes >= CHANGES_MIN && spanMs >= SPAN_MS_MIN) clock.offsetMs = lagMs;
+  }
+  return Math.min(atMs, tsMs + clock.offsetMs);
+}
+
+/** The same for any reading, by the offset that is known so far. */
+export function correctedMsOf(batch: ReadingBatch, index: number): number {
+  const tsMs = batch.tsMs[index] as number;
+  const clock = CLOCKS.get((batch.shapes[index] as Shape).device);
+  return clock === undefined || batch.has(index, FLAGS.receiveTimed) ? tsMs : tsMs + clock.offsetMs;
+}
