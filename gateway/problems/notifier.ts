@@ -13,7 +13,11 @@ import { sightingOf } from './wording.ts';
 const CONTACT_KEY = `${PROBLEMS_PREFIX}contact`;
 const TOLD_PREFIX = `${PROBLEMS_PREFIX}told/`;
 /** Problems that go without saying while their usual cause is reported. */
-const CAUSES: Record<string, RegExp> = { SINGLE_COPY: /^NODE_DOWN$/, STORE_DOWN: /^DISK_(?!FILLING)/ };
+const CAUSES: Record<string, RegExp> = {
+  SINGLE_COPY: /^NODE_DOWN$/,
+  STORE_DOWN: /^DISK_(?:FULL|FAILED)$/,
+  JOB_FAILING: /^(?:NODE_DOWN|STORE_DOWN|DISK_FULL|DISK_FAILED)$/,
+};
 const FULL_IN_DAYS = { warn: 28, clear: 56 };
 /** Within the limit of every notification service. */
 const LENGTH_MAX = 1_000;

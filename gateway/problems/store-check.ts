@@ -1,4 +1,6 @@
+import { messageOf } from '../../core/errors/index.ts';
 import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { storeShortfall } from '../../core/protocol/verdict.ts';
 import { COUNT_DELETED, createReader, HttpClient, outputOf, readStoreDamage } from '../../core/store-client/index.ts';
 import type { Site } from '../wiring/index.ts';
@@ -8,13 +10,25 @@ const COUNT_EVERY_MS = 3_600_000;
 
 type Written = Parameters<typeof storeShortfall>[0];
 
-/** Finds the losses of the embedded stores without reading their history. */
+/** Finds the outages and losses of the stores without reading their history. */
 export class StoreCheck {
   readonly #site: Site;
   #counted = { atMs: Number.NEGATIVE_INFINITY, lacks: 0 };
 
   constructor(site: Site) {
     this.#site = site;
+  }
+
+  /** Why a query for the last second fails. A failed write is not enough: it may have gone to a copy, or to one store of a group. */
+  async queryError(): Promise<string | undefined> {
+    const { config, clock } = this.#site;
+    if (outputOf(config.store).language === undefined) return undefined;
+    const [reader, toMs] = [createReader(config.store, { clock }), Math.floor(clock.wallMs())];
+    const series = { measurement: MEASUREMENTS.probe, site: config.site, device: config.id, metric: 'probe' };
+    return reader
+      .values({ ...series, fromMs: toMs - 1_000, toMs })
+      .then(() => undefined, messageOf)
+      .finally(() => reader.close());
   }
 
   async damage(): Promise<string[]> {

@@ -62,6 +62,7 @@ export class Survey {
     const silent = brokers.filter((id) => !healths.has(id));
     const mayBeUp = (id: string): boolean =>
       (isPartial || unowned > 0) && origins.some(({ broker, state }) => broker === id && state === 'up');
+    const hasFailedWrites = gateways.some(({ stores }) => stores?.some(({ isUp }) => !isUp));
     const holders = nodes.filter(({ holdsAddress }) => holdsAddress).length;
     const storeLacksAcknowledged = Math.max(...nodes.map((node) => node.storeLacksAcknowledged));
     const facts: SiteFacts = {
@@ -75,7 +76,7 @@ export class Survey {
       storeProblems: await this.#store.damage(),
       storeLacks: await this.#store.lacks({ account, delivery }, storeLacksAcknowledged),
       storeLacksAcknowledged,
-      ...(gateways.some(({ storeUp }) => !storeUp) && { storeError: 'writes fail' }),
+      storeError: hasFailedWrites ? await this.#store.queryError() : undefined,
       ...(!isPartial &&
         nodes[0]?.holdsAddress !== undefined &&
         holders !== 1 && { floatingFault: `${holders} holders` }),

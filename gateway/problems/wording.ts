@@ -42,6 +42,10 @@ export function sightingOf(problem: Problem, { nodeOf, labelOf }: Names): Sighti
     .split(/(?<=[.;]) /)
     .filter((clause, at) => at === 0 || !COMMAND.test(clause))
     .join(' ')
+    .replace(
+      /^The job (\S+) has failed \d+ times.*/,
+      'Routine maintenance ($1) keeps failing. See System in the console',
+    )
     .replace(LEADING_DEVICE, (name) => labelOf(name) ?? name)
     .replace(PART, (id) => (labelOf(id) === undefined ? nodeOf(id) : id))
     .replace(/\b[A-Z]+(?:_[A-Z]+)+\b/g, (word) => ERROR_CODES[word as ErrorCode]?.what.slice(0, -1) ?? word)
