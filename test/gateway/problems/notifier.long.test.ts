@@ -75,6 +75,18 @@ describeWithNtfy("the site's contact", () => {
     await node.cli('alert contact remove owner');
   });
 
+  it('hears of a rule without data, unless the rule has told it', async () => {
+    const { node, ntfy, pass, text } = await ownedSite();
+    await node.cli('alert add own --contact owner --when', 'temperature > -15');
+    await node.cli(`alert add staff --format ntfy --webhook ${ntfy.url('staff')} --when`, 'temperature > -15');
+    for (let sent = 0; sent < 20; sent++) {
+      await publish(node, '{"temperature":-20}');
+      await pass(1 / 6);
+    }
+    expect(await text()).toMatch(/^freezer/);
+    expect(await text()).toMatch(/^The alert rule staff has no data\.[^\n]+$/);
+  });
+
   it('is warned weeks before the disk is full, and hears when it is', async () => {
     const { site, node, pass, next, text } = await ownedSite();
     await node.cli('site set --retention 1y --yes');
@@ -105,7 +117,7 @@ describeWithNtfy("the site's contact", () => {
     expect(await text()).toMatch(/^Resolved: The disk of node-1[^\n]+$/);
   });
 
-  it('hears that the history was removed, once the internet is back', async () => {
+  it('hears that the history was removed, after two days without the internet', async () => {
     const { site, node, ntfy, pass, text } = await ownedSite();
     await publish(node, '{"temperature":4}');
     await eventually(async () => expect((await node.json('status')).storePoints).toBe(1));
@@ -113,7 +125,7 @@ describeWithNtfy("the site's contact", () => {
     rmSync(join(node.dataDir, 'store'), { recursive: true });
     await node.up();
     await pass(4);
-    await site.clock.advance(DAY_MS / 2, { stepMs: DAY_MS });
+    await site.clock.advance(2 * DAY_MS, { stepMs: DAY_MS });
     await pass(2);
     await ntfy.up();
     expect(await text()).toBe('Readings that were recorded are missing from the history.');
