@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { messageOf } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { backoffMs, type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
-import { DeliveryError } from './channels/index.ts';
+import { DeliveryError, PartialDelivery } from './channels/index.ts';
 import type { Change, Committer } from './committer.ts';
 import { isExpired, isStillFiring, RETRY_FOR_MS } from './expiry.ts';
 import type { Mirror } from './mirror.ts';
@@ -85,7 +85,8 @@ export class Dispatcher {
       // Does not expire a notification right after a clock step, since NTP often steps the clock just as the network returns.
       const nowMs = this.#options.trust?.doubt() === 'stepped' ? event.queuedMs : clock.wallMs();
       const isRefused = error instanceof DeliveryError && error.isFinal;
-      const isWanted = !target.startsWith('store/') && targets.exists(target, rule);
+      const isWanted =
+        !target.startsWith('store/') && targets.exists(target, rule) && !(error instanceof PartialDelivery);
       const isFinal = isRefused ? !(isWanted && isStillFiring(event, mirror)) : isExpired(event, target, mirror, nowMs);
       // A server that has failed on one message for a day may still accept others.
       const isBlocking =

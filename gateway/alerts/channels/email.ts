@@ -26,6 +26,9 @@ interface SmtpError {
   responseCode?: number;
 }
 
+/** Only some recipients were refused. It is never retried, since the others would get the message again. */
+export class PartialDelivery extends DeliveryError {}
+
 /** Rejects with a DeliveryError. */
 export async function sendEmail(email: Email, notification: Worded): Promise<void> {
   const { id, site, summary, atMs, sinceMs, words } = notification;
@@ -41,8 +44,7 @@ export async function sendEmail(email: Email, notification: Worded): Promise<voi
     date: new Date(atMs),
     text: [words?.text ?? summary, '', ...facts, ''].join('\n'),
   });
-  // Marks a partial rejection as final, since a retry would send the message to the other recipients again.
-  if (refusal !== undefined) throw new DeliveryError(refusal, true);
+  if (refusal !== undefined) throw new PartialDelivery(refusal, true);
 }
 
 /** Resolves with a reason if the server accepted only some recipients. Rejects with a DeliveryError. */

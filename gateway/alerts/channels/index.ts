@@ -1,4 +1,4 @@
 export { decryptDestinations, describeDestinations, encryptDestinations, sendTo } from './destinations.ts';
-export { sendMail } from './email.ts';
+export { PartialDelivery, sendMail } from './email.ts';
 export { callUrl } from './http.ts';
 export { DeliveryError, SITE_PROBLEM } from './message.ts';
