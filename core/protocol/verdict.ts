@@ -144,7 +144,8 @@ function* losses(site: SiteFacts): Generator<Problem> {
     const [latest] = delivery.devices
       .filter(({ outcome }) => outcome === 'rejected')
       .sort((a, b) => b.lastMs - a.lastMs);
-    const reason = `${latest?.device ?? 'A device'} sent readings that could not be recorded.`;
+    const cause = latest?.code === 'READING_STAMP_FUTURE' ? ', because its clock is ahead' : '';
+    const reason = `${latest?.device ?? 'A device'} sent readings that could not be recorded${cause}.`;
     yield { code: 'READINGS_REJECTED', reason, line };
   }
 }

@@ -5,7 +5,7 @@ import type { Detector } from '../analytics/anomalies/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { awayChanges } from './away.ts';
-import { fieldsRead, refersTo, required, valueKindOf } from './core/coverage.ts';
+import { fieldsRead, refersTo, required, valueKindOf, namesIn, readsSelected } from './core/coverage.ts';
 import {
   type Alert,
   type Alerts,
@@ -136,12 +136,15 @@ export class NoData {
 
     const silent = new Map<string, Silent[]>();
     const reading = rules.filter(({ condition }) => condition.kind !== 'silent');
+    const broad = reading.filter(({ selector }) => selector.devices.some(isPattern));
+    const byName = Map.groupBy(reading.flatMap((rule) => namesIn(rule).map((name) => ({ name, rule }))), ({ name }) => name);
     for await (const slice of inSlices(reading.length > 0 ? site.seenMs : [])) {
       for (const [name, seenMs] of slice) {
         const { reporting, offlineMs } = store.get(name);
-        const leastMs = reporting && offlineMs === undefined ? learnedLimitMs(reporting) : SILENCE_MS.periodic;
+        const leastMs = reporting && offlineMs === undefined ? learnedLimitMs(reporting, seenMs) : SILENCE_MS.periodic;
         if (reporting?.skippedMs === undefined && nowMs - seenMs < NEARLY * leastMs) continue;
-        const covering = reading.filter((rule) => covers(rule, name));
+        const named = byName.get(name)?.map(({ rule }) => rule);
+        const covering = (named ? [...new Set([...broad, ...named])] : broad).filter((rule) => covers(rule, name));
         const isGuest = (reporting?.readings ?? 0) < 3 && !covering.some((rule) => this.#isClaimed(rule, name));
         const device = covering.length === 0 || isGuest ? undefined : deviceOf(name);
         for (const rule of covering) {
@@ -154,9 +157,9 @@ export class NoData {
     const [coverage, witnesses] = [new Map<string, Coverage>(), new Map<string, string>()];
     const coverageOf = async (rule: Rule): Promise<Coverage> => {
       const guests: Silent[] = [];
-      const { condition, selector } = rule;
-      const hasOwnInput = condition.kind !== 'threshold' || condition.inputs.some(({ device }) => device === undefined);
-      for (const names of [[this.#witnesses.get(rule.id) ?? ''], site.seenMs.keys()]) {
+      const [{ selector }, hasOwnInput] = [rule, readsSelected(rule)];
+      const all = hasOwnInput && selector.devices.some(isPattern) ? site.seenMs.keys() : namesIn(rule);
+      for (const names of [[this.#witnesses.get(rule.id) ?? ''], all]) {
         guests.length = 0;
         for await (const slice of inSlices(names)) {
           for (const name of slice) {
@@ -173,14 +176,14 @@ export class NoData {
       }
       // A rule's only device is no passer-by.
       if (guests.length === 1) getOrCreate(silent, rule.id, () => []).push(...guests);
-      return guests.length === 1 || guests.some((each) => share(each) < 1) ? 'guests' : 'none';
+      const isFresh = guests.some((each) => share(each) < 1);
+      if (guests.length === 1) return isFresh ? 'watching' : 'guests';
+      return isFresh ? 'guests' : 'none';
     };
-    const lacks = ({ condition }: Rule): boolean =>
-      condition.kind === 'threshold' && condition.inputs.some(({ device }) => device && !site.seenMs.has(device));
     for (const rule of rules) {
       const witness = this.#witnesses.get(rule.id);
       if (witness !== undefined) witnesses.set(rule.id, witness);
-      coverage.set(rule.id, lacks(rule) ? 'none' : await coverageOf(rule));
+      coverage.set(rule.id, await coverageOf(rule));
     }
     this.#witnesses = witnesses;
 
@@ -190,7 +193,7 @@ export class NoData {
       if (!rules.includes(rule) || (!site.directory.isLoaded && !site.alone)) return [];
       const open = [...alerts].filter(([, { phase, end }]) => phase !== 'over' && end === undefined);
       const observations = open.flatMap(([key, alert]): Observation[] => {
-        const change = this.#review(rule, key, alert, { deviceOf, coverage: coverage.get(rule.id), recipients });
+        const change = this.#review(rule, key, alert, { deviceOf, isOff, nowMs, coverage: coverage.get(rule.id), recipients });
         // A breach is dated so that it cannot undo a recovery that is on its way.
         return change
           ? [{ device: key, atMs: change.level === 'breach' ? alert.lastMs + 0.001 : nowMs, ...change }]
@@ -198,7 +201,12 @@ export class NoData {
       });
       const openKeys = new Set(open.map(([key]) => key));
       const reported = new Set(open.flatMap(([key, { noData }]) => (noData ? subjectOf(key).device : [])));
-      const isNew = !witnesses.has(rule.id) && (Math.abs(nowMs - rule.createdAtMs) < UNMATCHED_MS || isCatchAll(rule));
+      const isYoung = Math.abs(nowMs - rule.createdAtMs) < UNMATCHED_MS;
+      for (const device of isYoung || coverage.get(rule.id) === 'none' ? [] : namesIn(rule)) {
+        if (reported.has(device) || mirror.away.has(device) || !this.#isAbsent(rule, device)) continue;
+        observations.push({ device: keyOf({ device, isMissing: true }), level: 'breach', atMs: nowMs, noData: { cause: 'absent' } });
+      }
+      const isNew = !witnesses.has(rule.id) && (isYoung || isCatchAll(rule));
       if (coverage.get(rule.id) === 'none' && reported.size === 0 && !isNew)
         observations.push({ device: NO_DEVICE, level: 'breach', atMs: nowMs, noData: { cause: 'unmatched' } });
       const candidates = (silent.get(rule.id) ?? []).flatMap((each) => {
@@ -222,7 +230,7 @@ export class NoData {
     };
     const isOff = (name: string): boolean => {
       const device = deviceOf(name);
-      return device !== undefined && device.silentMs >= silenceLimitMs(device.reporting, 'climate');
+      return device !== undefined && device.silentMs >= silenceLimitMs(device.reporting, 'climate', device.seenMs);
     };
     return { levels, writes: () => awayChanges(mirror.away, site.seenMs, isOff, nowMs) };
   }
@@ -231,18 +239,24 @@ export class NoData {
   #review(
     rule: Rule,
     key: string,
-    { noData, ack, sinceMs }: Alert,
-    scan: { deviceOf: (name: string) => Device | undefined; coverage: Coverage | undefined; recipients: Recipients },
+    { noData, ack, sinceMs, lastMs }: Alert,
+    scan: { deviceOf: (name: string) => Device | undefined; isOff: (name: string) => boolean; nowMs: number; coverage: Coverage | undefined; recipients: Recipients },
   ): Pick<Observation, 'level' | 'detail' | 'noData'> | undefined {
     if (key === NO_DEVICE) return scan.coverage === 'watching' ? { level: 'clear' } : undefined;
     const { device: name } = subjectOf(key);
     const away = this.#options.mirror.away.get(name);
-    if (away !== undefined && (away.offMs !== undefined || noData || rule.condition.kind === 'silent'))
+    // A fresh alert may be from the reading with which the device returns.
+    const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.periodic;
+    if (away !== undefined && (noData || rule.condition.kind === 'silent' || isOver()))
       return { level: 'gone', detail: 'was put away' };
     const device = noData && scan.deviceOf(name);
+    const dropped = { level: 'gone', detail: 'is no longer watched' } as const;
+    if (noData?.cause === 'absent') {
+      if (!isNamed(rule, name)) return dropped;
+      return this.#isAbsent(rule, name) ? undefined : { level: 'clear' };
+    }
     if (noData === undefined || device === undefined) return undefined;
     const found = this.#silence(rule, device);
-    const dropped = { level: 'gone', detail: 'is no longer watched' } as const;
     if (noData.cause === 'moved') {
       if (found !== undefined) return { level: 'clear' };
       return noData.selection !== fnv1a(rule.device) || (ack && scan.coverage !== 'none') ? dropped : undefined;
@@ -256,6 +270,12 @@ export class NoData {
     return skipped === noData.skipped ? undefined : { level: 'breach', noData: { ...noData, skipped } };
   }
 
+  /** Whether a device that the rule names has none of its values, wherever it is. */
+  #isAbsent(rule: Rule, name: string): boolean {
+    const entry = this.#options.directory.entryOf(name);
+    return entry === undefined || this.#read(rule, entry, rule.selector.locations[0]).length === 0;
+  }
+
   #read(rule: Rule, entry: DeviceEntry, location = this.#options.directory.locationOf(entry.device)): string[] {
     return fieldsRead(rule, entry, location, (field) => this.#options.detector()?.monitors(field) === true);
   }
@@ -266,14 +286,14 @@ export class NoData {
     const fields = this.#read(rule, entry);
     if (fields.length === 0) return undefined;
     const kind = valueKindOf(entry, fields);
-    let limitMs = silenceLimitMs(reporting, kind);
+    let limitMs = silenceLimitMs(reporting, kind, seenMs);
     if (reporting.skippedMs !== undefined) limitMs = Math.min(limitMs, SKIPPED_MS_MAX);
     else if (offlineMs >= seenMs - 1_000) {
       const maySleep = entry.input !== 'zigbee2mqtt' && (kind !== 'state' || chargesOf(entry).length > 0);
       const offlineLimitMs =
         maySleep && offlineMs - seenMs < SLEEP_MS
-          ? Math.max(SILENCE_MS.unknown, learnedLimitMs(reporting))
-          : Math.max(offlineMs - seenMs + SILENCE_MS.periodic, isPeriodic(reporting) ? learnedLimitMs(reporting) : 0);
+          ? Math.max(SILENCE_MS.unknown, learnedLimitMs(reporting, seenMs))
+          : Math.max(offlineMs - seenMs + SILENCE_MS.periodic, isPeriodic(reporting) ? learnedLimitMs(reporting, seenMs) : 0);
       limitMs = Math.min(limitMs, offlineLimitMs);
     }
     return { device, fields, limitMs, isClaimed: this.#isClaimed(rule, entry.device, entry) };
@@ -297,6 +317,8 @@ const share = ({ device, limitMs }: Silent): number => device.silentMs / limitMs
 
 const isNamed = (rule: Rule, device: string): boolean =>
   rule.selector.devices.includes(device) || refersTo(rule, device);
+
+const isPattern = (name: string): boolean => name.includes('*');
 
 /** A rule for whatever may come, so that it is no fault if nothing has. */
 function isCatchAll({ device, condition }: Rule): boolean {

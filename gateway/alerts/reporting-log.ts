@@ -49,12 +49,13 @@ export class ReportingLog {
     let isSecondary = false;
     if (!(atMs - learner.atMs < LOOKUP_MS)) {
       const { seenMs = atMs, reporting } = this.#store.get(device);
+      if (reporting?.skippedMs !== undefined) learner.learned.skippedMs = reporting.skippedMs;
       // A periodic device's gap across a restart is the site's downtime.
       const isLater = Number.isNaN(learner.atMs) ? !isPeriodic(learner.learned) : seenMs > learner.atMs + 5_000;
       if (isLater && seenMs < atMs - 1) {
         learner.atMs = seenMs;
         // Another gateway gets the device's periodic topic.
-        isSecondary = reporting !== undefined && isPeriodic(reporting);
+        isSecondary = reporting !== undefined && isPeriodic(reporting) && reporting.skippedMs === undefined;
       }
     }
     const [metric, value] = [series[0]?.name as string, batch.value(index, 0)];

@@ -1,4 +1,5 @@
-import { FLAGS, type ReadingBatch } from './batch.ts';
+import { TIME_QUALITIES } from '../../core/protocol/index.ts';
+import { FLAGS, type ReadingBatch, NONE } from './batch.ts';
 import { Column, DeviceRow, type Shape } from './rows.ts';
 
 /*
@@ -8,8 +9,9 @@ import { Column, DeviceRow, type Shape } from './rows.ts';
 
 /** A smaller lag is taken as it is. */
 const LAG_MS_MIN = 30_000;
-/** A lag must be steady over this long. */
-const SPAN_MS_MIN = 5_000;
+/** A lag must be steady over several spans of this length, since one stall of the link can make a backlog look steady. */
+const SPAN_MS_MIN = 4_000;
+const SPANS_MIN = 3;
 /** Timestamps may be in whole seconds. */
 const JITTER_MS = 1_500;
 const CHANGES_MIN = 3;
@@ -17,10 +19,11 @@ const CHANGES_MIN = 3;
 export interface DeviceClock {
   /** How far the clock is behind; 0 until that is confirmed. */
   offsetMs: number;
-  /** The receive time and lag of the reading with which the next ones are compared, and the time since the one before it. */
+  /** The start of the present span, the lag with which its readings are compared, and the length of the last span. */
   atMs: number;
   lagMs: number;
   spanMs: number;
+  steadySpans: number;
   /** The last timestamp, the first shape that had it, the sum of that shape's values, and how often the sum has changed. */
   last?: { tsMs: number; shape: Shape; sum: number; changes: number };
 }
@@ -36,15 +39,20 @@ export function takenMsOf(batch: ReadingBatch, index: number): number {
   const [lagMs, known] = [atMs - tsMs, CLOCKS.get(shape.device)];
   if (lagMs <= LAG_MS_MIN && known === undefined) return tsMs;
   if (batch.has(index, FLAGS.history | FLAGS.receiveTimed) || !batch.has(index, FLAGS.live | FLAGS.fed)) return tsMs;
-  if (lagMs <= LAG_MS_MIN) return CLOCKS.set(shape.device, undefined) ?? tsMs;
-  const clock = known ?? CLOCKS.set<DeviceClock>(shape.device, { offsetMs: 0, atMs, lagMs, spanMs: 0 });
+  // The shim vouches for its clock, so its old readings are a backlog.
+  const isSynchronized = batch.seq[index] !== NONE && TIME_QUALITIES[batch.timeQuality[index] as number] === 'sync';
+  if (lagMs <= LAG_MS_MIN || isSynchronized) return CLOCKS.set(shape.device, undefined) ?? tsMs;
+  const clock = known ?? CLOCKS.set<DeviceClock>(shape.device, { offsetMs: 0, atMs, lagMs, spanMs: 0, steadySpans: 0 });
   if (lagMs < clock.offsetMs - LAG_MS_MIN) clock.offsetMs = 0;
   const [spanMs, sum, { last }] = [atMs - clock.atMs, batch.sum(index), clock];
   if (last?.tsMs !== tsMs) {
     clock.last = { tsMs, shape, sum, changes: 0 };
     const isSteady = Math.abs(lagMs - clock.lagMs) <= Math.min(JITTER_MS + spanMs / 10, LAG_MS_MIN + spanMs / 100);
-    if (isSteady && spanMs >= SPAN_MS_MIN) clock.offsetMs = lagMs;
-    if (!isSteady || spanMs >= SPAN_MS_MIN) Object.assign(clock, { atMs, lagMs, spanMs });
+    if (!isSteady) Object.assign(clock, { atMs, lagMs, steadySpans: 0 });
+    else if (spanMs >= SPAN_MS_MIN) {
+      [clock.atMs, clock.spanMs] = [atMs, spanMs];
+      if (++clock.steadySpans >= SPANS_MIN) clock.offsetMs = clock.lagMs = lagMs;
+    }
   } else if (last.shape === shape && last.sum !== sum) {
     last.sum = sum;
     if (++last.changes >= CHANGES_MIN && spanMs >= SPAN_MS_MIN) clock.offsetMs = lagMs;

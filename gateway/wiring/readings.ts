@@ -165,6 +165,7 @@ export class Readings {
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs, timeZoneAt: options.timeZoneAt },
         claims: options.claims,
         forkInputs: options.forkInputs,
+        hasRules: () => options.features?.with('hasRules').some((each) => each.hasRules()) === true,
         declarations: options.declarations,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
         isRemoteSite: features?.isRemoteSite,

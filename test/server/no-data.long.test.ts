@@ -68,9 +68,9 @@ describeWithNtfy("an owner's phone", () => {
     await statusFailsWith('the location has changed');
   });
 
-  it.each([['slow', -6 * MINUTE]])(
+  it.each([['slow', -6 * MINUTE, 'The clock of freezer is 6 min slow'], ['fast', HOUR, 'READING_STAMP_FUTURE']])(
     'hears of a warm sensor whose clock is %s, which also switches',
-    async (word, offsetMs) => {
+    async (_, offsetMs, finding) => {
       const { node, connected, report, phoneHas, statusFailsWith } = await startShop();
       const plug = await TasmotaPlug.attach(await connected(), 'cooler');
       await eventually(() =>
@@ -79,7 +79,7 @@ describeWithNtfy("an owner's phone", () => {
       await report(10, 4, { offsetMs });
       await phoneHas('is 4 °C');
       expect(plug.toggles).toEqual(['ON']);
-      await statusFailsWith(`The clock of freezer is 6 min ${word}`);
+      await statusFailsWith(finding);
     },
   );
 

@@ -29,7 +29,7 @@ export function titleOf(notification: Worded): string {
   const { rule, device } = notification.words ?? notification;
   const level = state === 'firing' && severity !== 'critical' ? severity : state;
   const kind = (isPast && 'past') || (escalatedTo && 'escalated') || (reminder && 'reminder') || level;
-  return `[${kind.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;
+  return `[${kind.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}${notification.isMissing ? ' (no data)' : ''}`;
 }
 
 /** The user and password of a URL. An invalid `%` escape is kept literally. */

@@ -10,6 +10,19 @@ export function refersTo({ condition }: Rule, device: string): boolean {
   return condition.kind === 'threshold' && condition.inputs.some((input) => input.device === device);
 }
 
+/** False if the condition names the device of each of its metrics. */
+export function readsSelected({ condition }: Rule): boolean {
+  return condition.kind !== 'threshold' || condition.inputs.some(({ device }) => device === undefined);
+}
+
+/** The devices that a rule reads and has the exact names of. */
+export function namesIn(rule: Rule): string[] {
+  const { condition, selector } = rule;
+  const selected = selector.devices.filter((name) => !name.includes('*') && !selector.exclude.includes(name));
+  const referred = condition.kind === 'threshold' ? condition.inputs.flatMap(({ device }) => device ?? []) : [];
+  return [...new Set([...(readsSelected(rule) ? selected : []), ...referred])];
+}
+
 /** The fields of a device that a rule reads. `isMonitored` says which ones the anomaly detector covers. */
 export function fieldsRead(
   { condition, selector }: Rule,

@@ -19,7 +19,7 @@ import { subjectOf } from './subject.ts';
 type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'> &
   Silences;
 
-export type NoDataCause = 'unknown' | 'offline' | 'battery' | 'late' | 'broker' | 'stalled' | 'moved' | 'unmatched';
+export type NoDataCause = 'unknown' | 'offline' | 'battery' | 'late' | 'broker' | 'stalled' | 'moved' | 'absent' | 'unmatched';
 
 /** Marks an alert about a whole device, or a whole rule, that has no data. */
 interface NoData {
@@ -167,7 +167,7 @@ export function step(
   };
 }
 
-const isEdited = ({ cause }: NoData): boolean => cause === 'moved' || cause === 'unmatched';
+const isEdited = ({ cause }: NoData): boolean => ['moved', 'absent', 'unmatched'].includes(cause);
 
 function isMissing(key: string): boolean {
   return subjectOf(key).isMissing === true;

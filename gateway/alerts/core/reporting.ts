@@ -22,7 +22,7 @@ const BURST_MS = { min: 500, max: 3_000 };
 const PAUSES = { needed: 5, withinMs: 2 * DAY_MS };
 const READINGS_MAX = 10;
 /** More readings that are too old, over a longer time, are not just a backlog. */
-const SKIPPED = { readings: 3, spanMs: MINUTE_MS };
+const SKIPPED = { readings: 5, spanMs: MINUTE_MS };
 /** The decoders of radio receivers, which also hear the neighbours' and passing cars' sensors. */
 const RECEIVER = /^(?:rtl_433|openmqttgateway)$/;
 
@@ -70,10 +70,10 @@ export function isEstablished({ readings, knownMs }: Reporting, input: string | 
  */
 export type ValueKind = 'climate' | 'level' | 'held' | 'state';
 
-/** How long a device may be silent; possibly infinite. */
-export function silenceLimitMs(reporting: Reporting, kind: ValueKind): number {
+/** How long a device that was last heard at `seenMs` may be silent; possibly infinite. */
+export function silenceLimitMs(reporting: Reporting, kind: ValueKind, seenMs: number): number {
   const { knownMs, repeats } = reporting;
-  const atLeast = (leastMs: number): number => Math.max(leastMs, learnedLimitMs(reporting));
+  const atLeast = (leastMs: number): number => Math.max(leastMs, learnedLimitMs(reporting, seenMs));
   if (kind === 'state' && !repeats) return Infinity;
   if (isPeriodic(reporting)) return atLeast(0);
   if (kind === 'held' && !repeats) return Infinity;
@@ -82,12 +82,13 @@ export function silenceLimitMs(reporting: Reporting, kind: ValueKind): number {
 }
 
 /** No limit of `silenceLimitMs` is shorter. */
-export function learnedLimitMs({ gapMs, pause }: Reporting): number {
-  return Math.max(
-    SILENCE_MS.periodic,
-    GAPS_MISSED * gapMs,
-    pause && pause.count >= PAUSES.needed ? 2 * pause.lengthMs : 0,
-  );
+export function learnedLimitMs({ gapMs, pause }: Reporting, seenMs: number): number {
+  const limitMs = Math.max(SILENCE_MS.periodic, GAPS_MISSED * gapMs);
+  if (pause === undefined || pause.count < PAUSES.needed) return limitMs;
+  // A long pause is only expected at its time of day.
+  const shiftMs = Math.abs(seenMs - (pause.endMs - pause.lengthMs)) % DAY_MS;
+  const isExpected = Math.min(pause.lengthMs, shiftMs, DAY_MS - shiftMs) < 3 * HOUR_MS;
+  return isExpected ? Math.max(limitMs, 1.5 * pause.lengthMs) : limitMs;
 }
 
 export class ReportingLearner {
@@ -100,7 +101,7 @@ export class ReportingLearner {
   #skipped = 0;
   #firstSkippedMs = 0;
   /** A device's topics may have different periods, so regularity is judged on one kind of message. */
-  #sampled: (Message & { gapMs: number; change: number; streak: number; others: number }) | undefined;
+  #sampled: (Message & { gapMs: number; change: number; streak: number; sameMs: number; others: number }) | undefined;
   #savedStage = -1;
   #savedGapMs = 0;
 
@@ -173,7 +174,7 @@ export class ReportingLearner {
     const [{ learned }, last] = [this, this.#sampled];
     if (last?.metric !== message.metric) {
       if (last === undefined || ++last.others > 2 * EVIDENCE.max)
-        this.#sampled = { ...message, gapMs: 0, change: 0, streak: 0, others: 0 };
+        this.#sampled = { ...message, gapMs: 0, change: 0, streak: 0, sameMs: 0, others: 0 };
       return;
     }
     const { atMs, value, sum, isBundled } = message;
@@ -187,17 +188,25 @@ export class ReportingLearner {
     const isSampled = this.#sendsOnChange ? gapMs < 5_000 : gapMs < 15_000 || isBundled || change * last.change < 0;
     if (isSimilar && (isRepeat || (isSampled && !Number.isNaN(change)))) {
       learned.evidence = Math.min(EVIDENCE.max, learned.evidence + 1);
-      // A button or a motion sensor repeats itself for a while, but not for this long.
-      if (++last.streak >= (gapMs > HOUR_MS / 2 || !Number.isNaN(change) ? 3 : 8) && !learned.repeats)
-        learned.repeats = isRepeat || (!this.#sendsOnChange && (isBundled || isClimate(message.metric)));
-      // Forgets the pauses of the installation.
-      if (last.streak >= EVIDENCE.max && learned.knownMs < DAY_MS) learned.gapMs = Math.min(learned.gapMs, 4 * gapMs);
-    } else if (!isSimilar && last.gapMs !== 0) [learned.evidence, last.streak] = [Math.max(0, learned.evidence - 1), 0];
+      last.sameMs = isRepeat ? last.sameMs + gapMs : 0;
+      if (++last.streak >= 3 && !learned.repeats) learned.repeats = this.#isRepeating(message, gapMs, last.sameMs);
+      // Forgets the pauses of the installation, or of a dying battery.
+      if (last.streak >= EVIDENCE.max && (learned.knownMs < DAY_MS || last.streak * gapMs > 6 * HOUR_MS))
+        learned.gapMs = Math.min(learned.gapMs, 4 * gapMs);
+    } else if (!isSimilar && last.gapMs !== 0) [learned.evidence, last.streak, last.sameMs] = [Math.max(0, learned.evidence - 1), 0, 0];
     last.others = learned.evidence === 0 && last.gapMs !== 0 && !isSimilar ? Infinity : 0;
     last.atMs = atMs;
     last.gapMs = gapMs;
     last.change = change;
     last.value = value;
     last.sum = sum;
+  }
+
+  /** Whether a regular message would also be sent if nothing happened. A plug or a motion sensor repeats itself for a while. */
+  #isRepeating({ metric, value, isBundled }: Message, gapMs: number, sameMs: number): boolean {
+    if (sameMs >= HOUR_MS) return true;
+    if (this.#sendsOnChange || this.#isOverheard) return false;
+    const mayBeEvent = gapMs > 5_000 && (value === true || value === 1 || typeof value === 'string');
+    return !mayBeEvent && (sameMs > 2.5 * gapMs || isBundled || isClimate(metric));
   }
 }

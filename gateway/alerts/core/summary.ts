@@ -21,6 +21,7 @@ const CAUSES: Record<NoDataCause, string> = {
   broker: 'Lattice cannot receive readings',
   stalled: 'Lattice is not processing readings',
   moved: 'the location has changed',
+  absent: 'no device of that name reports the values that the rule needs',
   unmatched: '',
 };
 
@@ -183,7 +184,7 @@ function noDataTexts(cause: NoDataCause, name: string, silentMs: number): [firin
     return ['No data: no device matches the rule and reports its values', 'The rule has a device to watch again'];
   if (cause === 'moved')
     return [`${name} is no longer watched by this rule: ${CAUSES.moved}`, `${name} is watched again`];
-  const time = silentMs > 0 ? ` for ${duration(silentMs)}` : '';
+  const time = silentMs > 0 && cause !== 'absent' ? ` for ${duration(silentMs)}` : '';
   return [
     `${name}: no data${time}, so it is not watched${CAUSES[cause] && `; ${CAUSES[cause]}`}`,
     `${name} is reporting again`,

@@ -92,6 +92,8 @@ export interface IntakeObserver {
 export interface DecoderOptions {
   /** Only updates the live state from readings; see LiveIntake. */
   isLiveOnly?: boolean;
+  /** Gets each message from the feed that was rejected for its timestamp in the future, unless it is a backfill. */
+  onFuture?: ((arrival: Arrival) => void) | undefined;
   observer?: IntakeObserver;
   guard?: CrashGuard | undefined;
   onBrokerHealth?: (site: string, health: BrokerHealth) => void;

@@ -1,24 +1,5 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import {
-  assertPayloadSize,
-  type ClockEra,
-  checkStamp,
-  countWork,
-  type DecodeOptions,
-  type DeviceUpdate,
-  decodeMessage,
-  deviceKey,
-  deviceMetaSchema,
-  identityOf,
-  MESH_ROOT,
-  type MeshTopic,
-  meshTopic,
-  type NormalReading,
-  parseMeshTopic,
-  type StampedReading,
-  shardOf,
-  storedMetrics,
-} from '../../../core/protocol/index.ts';
+import { assertPayloadSize, type ClockEra, checkStamp, countWork, type DecodeOptions, type DeviceUpdate, decodeMessage, deviceKey, deviceMetaSchema, identityOf, MESH_ROOT, type MeshTopic, meshTopic, type NormalReading, parseMeshTopic, type StampedReading, shardOf, storedMetrics, READING_LIMITS } from '../../../core/protocol/index.ts';
 import { FLAGS } from '../../series/index.ts';
 import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
 import { isOnEarlierClock } from '../retime/index.ts';
@@ -76,6 +57,8 @@ export class GeneralDecoder {
     // A message that crashed the process is read again after the restart, so newer ones need no guard.
     const guard =
       arrival.mayBeReplay || arrival.receivedMs < (arrival.resumedMs ?? 0) ? this.#options.guard : undefined;
+    const { batch, refusals } = this.#builder.decoded;
+    const [taken, refused] = [batch.count, refusals.length];
     try {
       guard?.enter(`${arrival.receivedMs} ${arrival.tieBreak}`);
       if (topic === undefined || topic.kind === 'state' || isBackfill) return this.#decodeUpdates(arrival, isBackfill);
@@ -84,6 +67,8 @@ export class GeneralDecoder {
     } catch (error) {
       this.#refuse(topic, arrival, error);
     } finally {
+      const isFuture = batch.count === taken && refusals[refused]?.error.code === 'READING_STAMP_FUTURE';
+      if (isFuture && !isBackfill && arrival.shard !== undefined) this.#options.onFuture?.(arrival);
       guard?.leave();
     }
     return undefined;
@@ -205,6 +190,7 @@ export class GeneralDecoder {
   #takeUpdate(update: DeviceUpdate, arrival: Arrival, isHistory: boolean): void {
     const { site, device, reading: parsed } = update;
     const { registry } = this.#options;
+    if (this.#options.isLiveOnly && !isHistory && parsed?.tsMs !== undefined && parsed.tsMs > arrival.receivedMs + READING_LIMITS.futureMsMax) parsed.tsMs = arrival.receivedMs;
     if (parsed !== undefined && isSetBack(arrival.era)) this.#checkFuture(parsed, arrival.receivedMs, arrival.era);
     const isRemoved =
       this.#removedMs.size > 0 && arrival.receivedMs < (this.#removedMs.get(deviceKey(site, device)) ?? 0);

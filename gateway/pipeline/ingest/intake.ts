@@ -21,6 +21,8 @@ export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'ob
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
   /** Creates a second decoder for `decoding.inputs`, which does not change the declarations. */
   forkInputs?: (() => InputDecoder) | undefined;
+  /** Whether any alert rule or automation exists. */
+  hasRules?: () => boolean;
   /** The store in which to look up old readings; undefined while it is down. */
   lookupStore?: () => Pick<TimeSeriesStore, 'query'> | undefined;
   /** No timestamp is rejected as being in the future while this is false. Default: always true. */
@@ -50,7 +52,7 @@ export class Intake extends Appender {
   constructor(options: IntakeOptions, takenPosition: number) {
     super(options, takenPosition);
     this.#options = options;
-    this.#decoder = new Decoder(options);
+    this.#decoder = new Decoder({ ...options, onFuture: (arrival) => options.hasRules?.() && this.live.takeFuture(arrival) });
     this.#overwrites = new OverwriteLookup(options.clock);
   }
 

@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { type InputDecoder, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { DedupIndex } from '../accounting/index.ts';
 import { Decoder } from './decoder.ts';
-import type { Decoded, DecoderOptions } from './decoder-types.ts';
+import type { Decoded, DecoderOptions, Arrival } from './decoder-types.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
 
 const UNCOUNTED: ShardProgress = { counts: undefined, replayEnd: 0, inheritedEnd: 0, resumedMs: undefined };
@@ -14,19 +14,29 @@ const SLICE = { workMax: 300_000, usesPlans: false };
  */
 export class LiveIntake {
   readonly #decoder: Decoder;
+  readonly #create: (onFuture: DecoderOptions['onFuture']) => Decoder;
+  #future: Decoder | undefined;
   readonly #shards = new Array<ShardProgress>(SHARD_COUNT).fill(UNCOUNTED);
   readonly #nowMs: () => number;
 
   constructor(options: DecoderOptions, inputs: InputDecoder | undefined, nowMs: () => number) {
     const { observer, guard, onRepeated, stages = [], ...shared } = options;
     this.#nowMs = nowMs;
-    this.#decoder = new Decoder({
+    this.#create = (onFuture) => new Decoder({
       ...shared,
+      onFuture,
       isLiveOnly: true,
       dedupIndex: new DedupIndex(),
       decoding: { site: '', timeZone: 'UTC', ...options.decoding, inputs },
       stages: stages.map((stage) => stage.fork?.() ?? stage),
     });
+    this.#decoder = this.#create((arrival) => this.takeFuture(arrival));
+  }
+
+  /** Takes a reading from a device whose clock is ahead as of its receive time. */
+  takeFuture({ slice: _, ...arrival }: Arrival): void {
+    this.#future ??= this.#create(undefined);
+    this.#future.decode({ ...arrival, counts: undefined }, Number.POSITIVE_INFINITY);
   }
 
   async take(fetched: Omit<Fetched, 'shards'>): Promise<void> {

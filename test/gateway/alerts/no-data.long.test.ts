@@ -163,6 +163,28 @@ it('reports a door that sends on change only once it is offline', async () => {
   site.offlineMs.clear();
   await wait(MINUTE);
   expect(site.summaries).toEqual([expect.stringContaining('offline'), 'resolved: door is reporting again']);
+  site.offlineMs.set('door', site.clock.wallMs());
+  await wait(5 * MINUTE);
+  expect(site.states).toEqual(['firing', 'resolved', 'firing']);
+});
+
+it('reports one absent device among those that a rule names', async () => {
+  await site.add({ when: 'leak == true', devices: ['a', 'b'] });
+  site.send('a', { leak: false });
+  await wait(2 * HOUR);
+  site.send('b', { leak: false });
+  await wait(MINUTE);
+  expect(site.sent).toMatchObject(['firing', 'resolved'].map((state) => ({ state, device: 'b', isMissing: true })));
+});
+
+it('fires on the reading with which a device returns from being put away', async () => {
+  await site.add({ when: 'leak == true', forMs: MINUTE });
+  site.send('cellar', { leak: false });
+  await site.settle(site.service.setAway('cellar', true, 'ada'));
+  await wait(10 * DAY);
+  site.send('cellar', { leak: true });
+  await wait(5 * MINUTE);
+  expect(site.states).toEqual(['firing']);
 });
 
 it.each([

@@ -92,6 +92,21 @@ describe('conditions', () => {
     expect(site.toggles).toEqual([]);
   });
 
+  test('ignore a backlog whose link stalls, but not a clock that is as far behind', async () => {
+    await start({});
+    const startMs = site.nowMs;
+    for (let count = 0; count < 20; count++) {
+      site.send('greenhouse', { temperature: 40 }, { ageMs: 7_200_000 + site.nowMs - startMs - count * 10_000 });
+      await site.pass(count % 5 < 2 ? 10_000 : 250);
+    }
+    expect(site.toggles).toEqual([]);
+    for (let count = 0; count < 4; count++) {
+      site.send('greenhouse', { temperature: 40 }, { ageMs: 7_200_000 });
+      await site.pass(5_000);
+    }
+    expect(site.toggles).toEqual([true]);
+  });
+
   test('use only the newest reading of a short backlog, and accept a slightly slow clock', async () => {
     await start({});
     for (let ageMs = 25_000; ageMs >= 0; ageMs -= 5_000) {

@@ -18,14 +18,14 @@ function live({ next, kind = 'climate', input = undefined, forMs = 365 * DAY }: 
   let learner = new ReportingLearner(saved, input);
   for (let atMs = 0, count = 0; atMs < forMs; count++) {
     const [gapMs, value] = next(chance, atMs, count);
-    if (gapMs > silenceLimitMs(saved, kind)) alarms++;
+    if (gapMs > silenceLimitMs(saved, kind, atMs)) alarms++;
     if ((atMs % (20 * DAY)) + gapMs > 20 * DAY) learner = new ReportingLearner(saved, input);
     atMs += gapMs;
     const metric = kind === 'climate' ? 'temperature' : 'other';
     learner.note({ atMs, metric, value, sum: Number(value), isBundled: false }, true);
     if (learner.takeChange()) [saved, writes] = [{ ...learner.learned }, writes + 1];
   }
-  return { alarms, writes, saved, limitMs: silenceLimitMs(saved, kind) };
+  return { alarms, writes, saved, limitMs: silenceLimitMs(saved, kind, forMs) };
 }
 
 const noise = (chance) => Math.round(chance() * 8) / 10;
@@ -84,4 +84,18 @@ it('never counts a car that passes each day as part of the site, but does a radi
     isEstablished(live({ input, next: (_, __, count) => [count % 30 ? MINUTE : 12 * HOUR, 20] }).saved, input),
   ).toBe(false);
   expect(isEstablished(live({ input, next: every(MINUTE, 0.2), forMs: 2 * DAY }).saved, input)).toBe(true);
+});
+
+it('forgets the gaps of a dying battery within a day, and expects a nightly pause only at night', () => {
+  const next = (chance, _, count) => every([1_000, 1_001].includes(count) ? 5 * DAY : 5 * MINUTE)(chance);
+  expect(live({ next, forMs: 14.5 * DAY }).limitMs).toBeLessThan(2 * HOUR);
+  const nightly = (chance, atMs) => every(atMs % DAY < 14 * HOUR ? 10 * S : 10 * HOUR)(chance);
+  expect(live({ next: nightly, forMs: 5.2 * DAY }).limitMs).toBe(3 * MINUTE);
+});
+
+it.each([
+  ['an idle washer', 'zigbee2mqtt', (chance, _, count) => [count % 500 ? 10 * S : 7 * DAY, count % 500 < 494 ? chance() : 0]],
+  ['a motion sensor', undefined, (_, __, count) => [count % 20 ? 30 * S : 3 * DAY, 1]],
+])('does not miss %s that repeats itself before it rests', (_, input, next) => {
+  expect(live({ input, next, kind: 'state' }).alarms).toBe(0);
 });
