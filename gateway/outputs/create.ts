@@ -38,7 +38,7 @@ export function asFencedStore(store: TimeSeriesStore): FencedStore | undefined {
   return store instanceof EmbeddedStoreClient || store instanceof GroupClient ? store : undefined;
 }
 
-/** A rollup client for InfluxDB 1.x, which ignores fencing tokens. That is safe: a deposed leader computes the same rollups. */
+/** A rollup client for InfluxDB 1.x, which ignores fencing tokens. For a deposed leader, see docs/design/edits.md. */
 export function influxRollupStore(config: StoreConfig, deps: StoreDeps): FencedStore | undefined {
   return hasPolicies(config) && !outputOf(config).isEmbedded ? new EmbeddedStoreClient(config, deps) : undefined;
 }

@@ -10,8 +10,12 @@ import {
   ROLLUP_LEVELS,
   rollupField,
 } from '../../../core/protocol/index.ts';
+import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { lineEditor, parseEditLog } from '../../../gateway/imports/edited.ts';
 import { listedEdits } from '../../clients/device-names.ts';
+
+/** Shorter than the gateways wait before they apply a new edit. */
+const REFRESH_MS = 250;
 
 /** The site's edits, oldest first. Undefined if no gateway responds; gateways of 0.3.0 lack the route. */
 async function editLog(endpoints: Endpoints) {
@@ -21,15 +25,25 @@ async function editLog(endpoints: Endpoints) {
 }
 
 /**
- * Returns a function that applies the site's edits to a point from another store. The point's timestamp stands in for its arrival
- * time. `isFormer`: that store is the site's former embedded one, which has had the edits that finished in its time.
+ * Returns a function that applies the site's edits, also those made during the copy, to points from another store. A point's
+ * timestamp stands in for its arrival time. The result has a list for each point.
+ * `isFormer`: that store is the site's former embedded one, which has had the edits that finished in its time.
  * `newestMs`: the time of the site's newest reading in that store, which is assumed to have had the renames before it.
  */
 export async function copyEditor(endpoints: Endpoints, isFormer = false, newestMs = 0) {
-  const log = await editLog(endpoints);
+  let log = await editLog(endpoints);
+  let readMs = clock.monotonicMs();
   if (log === undefined) printWarning('no gateway listed the deletions and renames, so they are not applied');
-  const due = (log ?? []).filter(({ isDone, driver = 'embedded' }) => !(isFormer && isDone && driver === 'embedded'));
-  return (point: Point, policy: string): Point[] => {
+  return async (points: readonly Point[], policy: string): Promise<Point[][]> => {
+    if (log !== undefined && clock.monotonicMs() - readMs >= REFRESH_MS) {
+      log = (await editLog(endpoints)) ?? log;
+      readMs = clock.monotonicMs();
+    }
+    const due = (log ?? []).filter(({ isDone, driver = 'embedded' }) => !(isFormer && isDone && driver === 'embedded'));
+    return points.map((point) => edited(point, policy, due));
+  };
+
+  function edited(point: Point, policy: string, due: NonNullable<typeof log>): Point[] {
     if (point.measurement !== MEASUREMENTS.reading || point.tags['site'] !== endpoints.site) return [point];
     const level = ROLLUP_LEVELS.find((each) => each === policy);
     const endMs = msOf(point) + (level ? ROLLUP_BUCKET_MS[level] : 1);
@@ -44,7 +58,17 @@ export async function copyEditor(endpoints: Endpoints, isFormer = false, newestM
     const left = applyEdits(point, level ? later.map((one) => ofRollup(one, point, ROLLUP_BUCKET_MS[level])) : later);
     // Only the former store's readings were counted as stored, and so must be counted as deleted.
     return left.measurement === point.measurement || (isFormer && !level) ? [left] : [];
-  };
+  }
+}
+
+/** Waits until no edit is being applied. */
+export async function awaitEdits(endpoints: Endpoints): Promise<void> {
+  for (let isFirst = true; ; isFirst = false) {
+    const running = (await listedEdits(endpoints))?.edits.find(({ state }) => state === 'running');
+    if (running === undefined) return;
+    if (isFirst) printWarning(`waiting for an edit to finish: ${running.summary}`);
+    await delay(clock, REFRESH_MS);
+  }
 }
 
 /** Restates a deletion for a rollup, which loses each summary that may include a deleted value. */

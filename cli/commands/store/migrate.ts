@@ -12,7 +12,7 @@ import { bucketStart, systemClock as clock } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Measurement, openEngine, type RetentionPolicy } from '../../../store/engine/index.ts';
 import { externalTarget } from '../../clients/external-store.ts';
-import { copyEditor } from './edited.ts';
+import { awaitEdits, copyEditor } from './edited.ts';
 import { type Destination, type MigrationTarget, migrationTarget } from './migration-target.ts';
 
 const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
@@ -35,7 +35,9 @@ export async function storeMigrate({ data, json }: { data: string; json: boolean
     throw new LatticeError('USAGE', 'The site uses the embedded store. Restart it with --store URL first.');
   const config = externalTarget(dataDir, endpoints);
   const folders = storeFolders(dataDir);
-  const target = migrationTarget({ ...config, timeoutMs: Math.max(config.timeoutMs, 60_000) });
+  const target = migrationTarget({ ...config, timeoutMs: Math.max(config.timeoutMs, 60_000) }, () =>
+    awaitEdits(endpoints),
+  );
   const migration = new Migration(target, await copyEditor(endpoints, true));
   await migration.run(folders).finally(() => replaceLine(io().stderr));
   const { policies, textsOmitted, notes } = migration;
@@ -75,7 +77,7 @@ class Migration {
   readonly notes = new Set<string>();
   textsOmitted = 0;
   readonly #target: MigrationTarget;
-  readonly #edit: (point: Point, policy: string) => Point[];
+  readonly #edit: (points: Point[], policy: string) => Promise<Point[][]>;
   /** The hours whose rollups were omitted because of a deletion. */
   readonly #edited = new Set<number>();
   /** The starts of the hours that have raw readings, and of those that have hour rollups. */
@@ -86,7 +88,7 @@ class Migration {
   #seen = 0;
   #shownMs = clock.monotonicMs();
 
-  constructor(target: MigrationTarget, edit: (point: Point, policy: string) => Point[]) {
+  constructor(target: MigrationTarget, edit: (points: Point[], policy: string) => Promise<Point[][]>) {
     this.#edit = edit;
     this.#target = target;
   }
@@ -136,8 +138,8 @@ class Migration {
         if (measurement.name === MEASUREMENTS.reading) {
           for (const point of page) this.#hours.get(label)?.add(bucketStart(msOf(point), HOUR_MS));
         }
-        const left = page.flatMap((point) => {
-          const edited = this.#edit(point, name);
+        const left = (await this.#edit(page, name)).flatMap((edited, at) => {
+          const point = page[at] as Point;
           if (edited[0]?.fields !== point.fields) this.#edited.add(bucketStart(msOf(point), HOUR_MS));
           return edited;
         });

@@ -51,12 +51,13 @@ export interface MigrationTarget {
   close(): Promise<void>;
 }
 
-export function migrationTarget(config: StoreConfig): MigrationTarget {
-  return hasPolicies(config) ? withPolicies(config) : withoutPolicies(config);
+/** `awaitEdits` precedes each rollup query, whose result would otherwise bring back what an edit is removing. */
+export function migrationTarget(config: StoreConfig, awaitEdits: () => Promise<void>): MigrationTarget {
+  return hasPolicies(config) ? withPolicies(config, awaitEdits) : withoutPolicies(config);
 }
 
 /** InfluxDB 1.x holds everything as the embedded store does, and overwrites a repeated point. */
-function withPolicies(config: StoreConfig): MigrationTarget {
+function withPolicies(config: StoreConfig, awaitEdits: () => Promise<void>): MigrationTarget {
   const { database } = config;
   const [store, side] = [createStore(config, { clock }), repairSide(config, { clock })!];
   const { signal } = new AbortController();
@@ -75,7 +76,8 @@ function withPolicies(config: StoreConfig): MigrationTarget {
     async rollUp(fromMs, toMs) {
       const known = await policies();
       if (!ROLLUP_LEVELS.every((level) => known.some(({ name }) => name === level))) return;
-      await recomputeRollups({ query: (text) => store.query(text), writeTo: side.writeTo.bind(side) }, [fromMs, toMs]);
+      const query = (text: string) => awaitEdits().then(() => store.query(text));
+      await recomputeRollups({ query, writeTo: side.writeTo.bind(side) }, [fromMs, toMs]);
     },
     close: async () => void (await Promise.all([store.close(), side.close()])),
   };

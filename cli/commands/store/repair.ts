@@ -76,11 +76,11 @@ async function editorFor(source: RepairSide, { data }: StoreRepairOptions) {
   );
   const edit = await copyEditor(endpoints, false, Number(newest?.values[0]?.[0] ?? 0));
   let omitted = 0;
-  return (point: Point, policy: string): Point[] => {
-    const left = edit(point, policy);
-    if (left[0]?.fields !== point.fields && omitted++ === 0)
+  return async (points: Point[], policy: string): Promise<Point[]> => {
+    const left = await edit(points, policy);
+    if (points.some(({ fields }, at) => left[at]?.[0]?.fields !== fields) && omitted++ === 0)
       printWarning('values that a deletion selects are not copied; to store them anyway, use `lattice store import`');
-    return left;
+    return left.flat();
   };
 }
 

@@ -41,7 +41,7 @@ export interface RepairOptions {
   /** Selects the devices to repair. For a series without a device, `device` is empty, so select by measurement. Default: all. */
   isWanted?: (device: string, measurement: string) => boolean;
   /** Changes or omits each point, for a source that has not had the site's deletions and renames. */
-  edit?: (point: Point, policy: string) => Point[];
+  edit?: (points: Point[], policy: string) => Promise<Point[]>;
   /** Called with the timestamp of each copied reading. */
   onCopied?: (atMs: number) => void;
   onProgress?: (counts: Readonly<RepairCounts>) => void;
@@ -193,7 +193,7 @@ class Repair {
         const series = await this.#from.readExact(statement, signal);
         const lacking = series.filter(({ tags }) => devices.has(groupOf(tags)));
         const read = lacking.flatMap((one) => pointsOf(place, one));
-        const written = edit ? read.flatMap((point) => edit(point, place.policy)) : read;
+        const written = edit ? await edit(read, place.policy) : read;
         const { rejected } = await ('writeTo' in this.#to
           ? this.#to.writeTo(written, { signal, policy: place.other, fence })
           : this.#to.write(written, signal));

@@ -21,7 +21,10 @@ describeWithPeers('migrating readings that share a millisecond to VictoriaMetric
     const victoria = await startCrashableVictoria(`-dedup.minScrapeInterval=${dedup}`);
     onTestFinished(() => victoria.stop());
     const migrate = async (points: Point[]) => {
-      const target = migrationTarget(storeTargetSchema.parse({ driver: 'victoriametrics', url: victoria.url }));
+      const target = migrationTarget(
+        storeTargetSchema.parse({ driver: 'victoriametrics', url: victoria.url }),
+        async () => {},
+      );
       const destination = await target.open({ name: 'autogen', isDefault: true, keepMs: Number.POSITIVE_INFINITY });
       const copied = await destination!.copy(points).finally(() => target.close());
       return { present: copied.present, rejected: copied.rejected.length };

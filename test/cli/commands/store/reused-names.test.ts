@@ -28,6 +28,12 @@ const move = (from: string, to: string, atMs: number, names = [[from, to]]) => (
 const SWAP = [move('a', 'x', 10), move('b', 'a', 11), move('x', 'b', 12, [['a', 'b']])];
 const REUSE = [{ kind: 'delete', devices: ['a'], fromMs: 0, toMs: 11, atMs: 10 }, move('b', 'a', 11)];
 
+async function namesAfter(edit: Awaited<ReturnType<typeof copyEditor>>) {
+  const point = { measurement: 'reading', fields: { t: 1 }, timeNs: 2_000_000n };
+  const points = ['a', 'b'].map((device) => ({ ...point, tags: { device, site: 'home' } }));
+  return (await edit(points, 'autogen')).map(([left]) => left?.tags['device']);
+}
+
 it.each([
   ['before two names were swapped', SWAP, 5, ['b', 'a']],
   ['after two names were swapped', SWAP, 20, ['a', 'b']],
@@ -35,9 +41,15 @@ it.each([
   ['after a deleted name was reused', REUSE, 20, ['a', 'a']],
 ])('repairs from a store that was last written %s', async (_, edits, newestMs, expected) => {
   const edit = await copyEditor(await siteWith(edits), false, newestMs);
-  const point = { measurement: 'reading', fields: { t: 1 }, timeNs: 2_000_000n };
-  const nameOf = (device: string) => edit({ ...point, tags: { device, site: 'home' } }, 'autogen')[0]?.tags['device'];
-  expect(['a', 'b'].map(nameOf)).toEqual(expected);
+  expect(await namesAfter(edit)).toEqual(expected);
+});
+
+it('applies the edits that are made during a copy', async () => {
+  const edits: object[] = [];
+  const edit = await copyEditor(await siteWith(edits));
+  expect(await namesAfter(edit)).toEqual(['a', 'b']);
+  edits.push(...REUSE);
+  await expect.poll(() => namesAfter(edit)).toEqual([undefined, 'a']);
 });
 
 it("imports a replaced sensor's readings into the history that they belong to", async () => {

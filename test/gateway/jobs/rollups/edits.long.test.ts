@@ -1,44 +1,93 @@
-import { expect, it, onTestFinished } from 'vitest';
-import { storeTargetSchema } from '../../../../core/store-client/index.ts';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { awaitEdits } from '../../../../cli/commands/store/edited.ts';
+import { migrationTarget } from '../../../../cli/commands/store/migration-target.ts';
+import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { EDITS } from '../../../../core/operations/edits.ts';
+import { type StoreConfig, storeTargetSchema } from '../../../../core/store-client/index.ts';
 import { systemClock as clock, waitAtMost } from '../../../../core/time/index.ts';
 import { EditRunner, editedStores } from '../../../../gateway/edits/index.ts';
-import type { FencedStore } from '../../../../gateway/outputs/index.ts';
+import { EmbeddedStoreClient } from '../../../../gateway/outputs/index.ts';
+import { upWithEnv } from '../../../integration/engines/site.ts';
 import { PASSWORD, startInfluxd, USERNAME } from '../../../store/servers.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { TestNode } from '../../../support/in-process/index.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { memoryLog } from '../../edits/memory-log.ts';
 import { HOUR, RollupBench } from './rollup-bench.ts';
 
-describeWithPeers('rollups on InfluxDB', ['influxd'], () => {
-  it('follow a rename that begins between their query and their write', async () => {
-    const server = await startInfluxd();
-    const store = storeTargetSchema.parse({
-      driver: 'influx',
-      url: server.url,
-      username: USERNAME,
-      password: PASSWORD,
-    });
-    const bench = new RollupBench(store, () => server.stop());
-    const stores = editedStores({ store, copies: [] }, { clock });
-    onTestFinished(() => stores[0]?.close().finally(() => bench.stop()));
-    const atMs = bench.clock.wallMs() - 2 * HOUR;
-    await bench.measure([['old', atMs, { level: 1 }]]);
-    const log = memoryLog('home');
-    await log.add(
-      { kind: 'rename', from: 'old', to: 'new', atMs: Date.now(), firstMs: 0, names: [], summary: '', by: '' },
-      'g1',
-    );
-    const runner = new EditRunner({ site: 'home', log, stores, gateways: () => [], follow: async () => {}, clock });
+/** Time for an edit to overtake a write, if nothing holds it back. */
+const OVERTAKE_MS = 4_000;
+const { writeTo } = EmbeddedStoreClient.prototype;
 
-    let renamed: Promise<void> | undefined;
-    const writeFenced: FencedStore['writeFenced'] = async (...args) => {
-      renamed ??= runner.round(new AbortController().signal);
-      // Gives the rename time to overtake this write.
-      await waitAtMost(clock, 2_000, renamed);
-      return bench.store.writeFenced(...args);
-    };
-    const slow = { query: bench.store.query.bind(bench.store), writeFenced };
-    await bench.run(1, bench.upkeep({ store: slow, betweenEdits: log.inTurn }).rollupJob('* * * * *'));
+/** Holds the next write of minute rollups until `during` has ended. */
+function holdRollups(during: () => Promise<unknown>): void {
+  const spy = vi.spyOn(EmbeddedStoreClient.prototype, 'writeTo');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(async function (this: EmbeddedStoreClient, points, options) {
+    if (options.policy === '1m') {
+      spy.mockRestore();
+      await during();
+    }
+    return writeTo.call(this, points, options);
+  });
+}
+
+describeWithPeers('rollups on InfluxDB', ['influxd'], () => {
+  let store: StoreConfig;
+  let bench: RollupBench;
+  let atMs: number;
+
+  beforeEach(async () => {
+    const server = await startInfluxd();
+    store = storeTargetSchema.parse({ driver: 'influx', url: server.url, username: USERNAME, password: PASSWORD });
+    bench = new RollupBench(store, () => server.stop());
+    atMs = bench.clock.wallMs() - 2 * HOUR;
+    await bench.measure([['old', atMs, { level: 1 }]]);
+  });
+  afterEach(() => bench.stop());
+
+  async function expectOnly(...devices: string[]): Promise<void> {
+    for (const level of ['1m', '1h'] as const)
+      expect([...(await bench.stored(level)).keys()]).toEqual(devices.map((device) => `${device}/${atMs}`));
+  }
+
+  it("follow a rename during the leader's job, and a deletion during a migration", async () => {
+    const node = await TestNode.prepare();
+    const target = migrationTarget(store, () => awaitEdits(node.endpoints));
+    onTestFinished(() => target.close().finally(() => node.destroy()));
+    node.configure({ gateway: { jobs: { rollups: '0 0 1 1 *' } } });
+    await upWithEnv(node, { LATTICE_STORE_USERNAME: USERNAME, LATTICE_STORE_PASSWORD: PASSWORD }, '--store', store.url);
+    let renamed: Promise<unknown> | undefined;
+    holdRollups(() => {
+      renamed = node.cli('device rename old new --yes');
+      return waitAtMost(clock, OVERTAKE_MS, renamed);
+    });
+    await eventually(() => node.cli('jobs run rollups'));
     await renamed;
-    for (const level of ['1m', '1h'] as const) expect([...(await bench.stored(level)).keys()]).toEqual([`new/${atMs}`]);
+    await expectOnly('new');
+
+    await callGateways(node.endpoints, EDITS.delete, { body: { device: ['new'] } });
+    holdRollups(() => awaitEdits(node.endpoints));
+    await target.rollUp(atMs, atMs + HOUR);
+    await expectOnly();
+  });
+
+  it('follow a rename that a new leader applied while the old one was frozen before its write', async () => {
+    const stores = editedStores({ store, copies: [] }, { clock });
+    onTestFinished(() => stores[0]?.close());
+    const log = memoryLog('home');
+    const id = await log.add(
+      { kind: 'rename', from: 'old', to: 'new', atMs: Date.now(), firstMs: 0, names: [], summary: '', by: '' },
+      'g2',
+    );
+    const gateways = () => [{ name: 'g1', isUp: false }];
+    const runner = new EditRunner({ site: 'home', log, stores, gateways, follow: async () => {}, clock });
+    const round = () => runner.round(new AbortController().signal);
+    holdRollups(round);
+    await bench.run(1);
+    await expectOnly('old');
+    log.setReport('g1', { [id]: [] });
+    await round();
+    await expectOnly('new');
   });
 });
