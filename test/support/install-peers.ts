@@ -25,7 +25,9 @@ export default function installPeers({ name }: TestProject): void {
   const packages = ARE_PEERS_REQUIRED || !name.startsWith('quick') ? missingPackages() : missingPackages(QUICK_PEERS);
   if (packages.length === 0 || !aptGet('--version')) return;
   process.stdout.write(`Installing test peers (LATTICE_TEST_INSTALL=0 disables this): ${packages.join(' ')} …\n`);
-  const install = (): boolean => aptGet('install', '--yes', '--no-install-recommends', ...packages);
+  // A CI machine is discarded, so dpkg need not sync each file.
+  const options = process.env['CI'] ? ['-o', 'Dpkg::Options::=--force-unsafe-io'] : [];
+  const install = (): boolean => aptGet('install', '--yes', '--no-install-recommends', ...options, ...packages);
   if (install()) return;
   // A fresh machine has no package lists yet.
   aptGet('update');
