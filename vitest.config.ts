@@ -45,6 +45,7 @@ const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
 const SHARED = {
   globalSetup: ['test/support/install-peers.ts', 'test/support/startup-snapshot.ts'],
   setupFiles: [
+    ...(process.argv.includes('run') ? ['test/support/fast-imports.cjs'] : []),
     'test/support/seed.ts',
     'test/support/compile-cache.ts',
     'test/support/short-lived.cjs',
