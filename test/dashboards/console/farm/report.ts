@@ -50,9 +50,9 @@ export default (farm: Farm): void => {
       const user = { username, password };
       const session = await vi.waitFor(() => logIn(farm.mesh, user), { ...POLL, interval: 1_000 });
       await session.send('POST', `/api/gateway${SETTINGS.setUnits.path}`, { units });
-      expect((await session.send('GET', '/record?device=gh-air')).body.message).toBe(
-        'No readings of gh-air are stored.',
-      );
+      await expect
+        .poll(async () => (await session.send('GET', '/record?device=gh-air')).body.message)
+        .toBe('No readings of gh-air are stored.');
       const page = await farm.open(`/devices/${device}`, { width, user });
       await page.getByRole('button', { name: 'Monthly record' }).click();
       await page.getByLabel('Lower limit').fill('-0,7');
