@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,10 @@ it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`,
   const hasCommit = spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).status === 0;
   skip(!hasCommit, `needs the git history of ${RELEASE}`);
   const folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));
-  const released = checkOut(COMMIT, folder);
+  checkOut(COMMIT, folder);
+  // One build costs less than loading the source in each node and command.
+  execFileSync(process.execPath, [join(folder, 'scripts/build.ts')]);
+  const released = join(folder, 'dist/lattice.js');
   const nodes: TestMesh[] = [];
   const webhook = await WebhookReceiver.start();
   onTestFinished(async () => {

@@ -18,6 +18,7 @@ import {
 import { TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { IS_FULL } from '../support/tier.ts';
+import { describeFirstDevice } from './first-device.ts';
 import { describeLibrary } from './library.ts';
 
 vi.setConfig({ testTimeout: INSTALL_TIMEOUT_MS, hookTimeout: INSTALL_TIMEOUT_MS });
@@ -129,6 +130,7 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
 });
 
 describeLibrary(project);
+describeFirstDevice(() => lattice);
 
 test('writes a shim bundle that runs on its own', async () => {
   const bundle = join(folder, 'shim.mjs');
@@ -170,12 +172,14 @@ function removeTests(checkout: string): void {
   writeFileSync(file, JSON.stringify(manifest));
 }
 
-test('runs from a git URL', async () => {
-  const repository = join(folder, 'repository');
-  await copyCheckout(repository);
-  removeTests(repository);
-  const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
-  for (const command of ['init -q', 'add -A', 'commit -qm test'])
-    await runAsUser(repository, 'git', ...git, ...command.split(' '));
-  await expectWorking(await installLattice(join(folder, 'from-git'), { spec: `git+file://${repository}` }));
-});
+// Repeats the checks of the installs above, after `npm ci` and the build.
+if (IS_FULL)
+  test('runs from a git URL', async () => {
+    const repository = join(folder, 'repository');
+    await copyCheckout(repository);
+    removeTests(repository);
+    const git = ['-c', 'user.name=test', '-c', 'user.email=test@example.org', '-c', 'commit.gpgsign=false'];
+    for (const command of ['init -q', 'add -A', 'commit -qm test'])
+      await runAsUser(repository, 'git', ...git, ...command.split(' '));
+    await expectWorking(await installLattice(join(folder, 'from-git'), { spec: `git+file://${repository}` }));
+  });

@@ -48,13 +48,12 @@ export async function packTarball(folder: string, { reuseBuild = false } = {}): 
 
 /**
  * Installs the package below `folder`, which the caller removes; resolves with the path of its `lattice` executable.
- * `spec` is what npm installs, by default a tarball of the working tree. Needs npm's registry or cache.
+ * `spec` is what npm installs. Needs npm's registry or cache.
  */
 export async function installLattice(
   folder: string,
-  options: { spec?: string; global?: boolean } = {},
+  { spec, global = false }: { spec: string; global?: boolean },
 ): Promise<string> {
-  const { spec = await packTarball(folder, { reuseBuild: true }), global = false } = options;
   await mkdir(folder, { recursive: true });
   const flags = ['--prefix', folder, '--prefer-offline', '--no-audit', '--no-fund', ...(global ? ['--global'] : [])];
   await runAsUser(folder, 'npm', 'install', ...flags, spec);
