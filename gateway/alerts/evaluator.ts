@@ -162,7 +162,10 @@ export class Evaluator {
   ): Operation[] {
     const { isSilenced, isReminder, followUp, atMs } = transition;
     const members = transition.members
-      .map(([device, { sinceMs, unmutedMs, noData, firedAtMs }]) => `${device} ${(followUp && unmutedMs) ?? (noData && firedAtMs) ?? sinceMs}`)
+      .map(
+        ([device, { sinceMs, unmutedMs, noData, firedAtMs }]) =>
+          `${device} ${(followUp && unmutedMs) ?? (noData && firedAtMs) ?? sinceMs}`,
+      )
       .sort();
     const id = eventId(rule.id, { ...transition, atMs: isReminder && !followUp ? atMs : 0, members, reason });
     const { site, directory } = this.#options;

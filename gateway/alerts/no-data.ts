@@ -5,7 +5,7 @@ import type { Detector } from '../analytics/anomalies/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { awayChanges } from './away.ts';
-import { fieldsRead, refersTo, required, valueKindOf, namesIn, readsSelected } from './core/coverage.ts';
+import { fieldsRead, namesIn, readsSelected, refersTo, required, valueKindOf } from './core/coverage.ts';
 import {
   type Alert,
   type Alerts,
@@ -137,7 +137,10 @@ export class NoData {
     const silent = new Map<string, Silent[]>();
     const reading = rules.filter(({ condition }) => condition.kind !== 'silent');
     const broad = reading.filter(({ selector }) => selector.devices.some(isPattern));
-    const byName = Map.groupBy(reading.flatMap((rule) => namesIn(rule).map((name) => ({ name, rule }))), ({ name }) => name);
+    const byName = Map.groupBy(
+      reading.flatMap((rule) => namesIn(rule).map((name) => ({ name, rule }))),
+      ({ name }) => name,
+    );
     for await (const slice of inSlices(reading.length > 0 ? site.seenMs : [])) {
       for (const [name, seenMs] of slice) {
         const { reporting, offlineMs } = store.get(name);
@@ -193,7 +196,13 @@ export class NoData {
       if (!rules.includes(rule) || (!site.directory.isLoaded && !site.alone)) return [];
       const open = [...alerts].filter(([, { phase, end }]) => phase !== 'over' && end === undefined);
       const observations = open.flatMap(([key, alert]): Observation[] => {
-        const change = this.#review(rule, key, alert, { deviceOf, isOff, nowMs, coverage: coverage.get(rule.id), recipients });
+        const change = this.#review(rule, key, alert, {
+          deviceOf,
+          isOff,
+          nowMs,
+          coverage: coverage.get(rule.id),
+          recipients,
+        });
         // A breach is dated so that it cannot undo a recovery that is on its way.
         return change
           ? [{ device: key, atMs: change.level === 'breach' ? alert.lastMs + 0.001 : nowMs, ...change }]
@@ -204,7 +213,12 @@ export class NoData {
       const isYoung = Math.abs(nowMs - rule.createdAtMs) < UNMATCHED_MS;
       for (const device of isYoung || coverage.get(rule.id) === 'none' ? [] : namesIn(rule)) {
         if (reported.has(device) || mirror.away.has(device) || !this.#isAbsent(rule, device)) continue;
-        observations.push({ device: keyOf({ device, isMissing: true }), level: 'breach', atMs: nowMs, noData: { cause: 'absent' } });
+        observations.push({
+          device: keyOf({ device, isMissing: true }),
+          level: 'breach',
+          atMs: nowMs,
+          noData: { cause: 'absent' },
+        });
       }
       const isNew = !witnesses.has(rule.id) && (isYoung || isCatchAll(rule));
       if (coverage.get(rule.id) === 'none' && reported.size === 0 && !isNew)
@@ -240,7 +254,13 @@ export class NoData {
     rule: Rule,
     key: string,
     { noData, ack, sinceMs, lastMs }: Alert,
-    scan: { deviceOf: (name: string) => Device | undefined; isOff: (name: string) => boolean; nowMs: number; coverage: Coverage | undefined; recipients: Recipients },
+    scan: {
+      deviceOf: (name: string) => Device | undefined;
+      isOff: (name: string) => boolean;
+      nowMs: number;
+      coverage: Coverage | undefined;
+      recipients: Recipients;
+    },
   ): Pick<Observation, 'level' | 'detail' | 'noData'> | undefined {
     if (key === NO_DEVICE) return scan.coverage === 'watching' ? { level: 'clear' } : undefined;
     const { device: name } = subjectOf(key);
@@ -293,7 +313,10 @@ export class NoData {
       const offlineLimitMs =
         maySleep && offlineMs - seenMs < SLEEP_MS
           ? Math.max(SILENCE_MS.unknown, learnedLimitMs(reporting, seenMs))
-          : Math.max(offlineMs - seenMs + SILENCE_MS.periodic, isPeriodic(reporting) ? learnedLimitMs(reporting, seenMs) : 0);
+          : Math.max(
+              offlineMs - seenMs + SILENCE_MS.periodic,
+              isPeriodic(reporting) ? learnedLimitMs(reporting, seenMs) : 0,
+            );
       limitMs = Math.min(limitMs, offlineLimitMs);
     }
     return { device, fields, limitMs, isClaimed: this.#isClaimed(rule, entry.device, entry) };

@@ -1,5 +1,5 @@
 import { TIME_QUALITIES } from '../../core/protocol/index.ts';
-import { FLAGS, type ReadingBatch, NONE } from './batch.ts';
+import { FLAGS, NONE, type ReadingBatch } from './batch.ts';
 import { Column, DeviceRow, type Shape } from './rows.ts';
 
 /*

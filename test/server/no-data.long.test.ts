@@ -68,20 +68,20 @@ describeWithNtfy("an owner's phone", () => {
     await statusFailsWith('the location has changed');
   });
 
-  it.each([['slow', -6 * MINUTE, 'The clock of freezer is 6 min slow'], ['fast', HOUR, 'READING_STAMP_FUTURE']])(
-    'hears of a warm sensor whose clock is %s, which also switches',
-    async (_, offsetMs, finding) => {
-      const { node, connected, report, phoneHas, statusFailsWith } = await startShop();
-      const plug = await TasmotaPlug.attach(await connected(), 'cooler');
-      await eventually(() =>
-        node.cli('automation add cool --switch cooler --device freezer --when', 'temperature > -15'),
-      );
-      await report(10, 4, { offsetMs });
-      await phoneHas('is 4 °C');
-      expect(plug.toggles).toEqual(['ON']);
-      await statusFailsWith(finding);
-    },
-  );
+  it.each([
+    ['slow', -6 * MINUTE, 'The clock of freezer is 6 min slow'],
+    ['fast', HOUR, 'READING_STAMP_FUTURE'],
+  ])('hears of a warm sensor whose clock is %s, which also switches', async (_, offsetMs, finding) => {
+    const { node, connected, report, phoneHas, statusFailsWith } = await startShop();
+    const plug = await TasmotaPlug.attach(await connected(), 'cooler');
+    await eventually(() =>
+      node.cli('automation add cool --switch cooler --device freezer --when', 'temperature > -15'),
+    );
+    await report(10, 4, { offsetMs });
+    await phoneHas('is 4 °C');
+    expect(plug.toggles).toEqual(['ON']);
+    await statusFailsWith(finding);
+  });
 
   it('gets a firing alert once, with its present value, after two days without internet or heartbeat', async () => {
     const { ntfy, monitor, wait, report, phoneHas, statusFailsWith } = await startShop();

@@ -19,7 +19,16 @@ import { subjectOf } from './subject.ts';
 type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'> &
   Silences;
 
-export type NoDataCause = 'unknown' | 'offline' | 'battery' | 'late' | 'broker' | 'stalled' | 'moved' | 'absent' | 'unmatched';
+export type NoDataCause =
+  | 'unknown'
+  | 'offline'
+  | 'battery'
+  | 'late'
+  | 'broker'
+  | 'stalled'
+  | 'moved'
+  | 'absent'
+  | 'unmatched';
 
 /** Marks an alert about a whole device, or a whole rule, that has no data. */
 interface NoData {

@@ -193,7 +193,8 @@ export class ReportingLearner {
       // Forgets the pauses of the installation, or of a dying battery.
       if (last.streak >= EVIDENCE.max && (learned.knownMs < DAY_MS || last.streak * gapMs > 6 * HOUR_MS))
         learned.gapMs = Math.min(learned.gapMs, 4 * gapMs);
-    } else if (!isSimilar && last.gapMs !== 0) [learned.evidence, last.streak, last.sameMs] = [Math.max(0, learned.evidence - 1), 0, 0];
+    } else if (!isSimilar && last.gapMs !== 0)
+      [learned.evidence, last.streak, last.sameMs] = [Math.max(0, learned.evidence - 1), 0, 0];
     last.others = learned.evidence === 0 && last.gapMs !== 0 && !isSimilar ? Infinity : 0;
     last.atMs = atMs;
     last.gapMs = gapMs;

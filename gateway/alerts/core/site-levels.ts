@@ -129,7 +129,8 @@ export function siteLevels(
     // Waits before marking a device as gone, since a new device's first alert can reach the leader before its registry entry.
     if (
       phase === 'over' ||
-      key === NO_DEVICE || noData?.cause === 'absent' ||
+      key === NO_DEVICE ||
+      noData?.cause === 'absent' ||
       (nodes === undefined && Math.abs(nowMs - lastMs) <= site.seenLagMs + SYNC_MS && !site.seenMs.has(device))
     )
       continue;

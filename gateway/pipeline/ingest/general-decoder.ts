@@ -1,5 +1,25 @@
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { assertPayloadSize, type ClockEra, checkStamp, countWork, type DecodeOptions, type DeviceUpdate, decodeMessage, deviceKey, deviceMetaSchema, identityOf, MESH_ROOT, type MeshTopic, meshTopic, type NormalReading, parseMeshTopic, type StampedReading, shardOf, storedMetrics, READING_LIMITS } from '../../../core/protocol/index.ts';
+import {
+  assertPayloadSize,
+  type ClockEra,
+  checkStamp,
+  countWork,
+  type DecodeOptions,
+  type DeviceUpdate,
+  decodeMessage,
+  deviceKey,
+  deviceMetaSchema,
+  identityOf,
+  MESH_ROOT,
+  type MeshTopic,
+  meshTopic,
+  type NormalReading,
+  parseMeshTopic,
+  READING_LIMITS,
+  type StampedReading,
+  shardOf,
+  storedMetrics,
+} from '../../../core/protocol/index.ts';
 import { FLAGS } from '../../series/index.ts';
 import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
 import { isOnEarlierClock } from '../retime/index.ts';
@@ -190,7 +210,13 @@ export class GeneralDecoder {
   #takeUpdate(update: DeviceUpdate, arrival: Arrival, isHistory: boolean): void {
     const { site, device, reading: parsed } = update;
     const { registry } = this.#options;
-    if (this.#options.isLiveOnly && !isHistory && parsed?.tsMs !== undefined && parsed.tsMs > arrival.receivedMs + READING_LIMITS.futureMsMax) parsed.tsMs = arrival.receivedMs;
+    if (
+      this.#options.isLiveOnly &&
+      !isHistory &&
+      parsed?.tsMs !== undefined &&
+      parsed.tsMs > arrival.receivedMs + READING_LIMITS.futureMsMax
+    )
+      parsed.tsMs = arrival.receivedMs;
     if (parsed !== undefined && isSetBack(arrival.era)) this.#checkFuture(parsed, arrival.receivedMs, arrival.era);
     const isRemoved =
       this.#removedMs.size > 0 && arrival.receivedMs < (this.#removedMs.get(deviceKey(site, device)) ?? 0);

@@ -52,7 +52,10 @@ export class Intake extends Appender {
   constructor(options: IntakeOptions, takenPosition: number) {
     super(options, takenPosition);
     this.#options = options;
-    this.#decoder = new Decoder({ ...options, onFuture: (arrival) => options.hasRules?.() && this.live.takeFuture(arrival) });
+    this.#decoder = new Decoder({
+      ...options,
+      onFuture: (arrival) => options.hasRules?.() && this.live.takeFuture(arrival),
+    });
     this.#overwrites = new OverwriteLookup(options.clock);
   }
 

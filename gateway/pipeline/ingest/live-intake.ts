@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { type InputDecoder, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { DedupIndex } from '../accounting/index.ts';
 import { Decoder } from './decoder.ts';
-import type { Decoded, DecoderOptions, Arrival } from './decoder-types.ts';
+import type { Arrival, Decoded, DecoderOptions } from './decoder-types.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
 
 const UNCOUNTED: ShardProgress = { counts: undefined, replayEnd: 0, inheritedEnd: 0, resumedMs: undefined };
@@ -22,14 +22,15 @@ export class LiveIntake {
   constructor(options: DecoderOptions, inputs: InputDecoder | undefined, nowMs: () => number) {
     const { observer, guard, onRepeated, stages = [], ...shared } = options;
     this.#nowMs = nowMs;
-    this.#create = (onFuture) => new Decoder({
-      ...shared,
-      onFuture,
-      isLiveOnly: true,
-      dedupIndex: new DedupIndex(),
-      decoding: { site: '', timeZone: 'UTC', ...options.decoding, inputs },
-      stages: stages.map((stage) => stage.fork?.() ?? stage),
-    });
+    this.#create = (onFuture) =>
+      new Decoder({
+        ...shared,
+        onFuture,
+        isLiveOnly: true,
+        dedupIndex: new DedupIndex(),
+        decoding: { site: '', timeZone: 'UTC', ...options.decoding, inputs },
+        stages: stages.map((stage) => stage.fork?.() ?? stage),
+      });
     this.#decoder = this.#create((arrival) => this.takeFuture(arrival));
   }
 

@@ -100,19 +100,20 @@ export class TestClock implements Clock {
   /**
    * Lets time pass as fast as the CPU allows. Timers fire in order, and the I/O of each ends before the next fires.
    * With `stepMs`, timers are delayed to the next multiple of it, so a loop that polls each second runs once in a step.
+   * `shortMs: 0` delays the short timers too, for a node that keeps retrying something.
    */
-  advance(durationMs: number, { stepMs = 1 } = {}): Promise<void> {
-    const done = this.#advancing.then(() => this.#runUntil(this.#nowMs + durationMs, stepMs));
+  advance(durationMs: number, { stepMs = 1, shortMs = SHORT_MS } = {}): Promise<void> {
+    const done = this.#advancing.then(() => this.#runUntil(this.#nowMs + durationMs, stepMs, shortMs));
     this.#advancing = done.catch(() => {});
     return done;
   }
 
-  async #runUntil(endMs: number, stepMs: number): Promise<void> {
+  async #runUntil(endMs: number, stepMs: number, shortMs: number): Promise<void> {
     await this.#activity.idle();
     while (this.#nowMs < endMs && TestClock.current === this) {
       let wakeMs = endMs;
       for (const { dueMs, delayMs } of this.#pending)
-        if (dueMs < wakeMs) wakeMs = Math.min(wakeMs, delayMs < SHORT_MS ? dueMs : dueMs + ((endMs - dueMs) % stepMs));
+        if (dueMs < wakeMs) wakeMs = Math.min(wakeMs, delayMs < shortMs ? dueMs : dueMs + ((endMs - dueMs) % stepMs));
       this.#nowMs = wakeMs;
       for (const timer of [...this.#pending].filter(({ dueMs }) => dueMs <= wakeMs).sort(firingOrder)) {
         // The timers of a command end with it, as those of a process do.

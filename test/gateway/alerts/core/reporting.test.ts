@@ -94,7 +94,11 @@ it('forgets the gaps of a dying battery within a day, and expects a nightly paus
 });
 
 it.each([
-  ['an idle washer', 'zigbee2mqtt', (chance, _, count) => [count % 500 ? 10 * S : 7 * DAY, count % 500 < 494 ? chance() : 0]],
+  [
+    'an idle washer',
+    'zigbee2mqtt',
+    (chance, _, count) => [count % 500 ? 10 * S : 7 * DAY, count % 500 < 494 ? chance() : 0],
+  ],
   ['a motion sensor', undefined, (_, __, count) => [count % 20 ? 30 * S : 3 * DAY, 1]],
 ])('does not miss %s that repeats itself before it rests', (_, input, next) => {
   expect(live({ input, next, kind: 'state' }).alarms).toBe(0);
