@@ -37,7 +37,7 @@ export interface Broker {
   readonly addresses: BrokerAddresses;
   /** Ids of the other reachable brokers. */
   reachable(): readonly string[];
-  /** Why devices should use another broker now; undefined if this one can acknowledge their messages. Cheap to call. */
+  /** Why devices should use another broker now; undefined if they should stay. Cheap to call. */
   unavailableReason(): string | undefined;
   /** Whether another broker is known to accept devices. */
   hasAlternative(): boolean;
@@ -201,6 +201,8 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
       if (balancer.isDraining) return 'it is draining';
       const state = replication?.state();
       if (state?.canAcknowledge === false) return `it cannot make a second copy: ${state.reason}`;
+      // A failed health check would cut the sensors off from the only node that can still watch them.
+      if (feed.held.isActive && federation.reachable().length === 0) return undefined;
       return store.fault && `it cannot write its journal (${store.fault})`;
     },
     setPeers(peers, removed) {

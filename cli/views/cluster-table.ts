@@ -74,6 +74,7 @@ export function consensusWarnings(
   return gateways.flatMap(({ id, agreement }) => {
     if (agreement?.role === 'failed') {
       const reason = (agreement.reason ?? 'unknown failure').replace(/\.$/, '');
+      if (/\b(EROFS|EIO)\b/.test(reason)) return [`${id} is out of the cluster until its disk works: ${reason}.`];
       return [
         `${id} is out of the cluster: ${reason}. To rejoin: lattice gateway remove ${id}, restart it, lattice gateway add ${id} HOST:PORT`,
       ];

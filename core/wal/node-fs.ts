@@ -1,5 +1,6 @@
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, unlink } from 'node:fs/promises';
+import { errnoOf } from '../errors/index.ts';
 import { keyFor, lockDirectory, machineBoot } from '../files/index.ts';
 import type { LogFile, LogFs } from './fs.ts';
 
@@ -33,7 +34,11 @@ export const nodeLogFs: LogFs = {
 const SYNCED_WRITES = process.platform === 'linux' ? constants.O_DSYNC : 0;
 
 async function openFile(path: string, flags: number): Promise<LogFile> {
-  const handle = await open(path, constants.O_RDWR | flags);
+  const handle = await open(path, constants.O_RDWR | flags).catch((error: unknown) => {
+    // A log stays readable on a disk that has turned read-only.
+    if (errnoOf(error) !== 'EROFS' || flags & constants.O_CREAT) throw error;
+    return open(path, 'r');
+  });
   // Starts false, so that the first datasync is never skipped: another process may have left unsynced data in the file.
   let isSynced = false;
   return {

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
-import { repeat, type Timer } from '../../../core/time/index.ts';
+import { delay, repeat, type Timer } from '../../../core/time/index.ts';
 import { nodeLogFs } from '../../../core/wal/index.ts';
 import { Checkpointer } from './checkpointer.ts';
 import { isStorable, VALUE_BYTES_MAX } from './codec/index.ts';
@@ -37,6 +37,8 @@ const LONE_TICK_MS = 1_000;
 const LAZY_MS = 5_000;
 /** After this many flush intervals without one, the next flush starts at once, which saves a wakeup. */
 const IDLE_INTERVALS = 10;
+/** Each retry encodes every unsaved write again, and a disk may fail for days. */
+const RETRY_MS = 1_000;
 const DURABLE_POLL_MS = 20;
 /** Time allowed for the final flush on stop. */
 const STOP_TIMEOUT_MS = 1_000;
@@ -376,6 +378,7 @@ export class SharedState {
     const pending = this.#options.beforeSave?.();
     if (pending !== undefined) await pending;
     const isKept = await this.#checkpointer.keep(delta);
+    if (!isKept) await delay(this.#options.clock, RETRY_MS);
     this.#step({ type: isKept ? 'persisted' : 'persistFailed' });
     if (isKept) this.#checkpointer.checkpointWhenDue();
   }
