@@ -90,7 +90,7 @@ export async function startCommandServer(
   };
 
   const observer = { loginRefused() {}, publishRefused() {} };
-  const listeners = await openListeners({ ...options, serve, observer, counters: new Counters(1), onRefused() {} });
+  const listeners = await openListeners({ ...options, serve, observer, counters: new Counters(1, clock), onRefused() {} });
   return {
     send(command) {
       for (const send of clients) send(command);

@@ -193,8 +193,8 @@ export class Replicator {
     const tooMany = Math.ceil((log.bytes - bound) / (log.bytes / records));
     const below = Math.min(this.#settled.floor, log.firstPosition + tooMany);
     for (const target of this.#targets) {
-      // The last segment cannot be trimmed, so an online store that lacks only its records would miss them for nothing.
-      if (target.isUp && log.segmentEnd(target.coverage.floor) >= log.durablePosition) continue;
+      // The last segment cannot be trimmed, so dropping its records would free no disk space.
+      if (log.bytes <= handOffBytesMax && log.segmentEnd(target.coverage.floor) >= log.durablePosition) continue;
       const missed = target.coverage.floor < below ? target.dropBelow(below) : 0;
       if (missed > 0) onMissed(target.store, missed);
     }
