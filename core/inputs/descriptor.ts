@@ -23,6 +23,8 @@ export interface SwitchTimer {
   release: SwitchMessage[];
   /** Tells the user when the countdown does not protect them. */
   caveat?: string;
+  /** This model may ignore the countdown, so it is sent but not promised. */
+  isUncertain?: boolean;
 }
 
 /** How to switch a firmware's outputs. An address is the part of a command that identifies the device, usually a topic prefix. */
@@ -40,7 +42,7 @@ export interface Switching {
   /** The address under the settings that `device add` prints. */
   defaultAddress: (device: string) => string;
   command: (address: string, output: string, isOn: boolean) => SwitchMessage;
-  /** A countdown of 10 to 3600 seconds, or undefined if this device might stay on in spite of it. */
+  /** A countdown of 10 to 3600 seconds, or undefined if this device is known to have no safe one. */
   timer?: (address: string, output: string, seconds: number, meta: Partial<DeviceMeta>) => SwitchTimer | undefined;
 }
 

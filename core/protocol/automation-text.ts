@@ -30,7 +30,8 @@ export function triggerText(automation: Automation): string {
 }
 
 /** What a switch that is on does if Lattice fails. Undefined for an automation without one. */
-export function protectionText({ switch: target, deviceTimerMs }: Automation): string | undefined {
+export function protectionText({ switch: target, deviceTimerMs, isTimerUncertain }: Automation): string | undefined {
+  if (isTimerUncertain && deviceTimerMs !== undefined) return 'may stay on';
   return target && (deviceTimerMs === undefined ? 'no timer' : `off after ${span(deviceTimerMs)}`);
 }
 

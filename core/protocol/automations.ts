@@ -77,6 +77,8 @@ export const automationSchema = z.object({
   isUnconfirmed: z.boolean().optional(),
   /** Whether `deviceTimerMs` would be accepted. */
   canUseDeviceTimer: z.boolean().optional(),
+  /** The switch may stay on in spite of `deviceTimerMs`. */
+  isTimerUncertain: z.boolean().optional(),
   warnings: z.array(z.string()),
 });
 export type Automation = z.infer<typeof automationSchema>;

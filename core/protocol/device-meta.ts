@@ -27,6 +27,8 @@ export const deviceMetaSchema = z.object({
   manufacturer: z.string().max(128).default('unknown'),
   model: z.string().max(128).default('unknown'),
   software: z.string().max(64).optional(),
+  /** The manufacturer and model that a Zigbee device itself reports, whatever its brand: `_TZ3000_ksw8qtmt/TS011F`. */
+  zigbeeModel: z.string().max(128).optional().catch(undefined),
   source: z.enum(['simulated', 'replay', 'sensor', 'unknown']).default('unknown'),
   area: z.string().max(128).optional(),
   // Other devices' messages may use this key for something else.

@@ -32,7 +32,7 @@ export function checkRule(rule: Rule, timeZone: string): void {
     if (target === undefined) refuse('--device-timer needs --switch.');
     if (target.timer === undefined)
       refuse(
-        `${target.device} has no timer that Lattice can rely on. Tasmota from 13.4, Shelly from Gen 2, and the Zigbee plugs of IKEA and Philips Hue have one.`,
+        `${target.device} has no timer that Lattice can set. Tasmota from 13.4, Shelly from Gen 2 and some Zigbee plugs have one, but not those made by Tuya.`,
       );
   }
   if ((cron === undefined) !== (durationMs === undefined))

@@ -14,7 +14,7 @@ import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
 import { checkRule, checkSensors, conflictOf } from './checks.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
-import { keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
+import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
 import { dryRun } from './dry-run.ts';
 import type { Effects, Engine } from './engine.ts';
@@ -354,7 +354,11 @@ export class AutomationService {
     if (threshold) warnings.push(...hysteresisWarnings(threshold, rule.hysteresis));
     if (engine.isUnconfirmed) warnings.push(`It is unconfirmed. ${UNCONFIRMED}`);
     const timerProblem = this.#timerProblem(rule);
+    const timer = this.#timerOf(target);
+    const isTimerUncertain = timer ? timer.isUncertain : timerProblem || (target?.timer && !isProtected(target));
     if (timerProblem) warnings.push(timerProblem);
+    else if (target?.timer && isTimerUncertain)
+      warnings.push(`${target.device} may ignore its timer, and stay on if Lattice fails.`);
     for (const late of tap.lagging)
       if (inputsFrom(rule, late, directory).length > 0)
         warnings.push(
@@ -369,8 +373,8 @@ export class AutomationService {
     if (engine.election.actor(engine.nowMs()) === undefined) warnings.push('No gateway is acting at present.');
     return {
       ...ruleView(engine, rule, warnings),
-      canUseDeviceTimer: rule.safe === 'off' && this.#hasTimer(target),
-      ...(timerProblem && { deviceTimerMs: undefined }),
+      canUseDeviceTimer: rule.safe === 'off' && timer !== undefined,
+      ...(isTimerUncertain && { isTimerUncertain: true }),
     };
   }
 
@@ -380,18 +384,17 @@ export class AutomationService {
    */
   #timerProblem({ name, label = name, deviceTimerMs, target }: Rule): string | undefined {
     if (deviceTimerMs === undefined || target === undefined) return undefined;
-    if (target.timer && (this.#hasTimer(target) || !this.#options.directory.entry(target.device))) return undefined;
+    if (target.timer && (this.#timerOf(target) || !this.#options.directory.entry(target.device))) return undefined;
     return `${target.device} has no timer that Lattice can rely on, so it may stay on if Lattice fails. ${label} still runs. Save it again without the timer, or use another plug.`;
   }
 
-  #hasTimer(target: Target | undefined): boolean {
+  /** The timer that the switch would get now. */
+  #timerOf(target: Target | undefined): Target['timer'] {
     try {
-      return (
-        target !== undefined && this.#targetOf(target.device, target.output, undefined, 60_000).timer !== undefined
-      );
+      return target && this.#targetOf(target.device, target.output, undefined, 60_000).timer;
     } catch {
       // The device was removed.
-      return false;
+      return undefined;
     }
   }
 

@@ -24,12 +24,14 @@ export function addedText(automation: api.Automation): string {
   );
 }
 
-function timerText({ deviceTimerMs, canUseDeviceTimer, safe }: api.Automation): string {
+function timerText({ deviceTimerMs, canUseDeviceTimer, isTimerUncertain, safe }: api.Automation): string {
+  if (deviceTimerMs !== undefined && isTimerUncertain) return 'If Lattice fails, the switch may stay on.';
   if (deviceTimerMs !== undefined)
     return `If Lattice fails, the device's timer switches it off within ${span(deviceTimerMs)}.`;
-  const advice = canUseDeviceTimer
-    ? ' To have it go off, repeat this command with --replace --device-timer 5m.'
-    : ' Give the device a timeout of its own (docs/automations.md).';
+  const advice =
+    canUseDeviceTimer && !isTimerUncertain
+      ? ' To have it go off, repeat this command with --replace --device-timer 5m.'
+      : ' Give the device a timeout of its own (docs/automations.md).';
   return `If Lattice fails, the switch stays as it is.${safe === 'off' ? advice : ''}`;
 }
 

@@ -32,7 +32,7 @@ export function offDelayTopic(site: string, account: string): string {
   return `${MESH_ROOT}/${site}/${account}/$off_delay`;
 }
 
-const META_LENGTH_MAX = { name: 128, manufacturer: 128, model: 128, software: 64 };
+const META_LENGTH_MAX = { name: 128, manufacturer: 128, model: 128, software: 64, zigbeeModel: 128 };
 
 /** Turns a message into readings and device state; [] if it has none. Throws a LatticeError if the whole message is invalid. */
 export function decodeMessage(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
@@ -131,7 +131,7 @@ function labelOf(name: string): string | undefined {
 
 function metaOf(meta: NonNullable<Observation['meta']>): DeviceUpdate['meta'] {
   const valid: DeviceUpdate['meta'] = {};
-  for (const key of ['name', 'manufacturer', 'model', 'software'] as const) {
+  for (const key of ['name', 'manufacturer', 'model', 'software', 'zigbeeModel'] as const) {
     const text = meta[key];
     if (typeof text === 'string' && text !== '') valid[key] = text.slice(0, META_LENGTH_MAX[key]);
   }

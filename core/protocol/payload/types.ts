@@ -74,7 +74,7 @@ export interface Observation extends Sample {
   /** Where the device takes switch commands; see `Switching` in core/inputs. */
   address?: string | undefined;
   availability?: 'online' | 'offline' | undefined;
-  meta?: { [Key in 'name' | 'manufacturer' | 'model' | 'software']?: string | undefined } | undefined;
+  meta?: { [Key in 'name' | 'manufacturer' | 'model' | 'software' | 'zigbeeModel']?: string | undefined } | undefined;
 }
 
 export interface InputMessage {

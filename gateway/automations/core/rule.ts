@@ -18,7 +18,7 @@ export interface Target {
   output: string;
   commands?: { on: Message; off: Message } | undefined;
   /** The device's own countdown, which switches it off `ms` after the last `on`. `release` cancels it. */
-  timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string } | undefined;
+  timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string; isUncertain?: boolean } | undefined;
 }
 
 /** Whether the switch is known to go off without Lattice. If arming takes a second command, it may have ignored that one. */

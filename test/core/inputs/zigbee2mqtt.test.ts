@@ -35,6 +35,13 @@ describe('bridge/devices', () => {
     });
   });
 
+  test('gives the maker of a rebranded device beside its brand', () => {
+    const decode = decoder();
+    decode('zigbee2mqtt/bridge/devices', [{ ...listed('a'), manufacturer: '_TZ3000_ksw8qtmt', model_id: 'TS011F' }]);
+    const [update] = decode('zigbee2mqtt/a', { state: 'ON' });
+    expect(update?.meta).toEqual({ manufacturer: 'Acme', model: 'P1', zigbeeModel: '_TZ3000_ksw8qtmt/TS011F' });
+  });
+
   test('follows a rename, and gives roles and the units of endpoints', () => {
     const decode = decoder();
     decode('zigbee2mqtt/bridge/devices', [listed('old', KILOPASCAL)]);

@@ -148,10 +148,26 @@ describe("the device's timer", () => {
     expect(site.toggles).toEqual([true, false, true]);
   });
 
-  const setModel = (model: string) =>
-    site.update('socket', { meta: deviceMetaSchema.parse({ name: 'socket', model }) });
+  const setModel = (model: string, zigbeeModel?: string) =>
+    site.update('socket', { meta: deviceMetaSchema.parse({ name: 'socket', model, zigbeeModel }) });
 
-  test('that is stored for an unreliable plug is reported instead of promised', async () => {
+  test('of an unlisted Zigbee model is sent, with a warning instead of a promise', async () => {
+    await running({});
+    site.describe('socket', { state: false }, 'zigbee2mqtt');
+    setModel('S60ZBTPF', 'SONOFF/S60ZBTPF');
+    const rule = { name: 'other', switch: 'socket', replace: true };
+    const added = await site.add({ ...rule, deviceTimerMs: 60_000 });
+    expect(added).toMatchObject({ deviceTimerMs: 60_000, canUseDeviceTimer: true });
+    expect(site.actions.at(-1)).toContain('on_time');
+    expect(site.service.problems()).toEqual([]);
+    for (const text of [addedText(added), listText(site.service.view())]) {
+      expect(text).toMatch(/Warning: .*may ignore its timer/);
+      expect(text).not.toMatch(/off after|switches it off/);
+    }
+    expect(addedText(await site.add(rule))).not.toMatch(/--device-timer|may ignore/);
+  });
+
+  test('that is stored for a Tuya plug is reported instead of promised', async () => {
     await running({});
     site.describe('socket', { state: false }, 'zigbee2mqtt');
     const rule = { name: 'other', switch: 'socket', replace: true };
@@ -159,7 +175,8 @@ describe("the device's timer", () => {
     setModel('E2204');
     await site.add({ ...rule, deviceTimerMs: 60_000 });
     expect(problems()).toEqual([]);
-    setModel('A1Z');
+    expect(listText(site.service.view())).toContain('off after');
+    setModel('A1Z', 'TS011F');
     expect(problems()).toMatchObject([{ code: 'AUTOMATION_FAULT', automation: 'other' }]);
     expect(listText(site.service.view())).not.toContain('off after');
     await expect(site.add({ ...rule, deviceTimerMs: 60_000 })).rejects.toThrow(/has no timer/);

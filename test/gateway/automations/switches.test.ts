@@ -175,7 +175,7 @@ describe('firmware timers', () => {
     ['zigbee2mqtt', 'zigbee2mqtt/plug', '{"state":"OFF"}', 'zigbee2mqtt/plug/set', timedOn, []],
     ['zigbee2mqtt', 'zigbee2mqtt/plug', '{"state_top_left":"OFF"}', 'zigbee2mqtt/plug/top_left/set', timedOn, []],
   ] as const)("of %s use the account's topics (%s %s)", (kind, stateTopic, state, topic, on, release) => {
-    expect(timerOf(stateTopic, state, { software: '13.4.0(tasmota)', model: 'E1603/E1702/E1708' })).toMatchObject({
+    expect(timerOf(stateTopic, state, { software: '13.4.0(tasmota)' })).toMatchObject({
       on: on.map((payload) => ({ topic, payload })),
       release: release.map((payload) => ({ topic, payload })),
     });
@@ -193,10 +193,8 @@ describe('firmware timers', () => {
     ['node/switch/pump/state', 'OFF', {}],
     ['zigbee2mqtt/plug', '{"state":"OFF"}', { manufacturer: 'TuYa' }],
     ['zigbee2mqtt/plug', '{"state":"OFF"}', { model: 'TS011F_plug_1' }],
-    ['zigbee2mqtt/plug', '{"state":"OFF"}', { manufacturer: 'Nous', model: 'A1Z' }],
-    ['zigbee2mqtt/plug', '{"state":"OFF"}', { manufacturer: 'SONOFF', model: 'S60ZBTPF' }],
-    ['zigbee2mqtt/plug', '{"state":"OFF"}', { manufacturer: 'IKEA', model: 'LED2005R5' }],
-    ['zigbee2mqtt/plug', '{"state":"OFF"}', {}],
+    ['zigbee2mqtt/plug', '{"state":"OFF"}', { manufacturer: 'Nous', model: 'A1Z', zigbeeModel: 'Zbeacon/TS011F' }],
+    ['zigbee2mqtt/plug', '{"state":"OFF"}', { manufacturer: 'Lidl', zigbeeModel: '_TZ3000_kdi2o9m6/plug' }],
   ])('are not offered for %s %s %j', (topic, state, meta) => {
     expect(timerOf(topic, state, meta)).toBeUndefined();
   });

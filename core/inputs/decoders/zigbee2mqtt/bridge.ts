@@ -69,10 +69,12 @@ function* declareEach({ payload, declared }: RoutedMessage): Generator<Report[]>
     throw new LatticeError('READING_TOO_LARGE', `The list has ${list.length} devices; the limit is ${LISTED_MAX}.`);
   // Read the whole list first, so that a rejected one changes nothing.
   const listed = new Map<string, [properties: object, description: Pick<Report, 'meta'>]>();
-  for (const { friendly_name: name, definition, software_build_id: software } of list.map(asObject)) {
+  for (const entry of list.map(asObject)) {
+    const { friendly_name: name, definition, software_build_id: software } = entry;
     const { vendor: manufacturer, model, exposes } = asObject(definition);
-    if (asText(name))
-      listed.set(String(name), [Object.fromEntries(propertiesOf(exposes)), metaOf({ manufacturer, model, software })]);
+    const zigbeeModel = [entry['manufacturer'], entry['model_id']].filter(asText).join('/');
+    const description = metaOf({ manufacturer, model, software, zigbeeModel });
+    if (asText(name)) listed.set(String(name), [Object.fromEntries(propertiesOf(exposes)), description]);
   }
   // Forget the devices that are no longer in the hub's list: they were renamed or removed.
   for (const device of devicesOf(declared).filter((each) => !listed.has(each))) {

@@ -1,11 +1,9 @@
 import type { Descriptor } from '../../descriptor.ts';
 import { decodeZigbee2mqtt, ZIGBEE2MQTT_RULES } from './decode.ts';
 
-/**
- * The models whose timer is offered: IKEA's outlets and Hue's plugs. The hub's device list cannot show which others would work.
- * Tuya's plugs have hundreds of brands, and either lose `on_time` in their converter or take it for a delayed toggle
- * (https://github.com/Koenkk/zigbee2mqtt/issues/22182). Others get the standard command and ignore it (issues 27913 and 32478).
- */
+/** Tuya's plugs lose `on_time` in their converter, or take it for a delayed toggle: https://github.com/Koenkk/zigbee2mqtt/issues/22182 */
+const TUYA = /^(?:tuya|_T[YZ]|TS\d{3})/i;
+/** IKEA's outlets and Hue's plugs obey the timer. Some others ignore it (zigbee2mqtt's issues 27913 and 32478). */
 const TIMED_MODELS = [
   /^E(?:160[3x]|170[2-9]|1710|1902|22[01x]4|2206|222[034]|22xx)(?:\/|$)/,
   /^(?:929002240(?:401|7|8)|9290024426|929003050(?:601|9)|8718699689308|8719514342361)$/,
@@ -26,8 +24,8 @@ export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
       topic: `${address}/set`,
       payload: JSON.stringify({ [output]: isOn ? 'ON' : 'OFF' }),
     }),
-    timer(address, output, seconds, { model = '' }) {
-      if (!TIMED_MODELS.some((pattern) => pattern.test(model))) return undefined;
+    timer(address, output, seconds, { manufacturer = '', model = '', zigbeeModel = '' }) {
+      if ([manufacturer, model, ...zigbeeModel.split('/')].some((name) => TUYA.test(name))) return undefined;
       // Name the endpoint in the topic, so that it applies to `on_time` too.
       const topic = `${address}${output.slice('state'.length).replace('_', '/')}/set`;
       // The plain command comes first, because the hub publishes no state in response to the timed one.
@@ -35,6 +33,7 @@ export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
       return {
         on: requests.map((request) => ({ topic, payload: JSON.stringify(request) })),
         release: [],
+        isUncertain: !TIMED_MODELS.some((pattern) => pattern.test(model)),
         caveat: 'A Zigbee plug does not confirm its timer, so test yours once.',
       };
     },
