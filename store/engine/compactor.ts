@@ -200,7 +200,10 @@ export class Compactor {
     const { points, catalogue } = this.#state;
     const { places, sealer, onSealed } = this.#options;
     // Waits for the batch's log appends: failed ones give up their positions, so its end position is only known afterwards.
-    await Promise.allSettled([...batch.appends]);
+    // The flush applies the tombstones of later batches, so it waits for their rewrites too.
+    const pending = () => [batch, ...this.#unloggedRewrites()].flatMap(({ appends }) => [...appends]);
+    do await Promise.allSettled(pending());
+    while (pending().length > 0);
     const files = filesOf(batch, {
       newId: () => catalogue.newId(),
       nowNs: (policy) => this.#options.expiry.nowNs(policy),
@@ -274,7 +277,12 @@ export class Compactor {
         if (this.#closing.signal.aborted) return;
         const files = filesToMerge(this.#filesOf(policy), this.#retentionOf(policy), 'similar');
         if (files.length === 0) break;
-        await this.#assertMergeFits(files);
+        try {
+          await this.#assertMergeFits(files);
+        } catch {
+          // The next policy's merges may be small enough.
+          break;
+        }
         await this.#merge(policy, files);
       }
     }
@@ -307,7 +315,7 @@ export class Compactor {
     }
     const { generation } = inputs.at(-1) as StoredFile;
     try {
-      await this.#awaitDeletions(policy);
+      if (this.#unloggedRewrites().length > 0) await this.seal();
       await this.#note([
         ...inputs.map(({ file }) => ['dropFile', file.id] as const),
         ...result.files.map((file) => ['addFile', file.id, policy.id, generation] as const),
@@ -324,12 +332,10 @@ export class Compactor {
     return result.files.reduce((sum, { rows }) => sum + rows, 0);
   }
 
-  /** A deletion of single values writes the others back. They must be durable before the files that hold them are dropped. */
-  async #awaitDeletions({ measurements }: PolicyRecord): Promise<void> {
-    if (![...measurements.values()].some(({ deletions }) => deletions.length > 0)) return;
-    const { points } = this.#state;
-    const appends = await Promise.allSettled([...points.active.appends]);
-    if (points.frozen.length > 0 || appends.some(({ status }) => status === 'rejected')) await this.seal();
+  /** A deletion of single values writes the others back. These batches hold such values that are not durable yet. */
+  #unloggedRewrites(): Batch[] {
+    const { frozen, active } = this.#state.points;
+    return [...frozen, active].filter(({ unloggedRewrites }) => unloggedRewrites > 0);
   }
 
   /** Drops a tombstone once every file that it covers was written after it, and so excludes the deleted points. */

@@ -145,6 +145,7 @@ export class ColumnarEngine implements Engine {
 
   async erase(request: EraseRequest): Promise<number | undefined> {
     await this.space.prepareDeletion();
+    if (request.device !== undefined && request.startMs === undefined) await this.space.prepareRewrite();
     while (this.#compactor.isFull) await this.#compactor.room();
     const database = this.database(request.database);
     const { change, nextMs } = database === undefined ? {} : planErasure(database, request);
@@ -297,8 +298,12 @@ export class ColumnarEngine implements Engine {
     this.#state.change(change);
     const isDeletion = /^(?:drop|delete|alter)/.test(change.type);
     if (isDeletion) this.space.noteDeletion();
+    const batch = this.#state.points.active;
+    const isRewrite = change.type === 'deleteRange' && change.rewrite !== undefined;
+    if (isRewrite) batch.unloggedRewrites++;
     try {
       await this.#append(encodeChange(change, nowMs));
+      if (isRewrite) batch.unloggedRewrites--;
     } catch {
       if (isDeletion) await this.space.prepareDeletion();
       // The log append failed, so persist the change by a flush instead: it is already applied, and later writes depend on it.

@@ -12,6 +12,8 @@ export interface Batch {
   /** The log position after the batch's last durable record. */
   nextPosition: number;
   readonly appends: Set<Promise<unknown>>;
+  /** Deletions whose surviving values are in this batch but not in the log. Their older copies must stay on disk meanwhile. */
+  unloggedRewrites: number;
   /** A sequence number, set when the batch is closed for flushing; later batches have greater ones. */
   generation: number;
   /** Catalogue changes to commit with these points. */
@@ -214,6 +216,7 @@ function newBatch(): Batch {
     memory: { bytes: 0 },
     nextPosition: 0,
     appends: new Set(),
+    unloggedRewrites: 0,
     generation: Number.POSITIVE_INFINITY,
     changes: [],
     tables: new Map(),
