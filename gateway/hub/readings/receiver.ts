@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { Cache, getOrCreate } from '../../../core/collections/index.ts';
+import { assertRoom, freeBytesOf, keepBytesFor } from '../../../core/files/index.ts';
 import { msOf } from '../../../core/history/index.ts';
 import { decodeBatch } from '../../../core/hub/points.ts';
 import { encodeReceipt, LAYOUT_BYTES_MAX, readSection } from '../../../core/hub/readings.ts';
@@ -44,7 +45,13 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
   const outputs = new HubOutputs(site.store, clock, deps.random.below(2 ** 32));
   const latestMs = (): number =>
     cluster.knowsTime && !cluster.mayBeBehind ? clock.wallMs() + READING_LIMITS.futureMsMax : LATEST_MS;
-  const writer = new HubWriter({ outputs, usage, clock, latestMs, signal: stopping.signal });
+  const checkSpace = async (isLive: boolean): Promise<void> => {
+    if (!outputOf(config.store).isEmbedded) return;
+    // Live readings stop when the hub's own do; a backlog stops earlier, as an import does.
+    const { freeBytesMin } = config.buffer;
+    assertRoom('the hub', await freeBytesOf(config.dataDir), 0, isLive ? freeBytesMin : keepBytesFor(freeBytesMin));
+  };
+  const writer = new HubWriter({ outputs, usage, clock, latestMs, checkSpace, signal: stopping.signal });
   const touch = toucherOf(site);
   writer.onStored((from, points) => {
     const times = points.map(msOf);

@@ -15,6 +15,8 @@ export interface WriterOptions {
   clock: Clock;
   /** The latest timestamp to accept. */
   latestMs(): number;
+  /** Rejects if the disk is too full for such readings. */
+  checkSpace?(isLive: boolean): Promise<void>;
   signal: AbortSignal;
 }
 
@@ -55,7 +57,7 @@ export class HubWriter {
     points: readonly Point[],
     options: WriteOptions = {},
   ): Promise<Receipt & { stored: number }> {
-    const { outputs, usage, clock, signal } = this.#options;
+    const { outputs, usage, clock, checkSpace, signal } = this.#options;
     const { isLive = false, mustFlush = true } = options;
     const [nowMs, latestMs] = [clock.wallMs(), this.#options.latestMs()];
     if (this.paused.has(from.site) || !this.queue.allows(from.site, points.length))
@@ -70,6 +72,7 @@ export class HubWriter {
     });
     this.queue.add(from.site, points.length);
     try {
+      if (checkSpace && valid.length > 0) await checkSpace(isLive);
       const isGrouped = valid.length <= GROUPED.pointsMax && valid.every((one) => msOf(one) > nowMs - GROUPED.ageMsMax);
       const { rejected, flush } = await (isGrouped ? outputs.writeGrouped(valid) : outputs.write(valid));
       const refused = new Set(rejected.map(({ index }) => index));

@@ -15,3 +15,10 @@ it("releases only the missing part of every node's reserve", async () => {
   await node.cli('site set --retention 30d --dry-run');
   expect(files.map((file) => statSync(file).size)).toEqual([3 * MIB, 3 * MIB]);
 });
+
+it('refuses to copy history on a low disk', async () => {
+  const { node } = await startSite();
+  node.disk.fill(100 * MIB);
+  for (const verb of ['rename', 'merge'])
+    await expect(node.cli(`device ${verb} a b`)).rejects.toThrow(/too little space/);
+});

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { DELIVERY } from '../../../../core/operations/delivery.ts';
 import { uplink } from '../../../../gateway/features/uplink.ts';
@@ -7,6 +7,7 @@ import { lateFromMs, noteLateWrite } from '../../../../gateway/wiring/late-write
 import { connect } from '../../../broker/support/harness.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { startHub, startSite } from '../../../support/hub.ts';
+import { TestDisk } from '../../../support/in-process/disk.ts';
 import { embeddedStore } from '../../pipeline/retime/site.ts';
 
 const DAY_MS = 86_400_000;
@@ -48,4 +49,21 @@ it("stores a site's readings under its name, apart from the hub's own", async ()
     [{ site: 'home', device: 'fan' }, [9, null, null]],
     [{ site: 'shop', device: 'pump' }, [1.5, 'eco', 1]],
   ]);
+});
+
+it("keeps its readings while the hub's disk is low", async () => {
+  const { target, client } = await embeddedStore();
+  const hub = await startHub({ config: { store: target } });
+  const shop = await startSite(hub, 'shop', { sources: [readingsSources] });
+  const disk = new TestDisk(hub.site.config.dataDir);
+  onTestFinished(() => disk.detach());
+  disk.fill(10_000_000);
+  const { mqtt } = await connect(shop.broker.port);
+  await mqtt.publishAsync('mesh/v1/home/pump/state', '{"level":2}', { qos: 1 });
+  const findings = () => JSON.stringify(hub.site.features.with('findings').map((each) => each.findings()));
+  await expect.poll(findings, PATIENT).toContain('The disk of the hub has too little space');
+  const stored = () => client.query('SELECT level FROM reading');
+  expect(await stored()).toEqual([]);
+  disk.repair();
+  await expect.poll(stored, PATIENT).toHaveLength(1);
 });
