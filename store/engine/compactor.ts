@@ -48,6 +48,8 @@ export class Compactor {
   #failure: LatticeError | undefined;
   seals = 0;
   compactions = 0;
+  /** Sweeps that are queued or running. They may be using space that the reserve has lent. */
+  activeSweeps = 0;
 
   constructor(state: StoreState, options: CompactorOptions) {
     this.#state = state;
@@ -112,6 +114,7 @@ export class Compactor {
     const { reserve } = this.#options;
     const shareMin = GONE_SHARE_MIN[(await reserve.isDiskLow()) ? 'onLowDisk' : 'usual'];
     if (!points.files.some(isGone) && this.#filesToShrink(shareMin).length === 0) return 0;
+    this.activeSweeps++;
     // Queued behind compactions, which may be reading these files.
     return this.#queue(async () => {
       const before = points.fileRows;
@@ -131,7 +134,7 @@ export class Compactor {
           went += file.rows - (await this.#merge(policy, [file]));
       }
       return went;
-    });
+    }).finally(() => this.activeSweeps--);
   }
 
   async check(): Promise<JobResult> {

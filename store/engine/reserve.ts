@@ -56,7 +56,7 @@ export class Reserve {
       // The margin avoids a rewrite each time that the log is trimmed.
       if (size > wanted + (free < keepBytesFor() ? min : max)) return truncate(this.#path, wanted);
       // A low disk gives only the minimum and what was lent, in case the owner has to delete more.
-      const spare = free - (free < FREE_BYTES_MIN ? min : FREE_BYTES_MIN + 2 * min);
+      const spare = free - (free < FREE_BYTES_MIN ? 2 * WORKING_BYTES : FREE_BYTES_MIN + 2 * min);
       const allowed = Math.max(free - keepBytesFor() - min, Math.min(spare, Math.max(min - size, this.#lentBytes)));
       for (let left = Math.min(wanted - size, allowed, Math.max(max, this.#lentBytes)); left >= MIB; left -= MIB) {
         // Random bytes, since some file systems allocate no space for zeros. Small syncs do not hold up those of the logs.

@@ -62,6 +62,7 @@ export class Space implements StoreSpace {
     const isSweepDue = this.#isSweepDue;
     this.#isSweepDue = false;
     if (isSweepDue && (await reserve.isDiskLow())) await compactor.sweep();
+    if (compactor.activeSweeps > 0) return;
     const fileBytesMax = state.points.files.reduce((max, { file }) => Math.max(max, file.bytes), 0);
     await reserve.refill(state.points.fileBytes + log.bytes, fileBytesMax);
   }

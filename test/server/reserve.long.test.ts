@@ -81,6 +81,8 @@ describe.skipIf(!isMounted)(`a node short of space${isMounted ? '' : ' (needs ro
     await fill();
     await json(node, 'site set --retention 60d --yes');
     await soon(() => expect(chunkBytes()).toBeLessThan(0.7 * before));
+    const reserve = join(node.dataDir, 'store/space.reserve');
+    await soon(() => expect(statSync(reserve).size).toBeGreaterThanOrEqual(4 * MIB));
   });
 
   it('deletes a device at 0 bytes, and frees the space', async () => {
