@@ -63,7 +63,7 @@ const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 export interface EngineOptions
   extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
     Pick<NoDataOptions, 'reporting' | 'hasLogin'>,
-    Pick<FallbackOptions, 'disk'> {
+    Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
   site: string;
   gateway: string;
   timeZone: () => string | undefined;

@@ -24,6 +24,8 @@ export interface FallbackOptions {
   group: Coordinator;
   mirror: Mirror;
   disk: { load(): Promise<SavedAlerts | undefined>; save(text: string): Promise<void> };
+  /** The probe then writes, so that a leader finds its full disk before it proposes an alert. */
+  isDiskUnwritable?: () => boolean;
   /** Called when the mirror or the mode has changed. */
   onChange: () => void;
   clock: Clock;
@@ -86,7 +88,7 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     const call = { signal, timeoutMs: PROBE_TIMEOUT_MS };
     try {
       await group.get(HEAD_KEY, call);
-      if (this.#hasWriteFailed) await group.put(probeKey(gateway), '0', call);
+      if (this.#hasWriteFailed || this.#options.isDiskUnwritable?.()) await group.put(probeKey(gateway), '0', call);
       this.#hasWriteFailed = false;
       if (this.#base !== undefined) await this.#rejoin(this.#base, signal);
       this.failure = undefined;

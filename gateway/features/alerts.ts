@@ -125,6 +125,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     clock,
     random: deps.random.fork('alerts'),
     log: deps.log,
+    isDiskUnwritable: () => readings.isDiskUnwritable,
     disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
     devices: { entries: site.devices.scan, lastSeen: (name) => state.devices.lastSeen(name) },
     entryOf: site.devices.entry,
