@@ -19,8 +19,9 @@ export function awayChanges(
     if (seenMs === undefined) return nowMs - record.sinceMs > REMOVED_MS ? [{ op: 'delete', range: { key } }] : [];
     // A clock step also moves the last-seen time of a device that is off.
     if (isOff(device)) return record.offMs === seenMs ? [] : [put(key, { ...record, offMs: seenMs })];
-    const isBack = Math.abs(seenMs - (record.offMs ?? record.sinceMs)) > (record.offMs ? 1_000 : SWITCH_OFF_MS);
-    return isBack ? [{ op: 'delete', range: { key } }] : [];
+    const isBack = record.offMs ? Math.abs(seenMs - record.offMs) > 1_000 : seenMs - record.sinceMs > SWITCH_OFF_MS;
+    // A record from the future was made under a wrong clock, and would never end.
+    return isBack || record.sinceMs > nowMs + SWITCH_OFF_MS ? [{ op: 'delete', range: { key } }] : [];
   });
   return changes.slice(0, PER_COMMIT);
 }

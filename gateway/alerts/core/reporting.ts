@@ -4,7 +4,7 @@ import { isClimate, sendsOnChange } from './quantity.ts';
 /*
  * Learns how a device reports, and so how long it may be silent. A periodic device is missed after a few of its longest recent gaps.
  * One that sends on change gets much longer, and no limit at all if its value can stay the same for ever. An outage must not count as a
- * normal gap, so a single one at most doubles the estimate.
+ * normal gap, so one gap at most doubles the estimate, and a periodic device's outage leaves it as it is.
  */
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
@@ -14,12 +14,12 @@ export const SILENCE_MS = { periodic: 3 * MINUTE_MS, climate: 3 * HOUR_MS, unkno
 const LEARNING_MS = 3 * DAY_MS;
 /** Each regular gap adds one, and each irregular gap takes one away. */
 const EVIDENCE = { first: 1, needed: 4, max: 20 };
-/** The longest gap is forgotten over this many periodic readings, or else over this time. */
+/** The longest gap is forgotten over this many periodic readings, or over this time. */
 const MEMORY = { readings: 2_000, ms: 60 * DAY_MS };
 /** Messages this close together are one report. */
 const BURST_MS = { min: 500, max: 3_000 };
 /** Outages that keep recurring, as an inverter's nights do, become normal. One counts twice if the last was half a day before. */
-const PAUSES = { needed: 5, withinMs: 2 * DAY_MS };
+const PAUSES = { needed: 5, withinMs: 3 * DAY_MS };
 const READINGS_MAX = 10;
 /** More readings that are too old, over a longer time, are not just a backlog. */
 const SKIPPED = { readings: 5, spanMs: MINUTE_MS };
@@ -152,7 +152,8 @@ export class ReportingLearner {
       delete learned.pause;
       this.#savedStage = -1;
     }
-    if (gapMs > Math.max(GAPS_MISSED * knownGapMs, SILENCE_MS[isRegular ? 'periodic' : 'climate']) && gapMs < DAY_MS) {
+    const isOutage = gapMs > Math.max(GAPS_MISSED * knownGapMs, SILENCE_MS[isRegular ? 'periodic' : 'climate']);
+    if (isOutage && gapMs < DAY_MS) {
       const { count = 0, lengthMs = gapMs, endMs: lastMs = endMs } = learned.pause ?? {};
       learned.pause = {
         count: count + (endMs - lastMs > DAY_MS / 2 ? 2 : 1),
@@ -163,8 +164,14 @@ export class ReportingLearner {
     }
     const plausibleMs = isRegular ? 0 : knownMs < LEARNING_MS ? SILENCE_MS.unknown : SILENCE_MS.climate / 2;
     // Two long gaps in a row are a new interval.
-    const acceptedMs = Math.min(gapMs, Math.max(2 * knownGapMs, plausibleMs, this.#lastGapMs));
-    learned.gapMs = Math.max(acceptedMs, knownGapMs * (1 - (isRegular ? 1 / MEMORY.readings : acceptedMs / MEMORY.ms)));
+    const acceptedMs = Math.min(
+      gapMs,
+      Math.max(isRegular && isOutage ? 0 : 2 * knownGapMs, plausibleMs, this.#lastGapMs),
+    );
+    learned.gapMs = Math.max(
+      acceptedMs,
+      knownGapMs * (1 - Math.max(isRegular ? 1 / MEMORY.readings : 0, acceptedMs / MEMORY.ms)),
+    );
     const wasAway = this.#isOverheard && knownMs < DAY_MS && gapMs > HOUR_MS;
     learned.knownMs = wasAway ? 0 : Math.min(LEARNING_MS, knownMs + acceptedMs);
     this.#lastGapMs = gapMs;

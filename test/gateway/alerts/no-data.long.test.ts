@@ -177,6 +177,15 @@ it('reports one absent device among those that a rule names', async () => {
   expect(site.sent).toMatchObject(['firing', 'resolved'].map((state) => ({ state, device: 'b', isMissing: true })));
 });
 
+it('can put away a slow sensor that last reported over a day ago', async () => {
+  await site.add({ when: WARM });
+  site.send('pond', { temperature: -20 });
+  await wait(25 * HOUR);
+  await site.settle(site.service.setAway('pond', true, 'ada'));
+  await wait(DAY);
+  expect(site.sent).toEqual([]);
+});
+
 it('fires on the reading with which a device returns from being put away', async () => {
   await site.add({ when: 'leak == true', forMs: MINUTE });
   site.send('cellar', { leak: false });

@@ -11,7 +11,7 @@ import { sweep } from '../../../support/tier.ts';
 const [S, MINUTE, HOUR, DAY] = [1_000, 60_000, 3_600_000, 86_400_000];
 
 /** `next` gives the gap before a reading, and its value. The site restarts every 20 days, with what was saved. */
-function live({ next, kind = 'climate', input = undefined, forMs = 365 * DAY }: any, seed = 1) {
+function live({ next, kind = 'climate', input = undefined, forMs = 365 * DAY }, seed = 1) {
   const random = seededRandom(`reporting-${seed}`);
   const chance = () => (random.below(1e9) + 1) / 1e9;
   let [saved, alarms, writes] = [firstReporting(), 0, 0];
@@ -69,6 +69,11 @@ it('does not take outages, or the pauses of the installation, for the interval',
   const gaps = { 1: HOUR, 300: 20 * HOUR, 400: 170 * S, 500: 5 * MINUTE };
   const next = (chance, _, count) => [gaps[count] ?? S, noise(chance)];
   expect(live({ next, forMs: 21.3 * HOUR })).toMatchObject({ alarms: 2, limitMs: 3 * MINUTE });
+});
+
+it('does not add up the outages of a daily sensor', () => {
+  const next = (chance, _, count) => every(count % 15 === 14 ? 9 * DAY : DAY)(chance);
+  expect(live({ next }).limitMs).toBeLessThan(4 * DAY);
 });
 
 it('learns a longer interval from two gaps, and a nightly pause from three', () => {

@@ -1,0 +1,163 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { seededRandom } from '../../core/random/index.ts';
+import { eventually } from '../support/eventually.ts';
+import { startSite } from '../support/in-process/index.ts';
+import { sweep } from '../support/tier.ts';
+import { WebhookReceiver } from '../support/webhook.ts';
+import { connect } from './served-node.ts';
+
+/*
+ * A shop's year on `serve`. Its freezers report once a day, because the cost is in the number of clock steps; reporting.test.ts has
+ * years of faster sensors. CI runs the first weeks on one node, and `test:full` the whole year, also on three.
+ */
+
+const [MINUTE, DAY] = [60_000, 86_400_000];
+/** A dead sensor is due after 3.5 of its longest gaps, which a missed reading may have doubled. */
+const TURNS_MAX = 10;
+const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
+
+async function startShop(size: number) {
+  const random = seededRandom(`year-${size}-${SEED}`);
+  const [phone, monitor] = [await WebhookReceiver.start(), await WebhookReceiver.start()];
+  const { node, nodes, clock } = await startSite({ nodes: size, at: '2031-01-01' });
+  const freezers = ['a', 'b', 'c'].map((id) => ({ id, name: id, isWarm: false, offsetMs: 0, fault: '' }));
+  const world = { turns: 0, isOnline: true, hasBeaten: false, messages: [], log: [] as string[] };
+  const pick = <T>(items: T[]): T => items[random.below(items.length)] as T;
+  const cli = (...args: [string, ...string[]]) => eventually(() => node.cli(...args));
+  let client = await connect(node, node.endpoints, { keepalive: 0 });
+  onTestFinished(() => Promise.all([phone.stop(), monitor.stop(), client.endAsync(true)]).then());
+  phone.respond = (response) => {
+    if (world.isOnline) world.messages.push(JSON.parse(phone.requests.pop()!.body));
+    response.writeHead(world.isOnline ? 200 : 503).end();
+  };
+
+  /** A day. Most of it is a pause of the machines, after which they run for `awakeMs`. */
+  async function turn(awakeMs = 5_000) {
+    const calls = monitor.requests.length;
+    if (!client.connected) client = await eventually(() => connect(node, node.endpoints, { keepalive: 0 }));
+    const send = (id, values) => client.publish(`mesh/v1/home/${id}/state`, JSON.stringify(values), { qos: 1 });
+    for (const { id, isWarm, offsetMs, fault } of freezers) {
+      const temperature = fault === 'probe' ? null : (isWarm ? 4 : -20) + random.below(10) / 10;
+      if (fault !== 'dead') send(id, { temperature, rssi: -60, ts: Date.now() + offsetMs });
+    }
+    if (world.turns % 100 === 0) send('door', { open: false });
+    if (random.below(10) === 0) send(`car-${world.turns}`, { temperature: 20 });
+    await clock.advance(1_500);
+    await clock.advance(DAY - 1_500 - awakeMs, { stepMs: DAY, shortMs: 0 });
+    await clock.advance(awakeMs, { stepMs: awakeMs / 5 });
+    world.hasBeaten = monitor.requests.length > calls;
+    world.turns++;
+  }
+
+  /** Changes that must not disturb the watch. */
+  const edits = {
+    rename: async (freezer) => {
+      await cli(`device rename ${freezer.name} ${freezer.id}${world.turns} --yes`);
+      freezer.name = `${freezer.id}${world.turns}`;
+    },
+    label: ({ name }) => cli(`device set ${name} --label`, `Freezer ${world.turns}`),
+    limit: () => cli('alert edit thaw --when', `any temperature > ${-10 - random.below(5)}`),
+    silence: () => cli('alert silence thaw --for 1h'),
+    restart: async () => {
+      const one = pick(nodes);
+      await one.interrupt();
+      await one.up();
+    },
+  };
+  async function edit() {
+    const [name, change] = pick(Object.entries(edits));
+    world.log.push(name);
+    await change(pick(freezers));
+  }
+
+  const setting = (key, bad, good) => (freezer) => {
+    freezer[key] = bad;
+    return () => Object.assign(freezer, { [key]: good });
+  };
+  const onDisk = (spoil) => () => {
+    const { disk } = pick(nodes);
+    spoil(disk);
+    return () => disk.repair();
+  };
+  /** Each returns its repair. */
+  const faults = {
+    'dead sensor': setting('fault', 'dead', ''),
+    'failed probe': setting('fault', 'probe', ''),
+    'slow clock': setting('offsetMs', -6 * MINUTE, 0),
+    'fast clock': setting('offsetMs', 60 * MINUTE, 0),
+    'no internet': () => setting('isOnline', false, true)(world),
+    'retyped location': async ({ name }) => {
+      await cli(`device set ${name} --location`, 'Shop 1');
+      return () => cli(`device set ${name} --location Shop`);
+    },
+    'full disk': onDisk((disk) => disk.fill(pick([0, 50 * 2 ** 20]))),
+    'read-only card': onDisk((disk) => disk.break('EROFS')),
+    ...(size > 1 && {
+      'lost node': async () => {
+        const lost = pick(nodes.slice(1));
+        await lost.interrupt();
+        return () => lost.up();
+      },
+    }),
+  };
+
+  await turn();
+  for (const { name } of freezers) await cli(`device set ${name} --location Shop`);
+  await cli(`alert contact add owner --webhook ${phone.url}`);
+  await cli('alert add thaw --location Shop --for 10m --contact owner --when', 'temperature > -15');
+  await cli('alert add fire --contact owner --when', 'any temperature > 60');
+  await cli('alert add door --contact owner --device door --when', 'open == true');
+  await cli(`alert heartbeat set ${monitor.url} --idle 7d`);
+  while (world.turns < 6) await turn();
+  return { world, freezers, faults, random, pick, cli, turn, edit };
+}
+
+describe.each(sweep([1], [1, 3]))(`a shop with %i nodes (seed ${SEED})`, { timeout: sweep(5, 19) * MINUTE }, (size) => {
+  it('reports each warm freezer, or that it has no data, or stops its heartbeat', async () => {
+    const { world, freezers, faults, random, pick, turn, edit } = await startShop(size);
+    let deck = [];
+    while (world.turns < sweep(26, 365)) {
+      if (deck.length === 0) deck = Object.entries(faults);
+      const [[name, cause], freezer] = [deck.splice(random.below(deck.length), 1)[0]!, pick(freezers)];
+      const until = async (what: string, holds: () => boolean) => {
+        for (let turns = 0; turns < TURNS_MAX && !holds(); turns++) await turn();
+        const heard = world.messages.map(({ rule, summary }) => `${rule}: ${summary}`);
+        expect(holds(), `${what} in turn ${world.turns}, after ${world.log.slice(-6)}; heard ${heard}`).toBe(true);
+      };
+      const count = (state) => world.messages.filter((each) => each.state === state && !each.isPast).length;
+      const isTold = () =>
+        world.messages.some(({ state, devices }) => state === 'firing' && devices.includes(freezer.name));
+      await edit();
+      world.log.push(name);
+      const repair = await cause(freezer);
+      freezer.isWarm = true;
+      // The heartbeat is the last resort, so it only counts while the phone cannot be reached.
+      await until('told', () => isTold() || (!world.isOnline && !world.hasBeaten));
+      await repair();
+      await until('delivered', isTold);
+      freezer.isWarm = false;
+      await turn();
+      await until('recovered', () => count('firing') === count('resolved') && world.hasBeaten);
+      expect(world.messages.splice(0).filter(({ devices }) => devices.some((each) => each !== freezer.name))).toEqual(
+        [],
+      );
+    }
+  });
+
+  it('sends no message while it is healthy', async () => {
+    const { world, freezers, cli, turn, edit } = await startShop(size);
+    const turns = sweep(21, 365);
+    // To the site's own check, the pauses of three nodes are real problems: elections, and an uncertain clock.
+    if (size === 1) await cli('site set --notify owner');
+    while (world.turns < turns) {
+      const spare = freezers[0]!;
+      const fault = world.turns > turns / 3 && world.turns < (2 * turns) / 3 ? 'dead' : '';
+      if (fault && !spare.fault) await cli(`device set ${spare.name} --away`);
+      spare.fault = fault;
+      if (world.turns % sweep(6, 20) === 0) await edit();
+      await turn(size === 1 ? 35_000 : undefined);
+      expect(world.messages, `turn ${world.turns}, after ${world.log.slice(-6)}`).toEqual([]);
+    }
+    expect(world.hasBeaten).toBe(true);
+  });
+});
