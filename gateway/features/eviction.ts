@@ -1,3 +1,4 @@
+import type { Registry } from 'prom-client';
 import { messageOf } from '../../core/errors/index.ts';
 import { hearsPassersBy } from '../../core/inputs/index.ts';
 import { addCounter } from '../../core/net/http/index.ts';
@@ -41,10 +42,7 @@ function start(site: Site): Running | undefined {
   });
   return {
     status: () => ({ devicesEvictedTotal: evictedTotal }),
-    fillMetrics(registry) {
-      const help = 'Unclaimed, briefly seen devices that made room for new ones';
-      addCounter(registry, 'lattice_devices_evicted_total', help).inc(evictedTotal);
-    },
+    fillMetrics: (registry) => fillEvictionMetrics(registry, evictedTotal),
     stop: () => [unwatch(), unsubscribe(), round.cancel(), pause.cancel(), cleanUp.cancel()],
   };
 }
@@ -78,4 +76,9 @@ function forgetRemoved({ state, readings, features }: Site): void {
     registry.remove(row.site, row.device);
     for (const each of features.with('onForgotten')) each.onForgotten(row.site, row.device);
   }
+}
+
+export function fillEvictionMetrics(registry: Registry, evictedTotal: number): void {
+  const help = 'Unclaimed, briefly seen devices that made room for new ones';
+  addCounter(registry, 'lattice_devices_evicted_total', help).inc(evictedTotal);
 }

@@ -8,6 +8,7 @@ import { anomaliesConfigSchema } from '../../../gateway/analytics/anomalies/conf
 import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
 import { fillFieldMetrics, fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
 import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.ts';
+import { fillEvictionMetrics } from '../../../gateway/features/eviction.ts';
 import { fillSiteMetrics } from '../../../gateway/features/sites.ts';
 import { fillJobMetrics } from '../../../gateway/jobs/scheduler/metrics.ts';
 import { fillMetrics as fillStoreMetrics } from '../../../store/http/metrics.ts';
@@ -28,6 +29,7 @@ const SOURCES: Record<string, Fill[]> = {
     fillJobMetrics,
     fillAlertMetrics,
     fillSiteMetrics,
+    fillEvictionMetrics,
     (registry) => alerts.fillMetrics(registry),
   ],
   store: [fillStoreMetrics],
