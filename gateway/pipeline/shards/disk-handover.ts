@@ -49,7 +49,7 @@ export class DiskHandover {
 
   /** Call twice a second. */
   tick(): Handovers {
-    const { gateway, peers, hasDiskFault, wallMs } = this.#options;
+    const { gateway, peers, hasDiskFault, wallMs, canRead } = this.#options;
     this.#tick++;
     this.#faultTicks = hasDiskFault() ? this.#faultTicks + 1 : 0;
     if (this.#tick >= this.#failingUntil) this.#failedMs = wallMs();
@@ -62,10 +62,12 @@ export class DiskHandover {
     if (this.#tick >= this.#failingUntil) return handovers;
     const names = [...this.#heard.keys()].sort();
     const healthy = names.filter((name) => !handovers.has(name));
-    const failedMs = (name: string): number => this.#heard.get(name)?.failedMs ?? this.#failedMs;
+    // A gateway that cannot read shards must not be the one that watches them.
+    const ownMs = canRead() ? this.#failedMs : 0;
+    const failedMs = (name: string): number => this.#heard.get(name)?.failedMs ?? ownMs;
     const last = [...names, gateway].sort().reduce((one, other) => (failedMs(other) > failedMs(one) ? other : one));
     const heirs = healthy.length > 0 || last === gateway ? healthy : [last];
-    for (const peer of peers()) this.#send(peer, { heirs, failedMs: this.#failedMs });
+    for (const peer of peers()) this.#send(peer, { heirs, failedMs: ownMs });
     return handovers.set(gateway, heirs);
   }
 
