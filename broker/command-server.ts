@@ -2,6 +2,8 @@ import { generate, type IConnectPacket, type Packet, parser } from 'mqtt-packet'
 import type { Logger } from 'pino';
 import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator, type Identity } from '../core/auth/index.ts';
+import { codeOf } from '../core/errors/index.ts';
+import type { BrokerConnectorOptions } from '../core/net/mqtt/index.ts';
 import { filterMatches } from '../core/protocol/index.ts';
 import type { Clock } from '../core/time/index.ts';
 import type { BrokerConfig } from './config/config.ts';
@@ -19,12 +21,16 @@ const UNAVAILABLE = { returnCode: 3, reasonCode: 0x88 };
 interface Command {
   topic: string;
   payload: string;
+  /** It must not be repeated when a client subscribes again. */
+  isOnce?: boolean;
 }
 
 export interface CommandServerOptions {
   config: BrokerConfig;
   clock: Clock;
   log: Logger;
+  /** The other nodes' brokers, which know of accounts that were revoked since the disk failed. */
+  peers: BrokerConnectorOptions;
   /** The commands for a client that subscribes now. */
   current: () => Command[];
 }
@@ -36,10 +42,11 @@ export interface CommandServerOptions {
 export async function startCommandServer(
   options: CommandServerOptions,
 ): Promise<{ send(command: Command): void; stop(): Promise<void> }> {
-  const { config, clock, current } = options;
+  const { config, clock, current, peers } = options;
   const authenticator = new Authenticator({ ...config, clock });
   const policy = { ...config, directory: authenticator.directory };
-  followAccounts({ ...policy, tls: undefined, brokers: [], clock });
+  const accounts = followAccounts({ ...policy, tls: peers.tls, brokers: peers.brokers, clock });
+  const recipients = new WeakMap<Command, Set<string>>();
   const logins = new ClientAuthenticator(authenticator, config.allowAnonymous);
   const clients = new Set<(command: Command) => void>();
 
@@ -53,15 +60,24 @@ export async function startCommandServer(
       if (!stream.destroyed) stream.write(generate(packet, login));
     };
     const send = (command: Command): void => {
-      if (permissions?.mayRead(command.topic) && filters.some((filter) => filterMatches(filter, command.topic)))
-        write({ cmd: 'publish', ...command, qos: 0, retain: false, dup: false });
+      const { topic, payload } = command;
+      const filter = filters.find((each) => filterMatches(each, topic));
+      const recipient = `${login.username}\0${filter}`;
+      if (filter === undefined || !permissions?.mayRead(topic) || recipients.get(command)?.has(recipient)) return;
+      if (command.isOnce) recipients.set(command, (recipients.get(command) ?? new Set<string>()).add(recipient));
+      write({ cmd: 'publish', topic, payload, qos: 0, retain: false, dup: false });
     };
     const admit = async ({ username, password, clientId }: IConnectPacket): Promise<void> => {
-      connection.identity = await logins.identify({ address, certificate, username, password }).catch(() => undefined);
+      let refusal = UNAVAILABLE;
+      connection.identity = await logins.identify({ address, certificate, username, password }).catch((error) => {
+        // Many clients stop retrying after a wrong password.
+        if (codeOf(error) !== 'AUTH_THROTTLED') refusal = BAD_LOGIN;
+        return undefined;
+      });
       permissions = connection.identity && new Permissions(policy, connection.identity, clientId);
       const connack = { cmd: 'connack', sessionPresent: false } as const;
       if (!current().some(({ topic }) => permissions?.mayRead(topic)))
-        return stream.closeWith(generate({ ...connack, ...(permissions ? UNAVAILABLE : BAD_LOGIN) }, login));
+        return stream.closeWith(generate({ ...connack, ...refusal }, login));
       write({ ...connack, returnCode: 0, reasonCode: 0 });
       if (!stream.destroyed) clients.add(send);
     };
@@ -90,11 +106,21 @@ export async function startCommandServer(
   };
 
   const observer = { loginRefused() {}, publishRefused() {} };
-  const listeners = await openListeners({ ...options, serve, observer, counters: new Counters(1, clock), onRefused() {} });
+  const listeners = await openListeners({
+    ...options,
+    serve,
+    observer,
+    counters: new Counters(1, clock),
+    onRefused() {},
+  });
+  if (peers.brokers.length > 0) accounts.start();
   return {
     send(command) {
       for (const send of clients) send(command);
     },
-    stop: () => listeners.close(),
+    async stop() {
+      await listeners.close();
+      await accounts.stop();
+    },
   };
 }

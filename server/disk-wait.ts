@@ -10,7 +10,7 @@ import { loadSettings, type NetworkChoice, readSecrets, settleNetwork } from '..
 import { systemClock as clock, delay } from '../core/time/index.ts';
 import { notifySaved } from '../gateway/alerts/index.ts';
 import { holdSafeStates } from '../gateway/automations/index.ts';
-import { gatewayConfigSchema } from '../gateway/config.ts';
+import { brokersOf, gatewayConfigSchema } from '../gateway/config.ts';
 import { ownRecord, readState } from './folder.ts';
 import { createNodeLog } from './log.ts';
 import { LOG_LEVEL, type PartConfigs, partConfigs } from './plan.ts';
@@ -60,6 +60,7 @@ async function standIn(configs: PartConfigs, summary: string, signal: AbortSigna
       config: brokerConfigSchema.parse(configs.broker),
       clock,
       log,
+      peers: { brokers: brokersOf(config.broker).slice(1), tls: config.tls },
       current: () => safe?.current() ?? [],
     }));
   const safe: ReturnType<typeof holdSafeStates> | undefined =

@@ -33,6 +33,8 @@ const REPORT_MS = 60_000;
 
 export interface Saved extends Snapshot {
   wallMs: number;
+  /** Absent up to 0.4.0. */
+  timeZone?: string;
   rules: Rule[];
   refusals?: Span[];
 }
@@ -411,6 +413,7 @@ export class Engine {
         return save({
           ...this.table.snapshot(this.nowMs()),
           wallMs: clock.wallMs(),
+          timeZone: this.#options.timeZone,
           rules: [...this.rules.values()],
           refusals,
         });

@@ -23,15 +23,17 @@ export function holdSafeStates(
 ): { current(): Message[]; stop(): Promise<void> } {
   const { site, clock, log } = options;
   const latest = new Map<string, { message: Message; atMs: number }>();
+  /** By rule: the messages of its last transition, which wait for their subscribers. */
+  const actions = new Map<string, { isEntered: boolean; messages: Message[] }>();
   const send = (key: string, message: Message): undefined => {
+    latest.delete(key);
     latest.set(key, { message, atMs: clock.monotonicMs() });
     options.send(message);
   };
   const engine = new Engine({
     gateway: '',
-    // The site's time zone is in the KV store, so schedules cannot be followed.
-    timeZone: 'UTC',
-    isTimeKnown: () => false,
+    timeZone: saved?.timeZone ?? 'UTC',
+    isTimeKnown: () => saved?.timeZone !== undefined && clock.wallMs() >= saved.wallMs,
     transport: { peers: () => [], send: () => false, onFrame: () => () => {} },
     directory: { entry: () => undefined, locationOf: () => undefined, nameOf: (name) => name },
     effects: {
@@ -42,8 +44,17 @@ export function holdSafeStates(
         const gpio = { topic: meshTopic(site, ownName, 'cmd'), payload: JSON.stringify(call) };
         return send(`${ownName}:${output}`, commands?.[onOff(isOn)] ?? gpio);
       },
-      async run(action) {
-        if (action.kind === 'publish') send(JSON.stringify(action), { topic: action.topic, payload: action.payload });
+      async run(action, { rule, isEntered }) {
+        if (action.kind !== 'publish') return;
+        const message = { topic: action.topic, payload: action.payload };
+        // Without a rule, it is part of a switch's command.
+        if (rule === undefined) return send(JSON.stringify(message), message);
+        const [before, once] = [actions.get(rule.name), { ...message, isOnce: true }];
+        actions.set(rule.name, {
+          isEntered,
+          messages: before?.isEntered === isEntered ? [...before.messages, once] : [once],
+        });
+        options.send(once);
       },
     },
     save: async () => {},
@@ -54,8 +65,10 @@ export function holdSafeStates(
   engine.setRules();
   void engine.suspend('the disk cannot be written');
   return {
-    current: () =>
-      [...latest.values()].flatMap(({ message, atMs }) => (clock.monotonicMs() - atMs < CURRENT_MS ? message : [])),
+    current: () => [
+      ...[...latest.values()].flatMap(({ message, atMs }) => (clock.monotonicMs() - atMs < CURRENT_MS ? message : [])),
+      ...[...actions.values()].flatMap(({ messages }) => messages),
+    ],
     stop: () => engine.stop(),
   };
 }
