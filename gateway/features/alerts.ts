@@ -41,6 +41,9 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
         if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
         else anomalies.noteBatch(batch, from, to);
       },
+      observeUnstored(batch, index) {
+        if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, index, index + 1, anomalies);
+      },
       limits() {
         const [used, max] = [anomalies.detector?.devices ?? 0, config.anomalies.devicesMax];
         const advice = 'more are not monitored: raise gateway.anomalies.devicesMax';

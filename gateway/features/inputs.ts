@@ -1,6 +1,13 @@
 import type { FastifyRequest } from 'fastify';
 import type { Identity } from '../../core/auth/index.ts';
-import { createInputs, explainMessage, type InputRule, ruleOptions, withRules } from '../../core/inputs/index.ts';
+import {
+  createInputs,
+  explainMessage,
+  type InputRule,
+  OFF_TIMERS,
+  ruleOptions,
+  withRules,
+} from '../../core/inputs/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { INPUTS } from '../../core/operations/inputs.ts';
 import { SiteInputs } from '../admin/index.ts';
@@ -13,8 +20,22 @@ import type { Feature, Site } from '../wiring/index.ts';
 export const inputs: Feature = {
   name: 'inputs',
   start(site) {
-    const { config, clock, declarations, broker, readings, devices, owns } = site;
-    const offDelays = watchOffDelays(declarations, { site: config.site, clock, owns, publish: broker.publish });
+    const { config, clock, declarations, liveDeclarations, broker, readings, devices, owns } = site;
+    const options = { site: config.site, clock, owns };
+    const offDelays = watchOffDelays(declarations, {
+      ...options,
+      async send(topic) {
+        if (readings.fault === undefined) await broker.publish(topic, '');
+      },
+    });
+    // Rules must see a sensor go off even if that, or its "on", cannot be stored.
+    const liveOffDelays = watchOffDelays(liveDeclarations, {
+      ...options,
+      async send(topic, scope) {
+        const isStored = liveDeclarations.get(scope, OFF_TIMERS) === declarations.get(scope, OFF_TIMERS);
+        if (!isStored || readings.fault !== undefined) readings.intake.live.takeOwn(topic);
+      },
+    });
     return {
       routes: (app) => serve(router(app), site),
       findings: () =>
@@ -23,7 +44,10 @@ export const inputs: Feature = {
           const own = live.entry();
           return inputProblems(devices.entryIn(own.site, own.device) ?? own);
         }),
-      stop: () => offDelays.stop(),
+      stop() {
+        offDelays.stop();
+        liveOffDelays.stop();
+      },
     };
   },
 };

@@ -31,6 +31,8 @@ export interface Running {
   observe?(batch: ReadingBatch, from: number, to: number): void;
   /** Like `observe`, but only for a reading that is its device's newest, even if it cannot be stored. It may come twice. */
   observeNewest?(batch: ReadingBatch, index: number): void;
+  /** Called with a reading that cannot be stored now. `observe` gets it too if it is stored later. */
+  observeUnstored?(batch: ReadingBatch, index: number): void;
   /** Whether `observeNewest` must get live readings while the disk fails. */
   hasRules?(): boolean;
   /** The shards whose readings must be fetched from the brokers without the usual batching delay. */

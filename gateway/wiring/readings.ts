@@ -182,6 +182,9 @@ export class Readings {
           this.live.stream.note(batch, from, to, this.intake.takenPosition - 1);
           features?.observe(batch, from, to);
         },
+        onUnstored: (batch, index) => {
+          for (const each of features?.with('observeUnstored') ?? []) each.observeUnstored(batch, index);
+        },
         onRepeated: (reading, verdict) => {
           if (verdict === 'duplicate') devices.gatherer?.add(reading.site, 'duplicates');
           this.#unstored.repeated(reading, verdict);

@@ -11,7 +11,7 @@ import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from '../outputs/index.ts';
-import { NameClaims, scratchStore } from '../pipeline/ingest/index.ts';
+import { NameClaims, type ScratchStore, scratchStore } from '../pipeline/ingest/index.ts';
 import { SiteInspector } from '../pipeline/trace/index.ts';
 import type { LiveSettings } from '../settings/index.ts';
 import { BrokerSession } from './broker-session.ts';
@@ -51,6 +51,8 @@ export class Site {
   readonly broker: BrokerSession;
   /** What devices have declared about their messages, such as Home Assistant discovery. */
   readonly declarations: SharedStore;
+  /** Also has what was declared in messages that could not be stored. */
+  readonly liveDeclarations: ScratchStore;
   readonly claims: NameClaims;
   readonly inputs: InputParts;
   readonly readings: Readings;
@@ -108,6 +110,7 @@ export class Site {
     });
     this.broker = new BrokerSession(this);
     this.declarations = new SharedStore(this.clock);
+    this.liveDeclarations = scratchStore(this.declarations);
     this.claims = new NameClaims(this.declarations, claimEvidence(this));
     this.inputs = createInputParts(config.inputs, this.declarations, this.clock, () => this.readings.intake.addedRules);
     this.readings = new Readings({
@@ -127,7 +130,7 @@ export class Site {
       devices: this.fleet,
       features: this.features,
       inputs: this.inputs.decode,
-      forkInputs: () => createInputs(config.inputs, scratchStore(this.declarations)),
+      forkInputs: () => createInputs(config.inputs, this.liveDeclarations),
       claims: this.claims,
       declarations: this.declarations,
       feedClient: this.broker.feed,

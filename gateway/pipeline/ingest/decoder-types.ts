@@ -92,6 +92,8 @@ export interface IntakeObserver {
 export interface DecoderOptions {
   /** Only updates the live state from readings; see LiveIntake. */
   isLiveOnly?: boolean;
+  /** Gets each reading of such a decoder. */
+  onUnstored?: (batch: Decoded['batch'], index: number) => void;
   /** Gets each message from the feed that was rejected for its timestamp in the future, unless it is a backfill. */
   onFuture?: ((arrival: Arrival) => void) | undefined;
   observer?: IntakeObserver;

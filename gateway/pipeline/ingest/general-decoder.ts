@@ -250,7 +250,8 @@ export class GeneralDecoder {
       batch.pop();
       throw error;
     }
-    if (!this.#options.isLiveOnly) this.#builder.takeReading(index, arrival.era, arrival.mayBeReplay, arrival);
+    if (this.#options.isLiveOnly) this.#options.onUnstored?.(batch, index);
+    else this.#builder.takeReading(index, arrival.era, arrival.mayBeReplay, arrival);
   }
 
   #checkFuture({ tsMs, timeQuality, seq, boot }: NormalReading, receivedMs: number, era: ClockEra): void {

@@ -8,4 +8,4 @@ export type { LiveIntake } from './live-intake.ts';
 export { MeshClient } from './mesh-client.ts';
 export { CLAIMS, type ClaimEvidence, NameClaims } from './name-claims.ts';
 export { watchOffDelays } from './off-delays.ts';
-export { scratchStore } from './scratch-store.ts';
+export { type ScratchStore, scratchStore } from './scratch-store.ts';

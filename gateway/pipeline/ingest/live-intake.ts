@@ -40,6 +40,13 @@ export class LiveIntake {
     this.#future.decode({ ...arrival, counts: undefined }, Number.POSITIVE_INFINITY);
   }
 
+  /** Takes an empty message from the gateway itself. */
+  takeOwn(topic: string): void {
+    const message = { topic, payload: Buffer.alloc(0), account: '', receivedMs: Math.floor(this.#nowMs()) };
+    const arrival = { ...message, tieBreak: 0, isLive: true, isInherited: false, mayBeReplay: false };
+    this.takeFuture({ ...arrival, counts: undefined });
+  }
+
   async take(fetched: Omit<Fetched, 'shards'>): Promise<void> {
     let next: Decoded['next'];
     do {

@@ -12,15 +12,16 @@ export interface OffDelaysOptions {
   /** Mesh time. */
   clock: Clock;
   owns: (shard: number) => boolean;
-  publish: (topic: string, payload: string) => Promise<void>;
+  /** Delivers an empty message on this topic. */
+  send: (topic: string, scope: string) => Promise<void>;
 }
 
-/** Publishes the message that ends an account's expired `off_delay` timers. It checks only while a sensor is on. */
+/** Sends the message that ends an account's expired `off_delay` timers. It checks only while a sensor is on. */
 export function watchOffDelays(
   store: Pick<SharedStore, 'follow' | 'get'>,
   options: OffDelaysOptions,
 ): { stop(): void } {
-  const { site, clock, owns, publish } = options;
+  const { site, clock, owns, send } = options;
   /** By scope of declarations, which ends in the account: the earliest time for its next message. */
   const nextMs = new Map<string, number>();
   const timer: OnDemandTimer = new OnDemandTimer(clock, CHECK_MS, () => {
@@ -31,7 +32,7 @@ export function watchOffDelays(
       if (atMs > clock.monotonicMs() || !owns(shardOf(site, account))) continue;
       if (!timers.some((each) => isExpired(each, clock.wallMs()))) continue;
       nextMs.set(scope, clock.monotonicMs() + RETRY_MS);
-      publish(offDelayTopic(site, account), '').catch(() => {});
+      send(offDelayTopic(site, account), scope).catch(() => {});
     }
     if (nextMs.size > 0) timer.arm();
   });

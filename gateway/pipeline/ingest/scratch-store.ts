@@ -1,10 +1,14 @@
 import type { DeclarationStore } from '../../../core/inputs/index.ts';
+import type { SharedStore } from '../../devices/live-state/index.ts';
 
 /** Beyond this size, the least recently written entry is dropped. */
 const CHARS_MAX = 4 * 1_024 * 1_024;
 
+export type ScratchStore = Required<DeclarationStore> & Pick<SharedStore, 'follow'>;
+
 /** A view of the declarations whose writes stay in memory. Each holds until the underlying value changes. */
-export function scratchStore(base: Required<DeclarationStore>): DeclarationStore {
+export function scratchStore(base: ScratchStore): ScratchStore {
+  const followers: Parameters<ScratchStore['follow']>[] = [];
   const entries = new Map<string, { value: unknown; hidden: unknown; chars: number }>();
   let [chars, writes] = [0, 0];
   const drop = (key: string): void => {
@@ -26,6 +30,11 @@ export function scratchStore(base: Required<DeclarationStore>): DeclarationStore
       entries.set(key, entry);
       [chars, writes] = [chars + entry.chars, writes + 1];
       while (chars > CHARS_MAX) drop(entries.keys().next().value as string);
+      for (const [followed, listener] of followers) if (followed === name) listener(scope);
+    },
+    follow(name, listener) {
+      followers.push([name, listener]);
+      base.follow(name, listener);
     },
     devicesOf: (scope) => base.devicesOf(scope),
     changedMs: (device, name) => base.changedMs(device, name),
