@@ -18,7 +18,7 @@ function post(path: string, body = ''): Promise<Response> {
 
 beforeAll(async () => {
   server = await startEmbedded({ limits: { seriesMax: 1_501, cacheBytesMax: 0, queryPointsMax: DEVICES } });
-  const lines = Array.from({ length: DEVICES }, (_, at) => `reading,device=d${(at * 487) % DEVICES},site=test v=1 1`);
+  const lines = Array.from({ length: DEVICES }, (_, at) => `reading,device=d${(at * 487) % DEVICES},site=test v=1`);
   await post('/write?db=lattice', lines.join('\n'));
   await post('/store/compact');
 });
