@@ -203,16 +203,16 @@ export class Compactor {
     const { points, catalogue } = this.#state;
     const { places, sealer, onSealed } = this.#options;
     // Waits for the batch's log appends: failed ones give up their positions, so its end position is only known afterwards.
-    // The flush applies the tombstones of later batches, so it waits for their rewrites too.
-    const pending = () => [batch, ...this.#unloggedRewrites()].flatMap(({ appends }) => [...appends]);
+    const pending = () => this.#nextBatches().flatMap(({ appends }) => [...appends]);
     do await Promise.allSettled(pending());
     while (pending().length > 0);
-    const files = filesOf(batch, {
-      newId: () => catalogue.newId(),
-      nowNs: (policy) => this.#options.expiry.nowNs(policy),
-    });
+    const batches = this.#nextBatches();
+    if (batches.includes(points.active)) this.#state.freeze();
+    const files = batches.flatMap((each) =>
+      filesOf(each, { newId: () => catalogue.newId(), nowNs: (policy) => this.#options.expiry.nowNs(policy) }),
+    );
     // Never moves the position back: an empty batch may have started before the previous batch's records were durable.
-    this.#position = Math.max(this.#position, batch.nextPosition);
+    this.#position = Math.max(this.#position, ...batches.map(({ nextPosition }) => nextPosition));
     const position = ['putState', 'log_position', this.#position] as const;
     const nextId = ['putState', 'next_id', catalogue.newId()] as const;
     try {
@@ -220,11 +220,11 @@ export class Compactor {
         type: 'seal',
         places,
         files,
-        changes: [...batch.changes, position, nextId, this.#seen()],
+        changes: [...batches.flatMap(({ changes }) => changes), position, nextId, this.#seen()],
       });
       const written = files.filter(({ id }) => result.files.some((file) => file.id === id));
       points.sealed(
-        batch,
+        batches.length,
         written.map(({ id, policy, generation }) => openFile(chunkPath(places, id), id, policy, generation)),
       );
       this.#failure = undefined;
@@ -238,7 +238,14 @@ export class Compactor {
       return;
     }
     await onSealed(this.#position);
-    collectDroppedTables(batch.memory.bytes);
+    collectDroppedTables(batches.reduce((sum, { memory }) => sum + memory.bytes, 0));
+  }
+
+  /** The batches to flush in one commit. A flush applies later tombstones, so it includes their surviving values unless the log has them. */
+  #nextBatches(): Batch[] {
+    const { frozen, active } = this.#state.points;
+    const batches = [...frozen, active];
+    return batches.slice(0, 1 + batches.findLastIndex(({ unloggedRewrites }, at) => at === 0 || unloggedRewrites > 0));
   }
 
   /** Writes changes to the catalogue file. Only the flush thread (`sealer`) does so, which serializes them. */
@@ -318,7 +325,8 @@ export class Compactor {
     }
     const { generation } = inputs.at(-1) as StoredFile;
     try {
-      if (this.#unloggedRewrites().length > 0) await this.seal();
+      // A deletion's surviving values must be durable before their older copies are dropped.
+      if (this.#nextBatches().some(({ unloggedRewrites }) => unloggedRewrites > 0)) await this.seal();
       await this.#note([
         ...inputs.map(({ file }) => ['dropFile', file.id] as const),
         ...result.files.map((file) => ['addFile', file.id, policy.id, generation] as const),
@@ -333,12 +341,6 @@ export class Compactor {
     this.compactions++;
     this.#forgetDeletions(policy);
     return result.files.reduce((sum, { rows }) => sum + rows, 0);
-  }
-
-  /** A deletion of single values writes the others back. These batches hold such values that are not durable yet. */
-  #unloggedRewrites(): Batch[] {
-    const { frozen, active } = this.#state.points;
-    return [...frozen, active].filter(({ unloggedRewrites }) => unloggedRewrites > 0);
   }
 
   /** Drops a tombstone once every file that it covers was written after it, and so excludes the deleted points. */

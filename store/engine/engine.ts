@@ -145,7 +145,6 @@ export class ColumnarEngine implements Engine {
 
   async erase(request: EraseRequest): Promise<number | undefined> {
     await this.space.prepareDeletion();
-    if (request.device !== undefined && request.startMs === undefined) await this.space.prepareRewrite();
     while (this.#compactor.isFull) await this.#compactor.room();
     const database = this.database(request.database);
     const { change, nextMs } = database === undefined ? {} : planErasure(database, request);

@@ -102,9 +102,9 @@ export class Points {
     this.active.nextPosition = batch.nextPosition;
   }
 
-  /** Replaces a flushed in-memory batch with the chunk files written from it. */
-  sealed(batch: Batch, files: readonly StoredFile[]): void {
-    this.frozen.splice(this.frozen.indexOf(batch), 1);
+  /** Replaces the oldest `count` batches with the chunk files written from them. */
+  sealed(count: number, files: readonly StoredFile[]): void {
+    this.frozen.splice(0, count);
     this.addFiles(files);
   }
 

@@ -40,12 +40,6 @@ export class Space implements StoreSpace {
     await this.#flushLog();
   }
 
-  /** On a low disk, flushes first. If the log refused a deletion, a later flush would omit its surviving values before they are safe. */
-  async prepareRewrite(): Promise<void> {
-    const { state, compactor, reserve } = this.#parts;
-    if (state.points.memoryBytes > 0 && (await reserve.isDiskLow())) await compactor.seal();
-  }
-
   noteDeletion(): void {
     this.#isDeleting = true;
     this.onDeletion?.();

@@ -87,10 +87,10 @@ test("a flush waits for a deletion's surviving values", async () => {
   await expectKept();
 });
 
-test('a deletion that does not fit in the log keeps the other values', async () => {
+test.each(['ENOSPC', 'EIO'])('a deletion whose log write fails with %s keeps the other values', async (code) => {
   const { engine, disk, hooks, expectKept } = await setUp();
-  disk.fill(100_000);
-  hooks.beforeLogWrite = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }));
+  if (code === 'ENOSPC') disk.fill(100_000);
+  hooks.beforeLogWrite = () => Promise.reject(Object.assign(new Error(code), { code }));
   await engine.erase(ERASE);
   await expectKept();
 });
