@@ -15,9 +15,13 @@ export interface MoveOptions {
   measurement?: string;
   signal: AbortSignal;
   onProgress: (text: string) => void;
+  /** Durably queues the minutes and hours of these times for the rollup job. InfluxDB does not track its changes. */
+  onStaleRollups?: ((timesMs: number[]) => Promise<void>) | undefined;
 }
 
-export type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'> & { limitMsOf: (device: string) => number };
+export type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress' | 'onStaleRollups'> & {
+  limitMsOf: (device: string) => number;
+};
 
 /**
  * Copies a device's readings, rollups, alerts and gaps to another name, page by page, and then deletes them. It can be repeated after an
@@ -57,17 +61,21 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
     const times = points.map(({ timeNs }) => timeNs).sort((one, other) => Number(one - other));
     const moved = new Map(points.map((point) => ({ ...point, tags: { ...point.tags, device: to } })).map(keyed));
     const written = new Map(moved);
+    const sharedMs: number[] = [];
     // Pages through the target's points of the same time, of which there may be many more.
     for (let fromNs = times[0]; fromNs !== undefined; ) {
       const range = `time >= ${fromNs} AND time <= ${times.at(-1)}`;
       const existing = await read(target, `${ofDevice(site, to)} AND ${range} ${page}`);
       for (const [key, known] of existing.flat().map(keyed)) {
         const point = moved.get(key);
-        if (point !== undefined) written.set(key, policy === undefined ? beside(point, known) : fuller(point, known));
+        if (point === undefined) continue;
+        if (policy !== undefined) sharedMs.push(Number(point.timeNs / 1_000_000n));
+        written.set(key, policy === undefined ? beside(point, known) : fuller(point, known));
       }
       const full = existing.flatMap((each) => each[PAGE_POINTS - 1]?.timeNs ?? []);
       fromNs = full.length === 0 ? undefined : full.reduce((one, other) => (one < other ? one : other)) + 1n;
     }
+    if (sharedMs.length > 0) await options.onStaleRollups?.(sharedMs);
     const left = [...written.values()].filter(({ fields }) => Object.keys(fields).length > 0);
     const { rejected } = await target.writeTo(left, { signal, ...(policy && { policy }) });
     const refusal = rejected.find(({ reason }) => !reason.includes('beyond retention'));
@@ -89,7 +97,7 @@ function beside(point: Point, known: Point): Point {
 }
 
 /**
- * Keeps the summaries that count at least as much as the target's. Adding them up could not be repeated; the store recomputes a shared
+ * Keeps the summaries that count at least as much as the target's. Adding them up could not be repeated; the rollup job recomputes a shared
  * bucket from the readings.
  */
 function fuller(point: Point, known: Point): Point {

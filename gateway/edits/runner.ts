@@ -2,6 +2,7 @@ import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { Edit, EditLog, Move } from './log.ts';
+import type { Work } from './move-history.ts';
 import { type EditedStore, limitOf } from './stores.ts';
 
 /** How long a connected gateway may take to report, before the edit starts without it. A 0.2.0 gateway never reports. */
@@ -11,7 +12,7 @@ const PROGRESS_MS = 1_000;
 /** A store that failed is tried again after ten times the attempt's duration, and at least this long. */
 const RETRY_MS = 3_000;
 
-export interface EditRunnerOptions {
+export interface EditRunnerOptions extends Pick<Work, 'onStaleRollups'> {
   site: string;
   log: EditLog;
   stores: readonly (Pick<EditedStore, 'config' | 'probe' | 'apply'> & { client: { name: string } })[];
@@ -52,7 +53,7 @@ export class EditRunner {
 
   /** Resolves with whether the edit is finished. */
   async #advance(edit: Edit, blocked: Map<number, string>, isFirst: boolean, signal: AbortSignal): Promise<boolean> {
-    const { site, log, follow, clock } = this.#options;
+    const { site, log, follow, onStaleRollups, clock } = this.#options;
     const { id } = edit;
     const attempts = getOrCreate(this.#attempts, id, () => ({ firstMs: clock.monotonicMs(), stores: new Map() }));
     const waitingFor: string[] = [];
@@ -100,7 +101,13 @@ export class EditRunner {
       };
       try {
         await log.inTurn(() =>
-          store.apply(edit, { site, signal, onProgress, limitMsOf: (device) => log.limitMsOf(edit, device, at) }),
+          store.apply(edit, {
+            site,
+            signal,
+            onProgress,
+            onStaleRollups,
+            limitMsOf: (device) => log.limitMsOf(edit, device, at),
+          }),
         );
         attempts.stores.set(at, { covers });
         hasApplied = true;

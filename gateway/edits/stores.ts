@@ -2,6 +2,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, deletedFields, isWholeReading, markOf, matchesPattern } from '../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
+import { bucketStart } from '../../core/time/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 import { EditedCopy } from './edited-copy.ts';
 import type { Deletion, Edit } from './log.ts';
@@ -74,7 +75,7 @@ export class EditedStore {
   }
 
   /** Marks the readings first, so that an interruption does not show as a loss. */
-  async #deleteInInflux(edit: Deletion, device: string, { site, signal }: Work): Promise<void> {
+  async #deleteInInflux(edit: Deletion, device: string, { site, signal, onStaleRollups }: Work): Promise<void> {
     const { client } = this;
     const place = { policy: '', measurement: MEASUREMENTS.reading, fields: [] };
     for (const { fromMs, toMs } of await unkeptRanges(client, ofDevice(site, device), edit)) {
@@ -92,7 +93,25 @@ export class EditedStore {
       }
       // Skips the short, empty ranges within a backfill, since each DELETE is slow.
       const isLong = toMs - fromMs >= Math.min(ROLLUP_BUCKET_MS['1h'], edit.toMs - edit.fromMs);
-      if (after !== '' || isLong) await client.query(`DELETE ${readings}`, signal);
+      if (after === '' && !isLong) continue;
+      // The buckets at the ends lose only some of their readings.
+      await onStaleRollups?.([fromMs, toMs].filter((atMs) => atMs > ALL_TIME.fromMs && atMs < ALL_TIME.toMs));
+      if (after !== '' && fromMs > ALL_TIME.fromMs)
+        await this.#dropFirstRollups(ofDevice(site, device), fromMs, signal);
+      await client.query(`DELETE ${readings}`, signal);
+    }
+  }
+
+  /** Drops the rollups that start before `fromMs` but have only later readings, since the rollup job skips a bucket that is left empty. */
+  async #dropFirstRollups(where: string, fromMs: number, signal: AbortSignal): Promise<void> {
+    const source = `FROM ${sourceOf()} WHERE ${where}`;
+    for (const bucketMs of Object.values(ROLLUP_BUCKET_MS)) {
+      const startMs = bucketStart(fromMs, bucketMs);
+      if (startMs === fromMs) continue;
+      const bucket = `time >= ${startMs}ms AND time < ${startMs + bucketMs}ms`;
+      const [first] = await this.client.query(`SELECT *::field ${source} AND ${bucket} LIMIT 1`, signal);
+      if (Number(first?.values[0]?.[0]) >= fromMs)
+        await this.client.query(`DELETE ${source} AND time = ${startMs}ms`, signal);
     }
   }
 }

@@ -120,6 +120,12 @@ class Edits implements Running {
           isUp: name === config.id || cluster.agreement?.transport.isUp(name) === true,
         })),
       follow: (move) => features.onDevice(move),
+      onStaleRollups: async (timesMs) => {
+        const { recovered, checkpoints } = this.#site.readings;
+        const before = recovered.touched.snapshot().join();
+        for (const atMs of timesMs) recovered.touched.note(atMs);
+        if (recovered.touched.snapshot().join() !== before) await checkpoints.save({ isForced: true });
+      },
       clock: deps.clock,
     });
     this.#leading = { runner, ended: new AbortController(), dueMs: 0 };

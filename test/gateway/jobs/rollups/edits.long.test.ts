@@ -6,6 +6,8 @@ import { EDITS } from '../../../../core/operations/edits.ts';
 import { type StoreConfig, storeTargetSchema } from '../../../../core/store-client/index.ts';
 import { systemClock as clock, waitAtMost } from '../../../../core/time/index.ts';
 import { EditRunner, editedStores } from '../../../../gateway/edits/index.ts';
+import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
+import { TouchedMinutes } from '../../../../gateway/jobs/rollups/index.ts';
 import { EmbeddedStoreClient } from '../../../../gateway/outputs/index.ts';
 import { upWithEnv } from '../../../integration/engines/site.ts';
 import { PASSWORD, startInfluxd, USERNAME } from '../../../store/servers.ts';
@@ -13,7 +15,7 @@ import { eventually } from '../../../support/eventually.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { memoryLog } from '../../edits/memory-log.ts';
-import { HOUR, RollupBench } from './rollup-bench.ts';
+import { HOUR, MINUTE, RollupBench } from './rollup-bench.ts';
 
 /** Time for an edit to overtake a write, if nothing holds it back. */
 const OVERTAKE_MS = 4_000;
@@ -70,6 +72,51 @@ describeWithPeers('rollups on InfluxDB', ['influxd'], () => {
     holdRollups(() => awaitEdits(node.endpoints));
     await target.rollUp(atMs, atMs + HOUR);
     await expectOnly();
+  });
+
+  it('are recomputed where a merge or a deletion changes part of a bucket', async () => {
+    const stores = editedStores({ store, copies: [] }, { clock });
+    onTestFinished(() => stores[0]?.close());
+    const [log, touched] = [memoryLog('home'), new TouchedMinutes()];
+    const onStaleRollups = async (timesMs: number[]) => {
+      for (const timeMs of timesMs) touched.note(timeMs);
+    };
+    const runner = new EditRunner({
+      site: 'home',
+      log,
+      stores,
+      gateways: () => [],
+      follow: async () => {},
+      onStaleRollups,
+      clock,
+    });
+    async function sumsAfter(edit: Parameters<typeof log.add>[0]) {
+      await log.add(edit, 'g1');
+      await runner.round(new AbortController().signal);
+      await addTouched(bench.coordinator, 'g1', touched.takeEnded(Date.now()), {});
+      await bench.run(1);
+      const levels = [await bench.stored('1m'), await bench.stored('1h')];
+      return levels.map((rollups) => [...rollups.values()].map((fields) => fields['level_sum']));
+    }
+    await bench.measure([
+      ['new', atMs + 1_000, { level: 2 }],
+      ['old', atMs - 30 * MINUTE, { level: 4 }],
+      ['new', atMs - 20 * MINUTE, { level: 8 }],
+    ]);
+    await bench.run(1);
+    const common = { atMs: Date.now(), summary: '' };
+    const move = { ...common, from: 'old', to: 'new', firstMs: 0, names: [], by: '' };
+    expect(await sumsAfter({ kind: 'merge', ...move })).toEqual([
+      [4, 8, 3],
+      [12, 3],
+    ]);
+    const deletion = { ...common, devices: ['new'], fromMs: atMs - 25 * MINUTE, toMs: atMs + 500 };
+    expect(await sumsAfter({ kind: 'delete', ...deletion })).toEqual([
+      [4, 2],
+      [4, 2],
+    ]);
+    const rest = { ...deletion, fromMs: atMs + 700, toMs: atMs + 2_000 };
+    expect(await sumsAfter({ kind: 'delete', ...rest })).toEqual([[4], [4]]);
   });
 
   it('follow a rename that a new leader applied while the old one was frozen before its write', async () => {
