@@ -1,27 +1,43 @@
-import { notifyServiceManager } from '../core/process/service-manager.ts';
+import { spawnSync } from 'node:child_process';
+import { notifyServiceManager, type ServiceManagerOptions } from '../core/process/service-manager.ts';
 import { systemClock as clock } from '../core/time/index.ts';
 import type { Parts } from './parts.ts';
 
 /** The longest that a migration may block the main thread. A start that does not block it has no limit. */
 const STARTUP_MS = 3_600_000;
+/** An older systemd-notify may exit before systemd has attributed its ping to the service. See systemd-notify(1). */
+const SYSTEMD_VERSION_MIN = 246;
+
+interface Systemd extends Pick<ServiceManagerOptions, 'env' | 'notify'> {
+  version: () => string;
+}
+
+const SYSTEMD: Systemd = {
+  env: process.env,
+  version: () => String(spawnSync('systemd-notify', ['--version']).stdout),
+};
 
 export interface Watchdog {
   /** Ends the startup allowance, and watches the store's thread too. */
-  watch(parts: Parts): void;
+  watch(parts: Pick<Parts, 'pingStore'>): void;
   stop(): void;
 }
 
 /** Pings systemd's watchdog while the node's threads respond. It ignores the disk and the quorum, which no restart brings back. */
-export function startWatchdog(warn: (text: string) => void): Watchdog {
-  const { env, pid } = process;
-  if (env['SYSTEMD_EXEC_PID'] === String(pid) && env['WATCHDOG_USEC'] === undefined)
+export function startWatchdog(warn: (text: string) => void, systemd: Systemd = SYSTEMD): Watchdog {
+  const { env, version } = systemd;
+  if (env['SYSTEMD_EXEC_PID'] === String(process.pid) && env['WATCHDOG_USEC'] === undefined)
     warn('This service has no watchdog to restart it if it hangs. Repeat `lattice service install` with --force.');
+  const isWanted = Number(env['WATCHDOG_USEC']) > 0;
+  const isArmed = isWanted && Number(/\d+/.exec(version())?.[0]) >= SYSTEMD_VERSION_MIN;
+  if (isWanted && !isArmed) warn(`Restarting a hung node needs systemd ${SYSTEMD_VERSION_MIN} or newer.`);
   const started = Promise.withResolvers<void>();
-  let watched: Parts | undefined;
+  let watched: Pick<Parts, 'pingStore'> | undefined;
   const { stop } = notifyServiceManager({
-    env,
+    ...systemd,
     clock,
-    startup: { timeoutMs: STARTUP_MS, done: started.promise },
+    // Sending a timeout arms the watchdog, until the service stops.
+    ...(isArmed && { startup: { timeoutMs: STARTUP_MS, done: started.promise } }),
     isWell: () => watched?.pingStore() ?? true,
     onFailed: (reason) => warn(`Cannot notify systemd's watchdog: ${reason}`),
   });
