@@ -71,20 +71,23 @@ export function encodeAccount(siteKey: string, topic: string, record: AccountRec
   return Buffer.concat([signed, Buffer.from(signerOf(siteKey).sign(statementOf(topic, signed)), 'hex')]);
 }
 
-/** Hashes of recently verified signatures with their keys and statements, since each part of a node decodes every record. */
-const verified = new Set<string>();
+/** The JSON of recently verified records, by a hash of key, topic and payload, since each part of a node decodes every record. */
+const verified = new Map<string, string>();
 const VERIFIED_MAX = 4_000;
 
 /** Throws unless the payload was encoded for this topic with the site key that accountKey derives from. */
 export function decodeAccount(accountKey: string, topic: string, payload: Buffer): AccountRecord {
   if (payload[0] !== VERSION) throw new Error(`unknown account record version ${payload[0]}`);
+  const digest = hash('sha256', JSON.stringify([accountKey, topic, payload.toString('base64')]), 'base64');
+  const known = verified.get(digest);
+  if (known !== undefined) return JSON.parse(known);
   const [secret = '', publicKey = ''] = accountKey.split('.');
   const signed = payload.subarray(0, -SIGNATURE_BYTES);
   const record = decrypt(secret, topic, signed);
-  const proof = [publicKey, statementOf(topic, signed), payload.toString('hex', signed.length)] as const;
-  const digest = hash('sha256', JSON.stringify(proof), 'base64');
-  if (!verified.has(digest) && !isSignedBy(...proof)) throw new Error('invalid signature');
-  if (verified.add(digest).size > VERIFIED_MAX) verified.delete(verified.values().next().value as string);
+  if (!isSignedBy(publicKey, statementOf(topic, signed), payload.toString('hex', signed.length)))
+    throw new Error('invalid signature');
+  verified.set(digest, JSON.stringify(record));
+  if (verified.size > VERIFIED_MAX) verified.delete(verified.keys().next().value as string);
   return record;
 }
 

@@ -196,6 +196,7 @@ export class MessageRouter {
         continue;
       this.offer(sender, retainedMessage(retained, -1, filter), topic, sentQos, false);
     }
+    if (!filter.startsWith('$')) return;
     for (const [topic, payload] of this.#system) {
       if (!filterMatches(filter, topic)) continue;
       this.offer(sender, { position: -1, topic, payload, qos: 0, retain: true, marks: { filter } }, topic, 0, false);

@@ -59,6 +59,9 @@ const LEVELS_FREE = 8;
 /** Bytes allowed beyond the limit for health reports and device lock-outs, which an operator needs most when the store is full. */
 const RESERVE_BYTES = 4 * 1_024 * 1_024;
 
+/** A wildcard within `mesh/v1/SITE/DEVICE`, the levels that select a shard. */
+const SPANS_SHARDS = /^(?:mesh\/(?:v1\/(?:[^/]*\/)?)?)?[+#]/;
+
 /** Messages from links and from the broker itself count as one account. */
 const ownerOf = ({ publisher }: Content): string => (publisher === undefined ? '$brokers' : accountOf(publisher));
 
@@ -245,7 +248,7 @@ export class RetainedStore {
   }
 
   *matching(filter: string): Generator<Retained> {
-    if (/[+#]/.test(filter)) for (const tree of this.#live) yield* tree.matchedBy(filter);
+    if (SPANS_SHARDS.test(filter)) for (const tree of this.#live) yield* tree.matchedBy(filter);
     else yield* this.#treeOf(filter).matchedBy(filter);
   }
 

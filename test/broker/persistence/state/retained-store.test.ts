@@ -78,3 +78,14 @@ it.each([
   for (const each of [...store.entries()].reverse()) restarted.restore(each);
   expect([restarted.size, restarted.merge({ ...entry('more', 100), publisher: 'hub' })]).toEqual([33, false]);
 });
+
+it('finds a topic with a wildcard at any level, whichever shard holds it', () => {
+  const store = storeOf(99_000);
+  for (const topic of ['mesh/v1/home/a/meta', 'mesh/v1/home/b', 'mesh/v1//c', 'mesh/v1/home', 'mesh/v2/a/b', 'a/b']) {
+    store.merge(entry(topic, 50));
+    const levels = topic.split('/');
+    const filters = levels.flatMap((_, at) => [levels.with(at, '+'), [...levels.slice(0, at), '#']]);
+    for (const filter of [...filters, [topic, '#']].map((each) => each.join('/')))
+      expect([...store.matching(filter)], filter).toContainEqual(expect.objectContaining({ topic }));
+  }
+});
