@@ -14,7 +14,8 @@ type Query = (statement: string) => Promise<Series[]>;
 
 /** Devices are queried in groups of this size, to keep the URL short. */
 const DEVICES_PER_QUERY = 50;
-const SAMPLE_SIZE = 20;
+/** More unlisted devices than this may be evicted passers-by, which have at most this many hourly rollups. */
+const PASSERS_BY = { from: 100, hoursMax: 5 };
 const [RAW, HOURLY] = [`"${MEASUREMENTS.reading}"`, `"1h"."${MEASUREMENTS.reading}"`];
 
 /**
@@ -66,21 +67,25 @@ function ofDevices(site: string, names: readonly string[]): string {
 }
 
 /**
- * Evicted passers-by are in the store but not in the registry, and too many to look up. So a large family of names, such as
- * `radio.TPMS.Ford.*`, is skipped if each of a sample was written by a gateway, or has only the rollups of a brief visit left.
+ * Evicted passers-by are in the store but not in the registry, and too many to look up by name. This drops the devices that a
+ * gateway wrote, and those with only the rollups of brief visits left. A query covers the names with the same last character.
  */
-async function withoutPassersBy(query: Query, site: string, names: readonly string[]): Promise<string[]> {
-  const families = Map.groupBy(names, (name) => name.slice(0, name.lastIndexOf('.') + 1));
-  for (const [prefix, family] of families) {
-    if (prefix === '' || family.length <= DEVICES_PER_QUERY) continue;
-    const sample = family.filter((_, at) => at % Math.ceil(family.length / SAMPLE_SIZE) === 0);
-    const select = async (fields: string, source: string): Promise<Map<unknown, number>> => {
-      const all = await query(`SELECT ${fields} FROM ${source} ${ofDevices(site, sample)} LIMIT 3`).catch(() => []);
+async function withoutPassersBy(query: Query, site: string, names: string[]): Promise<string[]> {
+  if (names.length <= PASSERS_BY.from) return names;
+  const kept = new Set<string>();
+  for (const [last, group] of Map.groupBy(names, (name) => name.at(-1))) {
+    const where = `WHERE "site" = '${site}' AND "device" =~ /[${last}]$/ GROUP BY "device"`;
+    const rows = async (fields: string, source: string, limit: number): Promise<Map<unknown, number>> => {
+      const all = await query(`SELECT ${fields} FROM ${source} ${where} LIMIT ${limit}`);
       return new Map(all.map(({ tags, values }) => [tags?.['device'], values.length]));
     };
-    const [written, readings, hours] = [await select('"tq"', RAW), await select('*', RAW), await select('*', HOURLY)];
-    if (sample.every((name) => written.has(name) || (!readings.has(name) && (hours.get(name) ?? 3) < 3)))
-      families.delete(prefix);
+    const written = await rows('"tq"', RAW, 1);
+    const rest = group.filter((name) => !written.has(name));
+    if (rest.length === 0) continue;
+    const hours = await rows('/_last$/', HOURLY, PASSERS_BY.hoursMax + 1).catch(() => undefined);
+    const isBrief = (name: string): boolean => (hours?.get(name) ?? Number.POSITIVE_INFINITY) <= PASSERS_BY.hoursMax;
+    const readings = rest.some(isBrief) ? await rows('*', RAW, 1) : undefined;
+    for (const name of rest) if (!isBrief(name) || readings?.has(name)) kept.add(name);
   }
-  return [...families.values()].flat();
+  return names.filter((name) => kept.has(name));
 }

@@ -232,6 +232,25 @@ test('an option that names nothing is refused before anything is written', async
   expect(await rowsOf('SHOW MEASUREMENTS')).toBeUndefined();
 });
 
+test('imported devices are found among evicted ones of the same family', async () => {
+  await ask(urlOf(), { q: 'CREATE RETENTION POLICY "1h" ON lattice DURATION INF REPLICATION 1' });
+  const file = join(data, 'export.txt');
+  const times = (length: number, line: (at: number) => string) => Array.from({ length }, (_, at) => line(at));
+  const rollup = (id: number, hour = 1) => `reading,device=car.${id},site=road v_last=7 ${hour * 3_600e9}`;
+  const lines = [
+    ...times(100, (id) => `reading,device=car.${id},site=road v=1${id === 37 ? '' : ',tq="none"'} 1000000`),
+    '# CONTEXT-RETENTION-POLICY: 1h',
+    ...times(200, (id) => rollup(id)),
+    ...times(6, (hour) => rollup(142, hour + 1)),
+  ];
+  writeFileSync(file, lines.join('\n'));
+  expect(await storeImport({ data, json: true, precision: 'ns' }, file)).toBe(0);
+  const query = async (q: string): Promise<Series[]> =>
+    JSON.parse((await ask(urlOf(), { q, db: 'lattice', epoch: 'ms' })).text).results[0].series ?? [];
+  const found = await importedDevices(query, 'road', () => true);
+  expect(found.map(({ device }) => device).sort()).toEqual(['car.142', 'car.37']);
+});
+
 test('imported devices are those that no gateway wrote, also when only their rollups are left', async () => {
   await ask(urlOf(), { q: 'CREATE RETENTION POLICY "1h" ON lattice DURATION INF REPLICATION 1' });
   const file = join(data, 'export.txt');
