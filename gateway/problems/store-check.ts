@@ -13,6 +13,7 @@ type Written = Parameters<typeof storeShortfall>[0];
 /** Finds the outages and losses of the stores without reading their history. */
 export class StoreCheck {
   readonly #site: Site;
+  #damage: string[] = [];
   #counted = { atMs: Number.NEGATIVE_INFINITY, lacks: 0 };
 
   constructor(site: Site) {
@@ -31,8 +32,11 @@ export class StoreCheck {
       .finally(() => reader.close());
   }
 
-  async damage(): Promise<string[]> {
-    return (await this.#each((http) => readStoreDamage(http))).flat();
+  /** A store that is down reports no damage, which must not count as its end. */
+  async damage(isAnyDown: boolean): Promise<string[]> {
+    const found = (await this.#each((http) => readStoreDamage(http))).flat();
+    if (found.length > 0 || !isAnyDown) this.#damage = found;
+    return this.#damage;
   }
 
   /** A lower bound of the written readings that the stores lack. It is counted hourly, and at each call while there are too many. */

@@ -73,7 +73,7 @@ export class Survey {
       delivery,
       account,
       unownedShards: isPartial ? 0 : unowned,
-      storeProblems: await this.#store.damage(),
+      storeProblems: await this.#store.damage(hasFailedWrites),
       storeLacks: await this.#store.lacks({ account, delivery }, storeLacksAcknowledged),
       storeLacksAcknowledged,
       storeError: hasFailedWrites ? await this.#store.queryError() : undefined,
