@@ -1,6 +1,5 @@
 import type { Registry } from 'prom-client';
 import { messageOf } from '../../core/errors/index.ts';
-import { hearsPassersBy } from '../../core/inputs/index.ts';
 import { addCounter } from '../../core/net/http/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../core/time/index.ts';
@@ -67,12 +66,12 @@ async function evict(site: Site, group: Coordinator, onEvicted: (count: number) 
   });
 }
 
-/** A receiver's devices are sharded by its topic, so the gateway that ingests them may not get the message about a removal. */
+/** Other firmware's devices are sharded by topic, so the gateway that ingests them may not get the message about a removal. */
 function forgetRemoved({ state, readings, features }: Site): void {
   const { registry } = readings.live;
   state.budget.invalidate();
-  for (const { row, input, isUnsaved } of registry.devices()) {
-    if (!hearsPassersBy(input) || isUnsaved || state.devices.hasReported(row.key)) continue;
+  for (const { row, input, isUnsaved, lastSeenMs } of registry.devices()) {
+    if (input === undefined || lastSeenMs === undefined || isUnsaved || state.devices.hasReported(row.key)) continue;
     registry.remove(row.site, row.device);
     for (const each of features.with('onForgotten')) each.onForgotten(row.site, row.device);
   }

@@ -44,7 +44,7 @@ export interface Running {
    * reported on the gateway that ingests the device.
    */
   onDevice?(change: DeviceChange): Promise<unknown> | undefined;
-  /** Called when a receiver's device that this gateway ingested was evicted, removed or renamed, for state in its memory. */
+  /** Called when a third-party device that this gateway ingested was evicted, removed or renamed, for state in its memory. */
   onForgotten?(site: string, device: string): void;
   /** Called at a hub when a connected site has renamed or merged a device. Must be idempotent. */
   onSiteMove?(site: string, from: string, to: string): Promise<unknown> | undefined;

@@ -77,6 +77,26 @@ it.each(sweep([1], [1, 3]))('makes room in a registry that cars filled a year ag
   await eventually(async () => expect(await listed(node, 'radio.Probe.')).toContain('stranger'));
 });
 
+it("evicts a shared account's devices of any firmware", async () => {
+  const { node, clock } = await startSite({ settings });
+  const client = await connect(node, await node.json('user add hub --publish #'));
+  const send = (topic: string) => client.publishAsync(topic, '{"temperature":4}', { qos: 1 });
+  const sendOwn = (device: string) => send(`mesh/v1/${node.endpoints.site}/${device}/state`);
+  await Promise.all([send('tele/trial/SENSOR'), sendOwn('own-trial'), sendOwn('own-freezer')]);
+  await eventually(async () => expect(await listed(node, '')).toEqual(['hub.trial', 'own-freezer', 'own-trial']));
+  await node.cli('device set own-freezer --label Freezer');
+  await clock.advance(3_000);
+  await Promise.all(Array.from({ length: 900 }, (_, at) => sendOwn(`tag${at}`)));
+  await client.endAsync();
+  await eventually(async () => expect(await listed(node, 'tag')).toHaveLength(900));
+  await clock.advance(240 * HOUR_MS, { stepMs: 120 * HOUR_MS });
+  await eventually(async () => {
+    const all = await listed(node, '');
+    expect(all.filter((device) => !device.startsWith('tag'))).toEqual(['own-freezer']);
+    expect(all.length).toBeLessThanOrEqual(750);
+  });
+});
+
 it('removes many devices in batches, revokes those with a login, and keeps the readings', async () => {
   const { node } = await startSite();
   const [radio, spare] = [await node.json('device add radio --kind rtl_433'), await node.json('device add spare-TPMS')];

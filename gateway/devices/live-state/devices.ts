@@ -18,6 +18,7 @@ import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import { DEFAULT_FRESHNESS, type Freshness, freshnessOf, isUnchanged } from './freshness.ts';
 import type { LastValues } from './last-values.ts';
 import {
+  ACCOUNT_LEAF,
   ADDRESS_LEAF,
   AVAILABILITY_LEAF,
   BATTERY_PREFIX,
@@ -155,10 +156,14 @@ export class SharedDevices {
     return this.#state.doc(DEVICES, key)?.leaf(SEEN_LEAF)?.value !== undefined;
   }
 
-  /** Calls the listener when any gateway removes a device that a decoder has named. Returns a function that unsubscribes. */
+  /** Calls the listener when any gateway removes a device that a decoder or hub has added. Returns a function that unsubscribes. */
   onRemoval(listener: () => void): () => void {
     return this.#state.onChange(({ collection, key, leaf }) => {
-      if (leaf === INPUT_LEAF && this.#state.doc(collection, key)?.leaf(leaf)?.value === undefined) listener();
+      if (
+        (leaf === INPUT_LEAF || leaf === ACCOUNT_LEAF) &&
+        this.#state.doc(collection, key)?.leaf(leaf)?.value === undefined
+      )
+        listener();
     });
   }
 

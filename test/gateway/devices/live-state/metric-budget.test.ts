@@ -7,6 +7,7 @@ import {
   DEVICES,
   INPUT_LEAF,
   metricLeaf,
+  REPORTING_LEAF,
   SEEN_LEAF,
 } from '../../../../gateway/devices/live-state/places.ts';
 import { folder, gateway } from '../../cluster/crdt/gateways.ts';
@@ -61,7 +62,7 @@ const HOUR_MS = 3_600_000;
 
 async function receiver() {
   const shared = await gateway('g1', await folder());
-  const set = (key: string, leaf: string, value: string | number) =>
+  const set = (key: string, leaf: string, value: Parameters<typeof shared.write>[1]) =>
     shared.write({ collection: DEVICES, key, leaf }, value);
   let [startMs, passedMs] = [0, 0];
   const clock = { monotonicMs: () => passedMs, wallMs: () => startMs + passedMs };
@@ -92,13 +93,30 @@ it('names a refused device, and admits it before the passers-by are evicted', as
   expect(() => hear('freezer')).not.toThrow();
 });
 
-it('takes no paired, switchable or long-lived device for a passer-by', async () => {
+it('evicts a car that came twice before other firmware, and one that came for months last', async () => {
+  const { budget, hear, wait } = await receiver();
+  hear('commuter', 1_400 * HOUR_MS);
+  hear('seasonal', 1_400 * HOUR_MS, 'tasmota');
+  hear('trial', 0, 'tasmota');
+  hear('twice', 24 * HOUR_MS);
+  budget.quotas.of('devices of hubs', 0).max = 0;
+  wait(7 * 24 * HOUR_MS);
+  expect(budget.surplus('home')).toEqual([]);
+  wait(200 * 24 * HOUR_MS);
+  expect(budget.surplus('home')).toEqual(['twice', 'trial']);
+  wait(158 * 24 * HOUR_MS);
+  expect(budget.surplus('home')).toEqual(['twice', 'trial', 'commuter']);
+});
+
+it('takes no watched, switchable or long-lived device for a passer-by', async () => {
   const { budget, set, hear, wait } = await receiver();
-  hear('leak', 0, 'zigbee2mqtt');
-  hear('steady', 2 * HOUR_MS);
-  hear('clock-set-back', -2 * HOUR_MS);
+  hear('door');
+  set('home/door', REPORTING_LEAF, { knownMs: 24 * HOUR_MS });
+  hear('steady', 48 * HOUR_MS);
+  hear('clock-set-back', -48 * HOUR_MS);
   hear('relay');
   set('home/relay', ADDRESS_LEAF, 'relay/set');
+  set('home/relay', metricLeaf('relay'), false);
   hear('watch', 0, 'openmqttgateway');
   wait(1_000 * HOUR_MS);
   expect(budget.passersBy('home').map(({ device }) => device)).toEqual(['watch']);
