@@ -1,4 +1,5 @@
-import { deviceKey, matchesPattern } from '../../core/protocol/index.ts';
+import { getOrCreate } from '../../core/collections/index.ts';
+import { deviceKey, METRICS, matchesPattern } from '../../core/protocol/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import { SHADOWS } from '../devices/shadows/index.ts';
 import type { Site } from '../wiring/index.ts';
@@ -17,7 +18,7 @@ const RANGES = [
 /** A name or pattern, and a name within an expression. */
 const WORDS = [/[\w.*-]+/g, /\w+(?:[.-]+\w+)*/g];
 const PAGE_KEYS = 200;
-/** A pattern that matches more passers-by, such as `radio.*`, is not about any one of them. */
+/** A pattern or metric that matches more passers-by, such as `radio.*`, is not about any one of them. */
 const PATTERN_MATCHES_MAX = 100;
 
 /** Those of the devices that a user has claimed, or that have an open alert. Rejects without a quorum. */
@@ -44,9 +45,15 @@ export async function claimedAmong(site: Site, group: Coordinator, devices: read
     words.has(device) ||
     fleet.names.isRenamed(device) ||
     state.shared.state.doc(SHADOWS, deviceKey(config.site, device)) !== undefined;
+  // A leak sensor or a doorbell may be silent for years, and a rule may select it by its metric alone.
+  const byMetric = new Map<string, string[]>();
+  for (const device of devices)
+    for (const metric of state.budget.metricsOf(deviceKey(config.site, device)))
+      if (words.has(metric) && !Object.hasOwn(METRICS, metric)) getOrCreate(byMetric, metric, () => []).push(device);
   const matched = [...words]
     .filter((word) => word.includes('*') && /\w/.test(word))
     .map((pattern) => devices.filter((device) => matchesPattern(pattern, device)))
+    .concat([...byMetric.values()])
     .filter((matches) => matches.length <= PATTERN_MATCHES_MAX);
   return new Set([...devices.filter(isNamed), ...matched.flat()]);
 }

@@ -32,12 +32,14 @@ async function storedCars(node: TestNode): Promise<unknown> {
 it.each(sweep([1], [1, 3]))('makes room in a registry that cars filled a year ago, on %i nodes', async (count) => {
   const { node, nodes, clock } = await startSite({ nodes: count, settings });
   const radio = await node.json('device add radio --kind rtl_433');
-  const kept = ['calibrated', 'formula', 'labelled', 'located', 'pattern', 'ruled', 'steady', 'warm'];
+  const kept = ['away', 'calibrated', 'formula', 'labelled', 'leak', 'located', 'pattern', 'ruled', 'steady', 'warm'];
   await node.cli('alert add thaw --device radio.* --when', 'temperature > 0');
   await hear(
     node,
     radio,
-    [...kept, 'stranger', 'old'].map((id) => probe(id, id === 'warm' ? 5 : -20)),
+    [...kept, 'stranger', 'old'].map((id) =>
+      id === 'leak' ? { model: 'Probe', id, leak_detected: 0 } : probe(id, id === 'warm' ? 5 : -20),
+    ),
   );
   await eventually(async () => expect(await listed(node, 'radio.Probe.')).toHaveLength(kept.length + 2));
   await clock.advance(3_000);
@@ -46,6 +48,8 @@ it.each(sweep([1], [1, 3]))('makes room in a registry that cars filled a year ag
   await node.cli('device set radio.Probe.labelled --label Freezer');
   await node.cli('device set radio.Probe.located --location Cellar');
   await node.cli('device rename radio.Probe.old radio.Probe.with-name --yes');
+  await node.cli('device set radio.Probe.away --away');
+  await node.cli('alert add wet --when', 'leak_detected > 0');
   await node.cli('alert add one --device radio.Probe.ruled --when', 'humidity > 90');
   await node.cli('alert add some --device radio.Probe.pat* --when', 'humidity > 90');
   await clock.advance(2 * HOUR_MS, { stepMs: HOUR_MS });
@@ -89,7 +93,11 @@ it("evicts a shared account's devices of any firmware", async () => {
   await Promise.all(Array.from({ length: 900 }, (_, at) => sendOwn(`tag${at}`)));
   await client.endAsync();
   await eventually(async () => expect(await listed(node, 'tag')).toHaveLength(900));
-  await clock.advance(240 * HOUR_MS, { stepMs: 120 * HOUR_MS });
+  await clock.advance(3_000);
+  await node.interrupt();
+  await clock.advance(2 * YEAR_MS, { stepMs: YEAR_MS });
+  await node.up();
+  await clock.advance(15_000);
   await eventually(async () => {
     const all = await listed(node, '');
     expect(all.filter((device) => !device.startsWith('tag'))).toEqual(['own-freezer']);

@@ -70,6 +70,10 @@ export class MetricBudget {
     this.#recountMs = undefined;
   }
 
+  metricsOf(key: string): string[] {
+    return namesOf(this.#options.state.doc(DEVICES, key));
+  }
+
   passersBy(site: string): (PasserBy & { device: string })[] {
     const nowMs = this.#options.clock.wallMs();
     return [...this.#options.state.docs(DEVICES)].flatMap((doc) => {
@@ -104,7 +108,7 @@ export class MetricBudget {
   admit(key: string, names: readonly string[], account: string): Map<string, string> {
     const refused = new Map<string, string>();
     countWork(NAME_WORK.device * names.length);
-    let used = namesOf(this.#options.state.doc(DEVICES, key)).length;
+    let used = this.metricsOf(key).length;
     for (const name of names) {
       const reason = Object.hasOwn(METRICS, name) ? undefined : this.#take(key, name, used, account);
       if (reason === undefined) used++;

@@ -11,50 +11,53 @@ import {
 } from './places.ts';
 
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
-/** A passer-by has been silent for this multiple of its visit, so that an alert for a real sensor opens first. */
-const SILENT_VISITS = 24;
-/** The least silence. A device that no receiver overheard may report weekly. */
-const SILENCE_MS = { overheard: 3 * HOUR_MS, other: 8 * DAY_MS };
-/** A car may pass twice, months apart. This silence is enough for any overheard device, and outlasts a winter's break. */
-const GONE_MS = 300 * DAY_MS;
+const VISIT_MS_MAX = HOUR_MS;
+/** A passer-by has been silent this long, and for a multiple of its visit, so that an alert for a real sensor opens first. */
+const SILENCE = { msMin: 3 * HOUR_MS, visits: 24 };
+/** A device that came back, or that somebody set up, may be the owner's and be used once a year. */
+const GONE_MS = 400 * DAY_MS;
 
 export type DeviceDoc = NonNullable<ReturnType<SharedState['state']['doc']>>;
 
 export interface PasserBy {
   doc: DeviceDoc;
-  /** The higher, the more likely it is the owner's. */
-  rank: number;
+  isOverheard: boolean;
   /** The time from its first reading to its last. */
   visitMs: number;
   seenMs: number;
 }
 
-/** Undefined unless the device was seen only briefly, and long ago. A user may still have claimed it. */
+/** Undefined unless the device was only overheard or seen briefly, and long ago. A user may still have claimed it. */
 export function passerBy(doc: DeviceDoc, nowMs: number): PasserBy | undefined {
   const [input, seenMs] = [doc.leaf(INPUT_LEAF)?.value, doc.leaf(SEEN_LEAF)?.value];
   // Both leaves are written with the first reading. A clock step in either direction makes the visit look longer.
   const first = doc.leaf(input === undefined ? ACCOUNT_LEAF : INPUT_LEAF);
   if (first?.value === undefined || typeof seenMs !== 'number') return undefined;
   const [visitMs, silentMs, isOverheard] = [Math.abs(seenMs - first.stampMs), nowMs - seenMs, hearsPassersBy(input)];
-  const isBrief = silentMs >= Math.max(SILENCE_MS[isOverheard ? 'overheard' : 'other'], SILENT_VISITS * visitMs);
-  if (!(isBrief || (isOverheard && silentMs >= GONE_MS)) || isInstalled(doc)) return undefined;
-  return { doc, rank: isBrief ? Number(!isOverheard) : 2, visitMs, seenMs };
+  const isBrief = visitMs <= VISIT_MS_MAX;
+  if (!isBrief && !isOverheard) return undefined;
+  const limitMs = isBrief && isOverheard ? Math.max(SILENCE.msMin, SILENCE.visits * visitMs) : GONE_MS;
+  return silentMs < limitMs || isInstalled(doc, isOverheard) ? undefined : { doc, isOverheard, visitMs, seenMs };
 }
 
-/** Whether it announces itself, may be a switch, or has reported to an alert rule for a day. */
-function isInstalled(doc: DeviceDoc): boolean {
+/** Whether it announces itself, may be a switch, or has reported to an alert rule. */
+function isInstalled(doc: DeviceDoc, isOverheard: boolean): boolean {
   const has = (leaf: string): boolean => doc.leaf(leaf)?.value !== undefined;
   const reporting = doc.leaf(REPORTING_LEAF)?.value as { knownMs: number } | undefined;
+  // A decoder may write a description that has only the name.
+  const meta = doc.leaf(META_LEAF)?.value as { model: string } | undefined;
+  const isDescribed = meta !== undefined && (meta.model !== 'unknown' || !has(INPUT_LEAF));
   return (
     has(AVAILABILITY_LEAF) ||
-    (has(META_LEAF) && !has(INPUT_LEAF)) ||
     (has(ADDRESS_LEAF) && [...doc.leaves()].some(({ value }) => typeof value === 'boolean')) ||
-    (reporting?.knownMs ?? 0) >= DAY_MS
+    (isOverheard ? (reporting?.knownMs ?? 0) >= DAY_MS : isDescribed || has(REPORTING_LEAF))
   );
 }
 
-/** By rank, then the shortest visits, in whole minutes, and of those the oldest. */
+/** Overheard devices first, then the shortest visits, in whole minutes, and of those the oldest. */
 export function evictionOrder(one: PasserBy, other: PasserBy): number {
   const minutes = ({ visitMs }: PasserBy): number => Math.floor(visitMs / 60_000);
-  return one.rank - other.rank || minutes(one) - minutes(other) || one.seenMs - other.seenMs;
+  return (
+    Number(other.isOverheard) - Number(one.isOverheard) || minutes(one) - minutes(other) || one.seenMs - other.seenMs
+  );
 }

@@ -6,6 +6,7 @@ import {
   ADDRESS_LEAF,
   DEVICES,
   INPUT_LEAF,
+  META_LEAF,
   metricLeaf,
   REPORTING_LEAF,
   SEEN_LEAF,
@@ -93,27 +94,30 @@ it('names a refused device, and admits it before the passers-by are evicted', as
   expect(() => hear('freezer')).not.toThrow();
 });
 
-it('evicts a car that came twice before other firmware, and one that came for months last', async () => {
-  const { budget, hear, wait } = await receiver();
-  hear('commuter', 1_400 * HOUR_MS);
-  hear('seasonal', 1_400 * HOUR_MS, 'tasmota');
+it('waits over a year for a returning car or other firmware, and keeps what was paired or watched', async () => {
+  const { budget, set, hear, wait } = await receiver();
+  hear('commuter', 100 * HOUR_MS);
+  hear('seasonal', 100 * HOUR_MS, 'tasmota');
   hear('trial', 0, 'tasmota');
   hear('twice', 24 * HOUR_MS);
+  hear('paired', 0, 'zigbee2mqtt');
+  set('home/paired', META_LEAF, { model: 'SJCGQ11LM' });
+  hear('flood', 0, 'shelly-gen1');
+  set('home/flood', REPORTING_LEAF, { knownMs: 0 });
+  hear('pool', 24 * HOUR_MS);
+  set('home/pool', REPORTING_LEAF, { knownMs: 24 * HOUR_MS });
   budget.quotas.of('devices of hubs', 0).max = 0;
-  wait(7 * 24 * HOUR_MS);
+  wait(380 * 24 * HOUR_MS);
   expect(budget.surplus('home')).toEqual([]);
-  wait(200 * 24 * HOUR_MS);
-  expect(budget.surplus('home')).toEqual(['twice', 'trial']);
-  wait(158 * 24 * HOUR_MS);
-  expect(budget.surplus('home')).toEqual(['twice', 'trial', 'commuter']);
+  wait(30 * 24 * HOUR_MS);
+  expect(budget.surplus('home')).toEqual(['twice', 'commuter', 'trial']);
 });
 
-it('takes no watched, switchable or long-lived device for a passer-by', async () => {
+it('takes no paired, switchable or long-lived device for a passer-by', async () => {
   const { budget, set, hear, wait } = await receiver();
-  hear('door');
-  set('home/door', REPORTING_LEAF, { knownMs: 24 * HOUR_MS });
-  hear('steady', 48 * HOUR_MS);
-  hear('clock-set-back', -48 * HOUR_MS);
+  hear('leak', 0, 'zigbee2mqtt');
+  hear('steady', 2 * HOUR_MS);
+  hear('clock-set-back', -2 * HOUR_MS);
   hear('relay');
   set('home/relay', ADDRESS_LEAF, 'relay/set');
   set('home/relay', metricLeaf('relay'), false);
