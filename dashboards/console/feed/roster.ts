@@ -66,6 +66,7 @@ export class DeviceRoster {
     const firing = view.active.filter(
       ({ rule, state, isMissing }) => state === 'firing' && !isMissing && rules.has(rule),
     );
+    devices.away(new Set(view.away));
     devices.silent(new Map(firing.map(({ device, firedAtMs, sinceMs }) => [device, firedAtMs ?? sinceMs])));
   }
 

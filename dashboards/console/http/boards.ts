@@ -69,8 +69,8 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
       const from = name
         ? { ...(await sites.read(name, user?.scope)), sees: undefined }
         : { devices, tiles, alerts: firing, sees };
-      const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity }) =>
-        tiled.includes(device) ? { rule, ruleLabel, device, isSilenced, severity } : [],
+      const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity, isMissing }) =>
+        tiled.includes(device) ? { rule, ruleLabel, device, isSilenced, severity, isMissing } : [],
       );
       return { ...from, alerts, days: hasDays ? await from.tiles.of(tiled, from.sees) : [] };
     };

@@ -68,6 +68,7 @@ interface Device {
   hasMembers: boolean;
   /** When its `silent` alert fired, in wall ms. It is silent until a later reading. */
   silentAtMs?: number | undefined;
+  isAway?: boolean;
   /** A connected site judges its own devices. */
   reportedState?: DeviceState;
   sparkMetric: string | undefined;
@@ -85,6 +86,7 @@ export class DeviceTable {
   #rate = new RateMeter();
   readonly #max: number;
   readonly #prefixes = new Set<string>();
+  #away: ReadonlySet<string> = new Set();
   #silent: ReadonlyMap<string, number> = new Map();
   readonly #sorted = new Map<string, Device[]>();
   #revision = 0;
@@ -252,6 +254,16 @@ export class DeviceTable {
     this.#silent = firedAtMs;
   }
 
+  /** Replaces the devices that are put away. */
+  away(ids: ReadonlySet<string>): void {
+    for (const id of [...this.#away, ...ids]) {
+      const device = this.#devices.get(id);
+      if (device === undefined || device.isAway === ids.has(id)) continue;
+      [device.isAway, device.revision] = [ids.has(id), ++this.#revision];
+    }
+    this.#away = ids;
+  }
+
   availability(id: string, availability: 'online' | 'offline', now: Instant): void {
     const device = this.#device(id, now);
     device.availability = device.live.availability = availability;
@@ -280,7 +292,7 @@ export class DeviceTable {
         sees?.(device.id) !== false &&
         (tests !== 'omit' || !isTest(device)) &&
         words.every((word) => device.text.includes(word)) &&
-        (show === 'all' || (hasPublished(device) && !isHub(device) && states.includes(stateOf(device, now)))),
+        (show === 'all' || (isExpected(device) && !isHub(device) && states.includes(stateOf(device, now)))),
     );
     if (tests === 'last') matches.sort((a, b) => +isTest(a) - +isTest(b));
     const rows = matches.slice(offset, offset + limit).map((device) => visibleRow(rowOf(device, now), sees));
@@ -298,7 +310,7 @@ export class DeviceTable {
     for (const device of this.#devices.values()) {
       if (isHub(device) || retired.has(device.id) || sees?.(device.id) === false) continue;
       counts.total++;
-      if (hasPublished(device)) counts[stateOf(device, now)]++;
+      if (isExpected(device)) counts[stateOf(device, now)]++;
       if (isTest(device)) counts.tests = (counts.tests ?? 0) + 1;
     }
     return this.isLoading ? { ...counts, isLoading: true } : counts;
@@ -473,9 +485,9 @@ function isHub({ hasMembers, seen, imported, availability }: Device): boolean {
   return hasMembers && seen === undefined && imported === undefined && availability !== 'offline';
 }
 
-/** Accounts that never published are listed but do not count as silent. */
-function hasPublished({ seen, meta, availability }: Device): boolean {
-  return (seen ?? meta ?? availability) !== undefined;
+/** Accounts that never published, and devices that are put away, are listed but do not count as silent. */
+function isExpected({ seen, meta, availability, isAway }: Device): boolean {
+  return !isAway && (seen ?? meta ?? availability) !== undefined;
 }
 
 function stateOf(device: Device, now: Instant): DeviceState {
@@ -509,6 +521,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     ...(device.meta?.manufacturer === SIMULATOR && { isSimulated: true }),
     ...(device.details.hasAccount && { hasAccount: true }),
     ...(isHub(device) && { isHub: true }),
+    ...(device.isAway && { isAway: true }),
     state: stateOf(device, now),
     lastSeenMs: device.seen?.wallMs ?? null,
     tsMs: device.tsMs ?? null,

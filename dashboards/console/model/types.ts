@@ -184,6 +184,8 @@ export interface DeviceRow {
   hasAccount?: true;
   /** An account that only publishes for other devices, such as zigbee2mqtt's. It is in no count of devices. */
   isHub?: true;
+  /** Put away for the season, so it is not counted as silent or offline. */
+  isAway?: true;
   state: DeviceState;
   lastSeenMs: number | null;
   tsMs: number | null;

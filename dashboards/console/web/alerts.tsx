@@ -24,8 +24,10 @@ export function useAlerts(): Resource<AlertsView> {
   return useContext(Alerts);
 }
 
+/** Most urgent first, since Home has room for only two on a phone. */
 export function firingOf(view: AlertsView | undefined): ActiveAlert[] {
-  return view?.active.filter(({ state }) => state === 'firing') ?? [];
+  const rank = ({ isSilenced, ack, isMissing }: ActiveAlert): number => (isSilenced || ack ? 2 : isMissing ? 1 : 0);
+  return view?.active.filter(({ state }) => state === 'firing').sort((a, b) => rank(a) - rank(b)) ?? [];
 }
 
 /** A gateway words only the first of very many alerts, and an older one none. */

@@ -91,3 +91,13 @@ it('shows a device with a firing `silent` alert as silent, until its next readin
   table.decoded('d1', { readings: 1, values: { t: 1 } }, at(5));
   expect(table.row('d1', at(5))?.state).toBe('online');
 });
+
+it('marks a device that is put away, and does not count it as silent', async () => {
+  const [{ table }, later, view] = [site(), at(86_400_000), { rules: [], active: [], away: ['d2'] }];
+  const roster = new DeviceRoster({ devices: table, gateways: { read: async () => view } } as never);
+  await roster.pollAlerts();
+  expect([table.row('d2', later)?.isAway, table.counts(later).silent]).toEqual([true, 2]);
+  view.away = [];
+  await roster.pollAlerts();
+  expect([table.row('d2', later)?.isAway, table.counts(later).silent]).toEqual([undefined, 3]);
+});

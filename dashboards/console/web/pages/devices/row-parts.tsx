@@ -5,7 +5,9 @@ import { unitIn } from '../../units.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
 
-export function StateBadge({ row: { state, lastSeenMs, importedUntilMs, isSimulated, isHub } }: { row: DeviceRow }) {
+export function StateBadge({ row }: { row: DeviceRow }) {
+  const { state, lastSeenMs, importedUntilMs, isSimulated, isHub, isAway } = row;
+  if (isAway) return <Badge>Put away</Badge>;
   const idle = isHub ? 'Hub' : importedUntilMs === undefined ? 'No reading yet' : 'Imported';
   const [tone, text] = state === 'silent' && lastSeenMs === null ? (['idle', idle] as const) : STATES[state];
   return (

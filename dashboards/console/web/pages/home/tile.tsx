@@ -24,7 +24,9 @@ const TREND_POINTS_MIN = 4;
 
 export interface DeviceTileProps extends TileData {
   /** Firing alerts; those of other devices are ignored. */
-  alerts?: readonly Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity'>[] | undefined;
+  alerts?:
+    | readonly Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity' | 'isMissing' | 'metric'>[]
+    | undefined;
   /** Needed for the switches. */
   site?: string | undefined;
   /** Shown under "More". */
@@ -42,9 +44,11 @@ export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isRe
     useMayOperate() && !isReadOnly && main.some(({ metric, kind }) => kind === 'state' && OUTPUT.test(metric));
   const params = maySwitch && site !== undefined ? { site, device: id } : undefined;
   const outputs = useGateway(AUTOMATIONS.outputs, params && { params }, OUTPUTS_REFRESH_MS);
-  const isStale = useIsDisconnected() || row.state !== 'online';
+  const own = alerts.filter(({ device }) => device === id);
+  const lacksValue = own.some(({ isMissing, metric = '' }) => isMissing && row.older?.includes(metric));
+  const isStale = useIsDisconnected() || row.state !== 'online' || lacksValue;
   const [isOpen, setOpen] = useState(false);
-  const firing = new Map(alerts.flatMap((alert) => (alert.device === id ? [[alert.rule, alert]] : [])));
+  const firing = new Map(own.map((alert) => [`${alert.rule} ${alert.isMissing}`, alert]));
   const value = ({ metric }: OrderedMetric) => <RowValue key={metric} row={row} metric={metric} />;
   const look = (metric = '') =>
     lookOf(metric, shown(metric, values[metric] ?? null, unitIn(row, metric), unitOf(row.states, metric)));
@@ -87,12 +91,12 @@ export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isRe
         <LastDay hue={look(day.metric)[1]} row={row} day={day} isNamed={day.metric !== main[0]?.metric} />
       )}
       <div class="tile-foot">
-        {[...firing].map(([rule, alert]) => (
-          <Badge key={rule} tone={toneOf([alert])}>
-            {alert.isSilenced ? 'Silenced' : 'Alert'}: {alert.ruleLabel ?? rule}
+        {[...firing].map(([key, alert]) => (
+          <Badge key={key} tone={toneOf([alert])}>
+            {alert.isSilenced ? 'Silenced' : alert.isMissing ? 'No data' : 'Alert'}: {alert.ruleLabel ?? alert.rule}
           </Badge>
         ))}
-        {row.state !== 'online' ? <StateBadge row={row} /> : row.isSimulated && <span>simulated</span>}
+        {row.state !== 'online' || row.isAway ? <StateBadge row={row} /> : row.isSimulated && <span>simulated</span>}
         {atMs !== null && <Ago atMs={atMs} />}
         <button type="button" aria-expanded={isOpen} aria-label={`More of ${name}`} onClick={() => setOpen(!isOpen)}>
           More
