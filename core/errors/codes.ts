@@ -486,7 +486,7 @@ export const ERROR_CODES = {
       'See `lattice alert list`. Repair the sensor or correct the rule. If the device is off on purpose, run `lattice device set NAME --away`.',
   },
   ALERT_UNDELIVERED: {
-    what: 'A notification has waited for over a minute.',
+    what: 'A notification has waited for over a minute, or the heartbeat URL is unknown to its service.',
     remedy:
       'Check the internet connection, and try the destination with `lattice alert test`. Correct or remove a wrong one.',
   },

@@ -368,6 +368,7 @@ export class Engine {
     return [
       ...noDataFindings(this.mirror, this.directory, nowMs),
       ...undeliveredFindings(this.mirror, this.targets, nowMs),
+      ...this.heartbeat.findings(),
       ...(stall === undefined ? [] : [{ code: 'ALERT_NO_DATA', reason: `Alerts may be missed: ${stall}.` }]),
     ];
   }

@@ -13,19 +13,20 @@ const LISTED_MAX = 20;
 const UNDELIVERED_MS = 60_000;
 const CLOCK = { offsetMsMax: 300_000, recentMs: 600_000 };
 
+/** One for each firing, so that a sensor which died months ago does not hide the next from the site's contact. */
 export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number): Findings {
   const missing = activeAlerts(mirror, nowMs).filter(
     (each) => each.isMissing && each.state === 'firing' && !each.isSilenced,
   );
-  return [...Map.groupBy(missing, ({ rule }) => rule)].slice(0, LISTED_MAX).map(([rule, alerts]) => {
-    const first = alerts.at(-1)!;
-    const more = alerts.length > 1 ? ` (and ${alerts.length - 1} more)` : '';
-    const text = activeText(first, mirror, names, 'metric', nowMs);
-    return {
-      code: 'ALERT_NO_DATA',
-      rule,
-      reason: `The alert rule ${first.ruleLabel ?? rule} has no data. ${text}${more}.`,
-    };
+  const firings = [...Map.groupBy(missing.reverse(), ({ rule }) => rule).values()]
+    .slice(0, LISTED_MAX)
+    .flatMap((alerts) => [...Map.groupBy(alerts, ({ firedAtMs }) => firedAtMs).values()].slice(0, LISTED_MAX));
+  return firings.map((alerts) => {
+    const { rule, ruleLabel = rule, device } = alerts[0]!;
+    const more = alerts.length > 1 ? ` and ${alerts.length - 1} more` : '';
+    const from = device === 'site' ? '' : ` from ${deviceLabel(device, names)}${more}`;
+    const text = activeText(alerts[0]!, mirror, names, 'metric', nowMs);
+    return { code: 'ALERT_NO_DATA', rule, reason: `The alert rule ${ruleLabel} has no data${from}. ${text}.` };
   });
 }
 

@@ -65,6 +65,12 @@ export class Heartbeat {
     };
   }
 
+  /** A monitor that was deleted or paused misses no call, so only the site can report that. */
+  findings(): { code: string; reason: string }[] {
+    const reason = `Nobody would notice if the site went down. The heartbeat is refused: ${HINTS[404]}.`;
+    return this.view()?.failure?.startsWith('HTTP 404') ? [{ code: 'ALERT_UNDELIVERED', reason }] : [];
+  }
+
   /** Call about once a second while the URL is set. */
   async tick(signal: AbortSignal): Promise<void> {
     const { gateway, peers, clock, log } = this.#options;

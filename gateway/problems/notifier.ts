@@ -1,7 +1,14 @@
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { fullText } from '../../core/operations/settings.text.ts';
 import { type Problem, verdictOf } from '../../core/protocol/verdict.ts';
-import { type AlertService, deviceLabel, PROBLEMS_PREFIX, problemEvent, SITE_PROBLEM } from '../alerts/index.ts';
+import {
+  type AlertService,
+  activeAlerts,
+  deviceLabel,
+  PROBLEMS_PREFIX,
+  problemEvent,
+  SITE_PROBLEM,
+} from '../alerts/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import type { Site } from '../wiring/index.ts';
 import { ruleCoverage } from './rules.ts';
@@ -64,7 +71,10 @@ export class Notifier {
     const surveyed = await this.#survey.run(engine.peers().map(({ gateway }) => gateway));
     const [told, nowMs] = [this.#told(), Math.floor(clock.wallMs())];
     const seen = this.#sightings(surveyed, told, contact);
-    const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, nowMs });
+    const silenced = activeAlerts(engine.mirror, nowMs).flatMap(({ rule, isMissing, isSilenced }) =>
+      isMissing && isSilenced ? `ALERT_NO_DATA/${rule}` : [],
+    );
+    const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, silenced, nowMs });
     // While the contact is unreachable, news waits here, where it stays current and cannot pile up.
     const isBehind = [...engine.mirror.queue.values()].some(
       ({ notification, targets }) => notification.when === SITE_PROBLEM && targets.includes(`contact/${contact}`),
@@ -134,7 +144,7 @@ function write(key: string, value: unknown): Operation {
 function summaryOf(problems: Told[], state: 'firing' | 'resolved'): string {
   const lineOf = ({ text, returns }: Told): string =>
     state === 'resolved'
-      ? `Resolved: ${text.split(/(?<=\w{3}\.) (?=[A-Z])/)[0]}`
+      ? `Resolved: ${text.split(/(?<=(?:\w{3}|\d)\.) /)[0]}`
       : returns > 0
         ? `${text} ${RETURNED}`
         : text;

@@ -79,6 +79,7 @@ it.each([
   monitor.respond = (response) => void response.writeHead(status).end(body);
   expect(await run(15)).toBe(2);
   expect(heartbeat.view()).toMatchObject({ calls: 0, failures: 2, failure: expect.stringContaining(reason) });
+  expect(heartbeat.findings()).toHaveLength(Number(reason === 'does not know this URL'));
   monitor.respond = (response) => void response.end('{"ok":true}');
   await run(10);
   expect(heartbeat.view()).toMatchObject({ calls: 1, failure: undefined });
