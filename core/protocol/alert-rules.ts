@@ -261,6 +261,7 @@ const activeAlertSchema = z.object({
   firedAtMs: z.number().optional(),
   /** The value that triggered the alert. */
   value: z.number().optional(),
+  currentValue: z.number().optional(),
   isSilenced: z.boolean(),
   severity: policy.severity,
   ack: alertAckSchema.optional(),
@@ -310,6 +311,8 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true,
   reminder: z.number().optional(),
   /** In a reminder or a delayed notification: the latest value. `value` is the one that fired the alert. */
   currentValue: z.number().optional(),
+  /** `resolved` without a recovery: the device was removed, put away or left the rule. */
+  isUnwatched: z.boolean().optional(),
   hasAckExpired: z.boolean().optional(),
   /** The alert's page in the console, if the site has a public URL. */
   url: z.string().optional(),

@@ -24,6 +24,7 @@ import {
   type Alert,
   acknowledge,
   clarifiedWhen,
+  keyOf,
   matches,
   type Rule,
   type RuleRecord,
@@ -33,6 +34,7 @@ import {
   withParts,
   writtenWhen,
 } from './core/index.ts';
+import { currentOf } from './current.ts';
 import { deviceLog } from './device-log.ts';
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
@@ -93,6 +95,10 @@ export class AlertService {
       .map((alert, at) => ({
         ...alert,
         label: alert.isSite ? undefined : directory.labelOf(alert.device)?.label,
+        currentValue:
+          at < WORDED_MAX
+            ? currentOf(mirror.rules.get(alert.rule)!, keyOf(alert), mirror, directory)?.currentValue
+            : undefined,
         ...(units && at < WORDED_MAX && { text: activeText(alert, mirror, directory, units, nowMs) }),
       }));
     const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };

@@ -10,11 +10,14 @@ import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
 import type { EventRecord, Target } from './records.ts';
+import { activeAlerts, activeText } from './views.ts';
 
 type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<Pick<EventRecord, 'queuedMs' | 'isReminder'>>;
 
 /** A notification that has waited longer gets the present value. */
 const PROMPT_MS = 10_000;
+/** One that has waited longer also gives its time, since a phone shows only when it arrived. */
+const DELAYED_MS = 300_000;
 
 export interface TargetsOptions {
   mirror: Mirror;
@@ -45,7 +48,8 @@ export class Targets {
     const { mirror, keys, publish, publicUrl, directory, clock } = this.#options;
     const { notification: stored, sequence, isReminder, queuedMs = clock.wallMs() } = event;
     const [rule, base] = [mirror.rules.get(stored.rule), publicUrl()];
-    const isLate = isReminder || Math.abs(clock.wallMs() - queuedMs) > PROMPT_MS;
+    const waitedMs = Math.abs(clock.wallMs() - queuedMs);
+    const isLate = isReminder || waitedMs > PROMPT_MS;
     const queued = rule && isLate ? refreshed(stored, rule, mirror, directory) : stored;
     // A notice about the whole site only borrows a rule's destinations.
     const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
@@ -77,17 +81,29 @@ export class Targets {
     if (isContact && owner === undefined) throw new DeliveryError('the contact does not exist', true);
     const destination = owner && decryptDestinations(owner.secret, keys)[isContact ? 0 : indexOf(target)];
     if (destination === undefined) return false;
-    await sendTo(destination, { ...notification, ...this.#worded(queued, rule?.label) }, signal);
+    await sendTo(destination, { ...notification, ...this.#worded(queued, waitedMs > DELAYED_MS, rule?.label) }, signal);
     return true;
   }
 
-  #worded(sent: AlertNotification, rule = sent.rule) {
-    const { directory, units, timeZone } = this.#options;
+  #worded(sent: AlertNotification, isDelayed: boolean, rule = sent.rule) {
+    const { mirror, directory, clock, timeZone } = this.#options;
+    const [units, nowMs] = [this.#options.units?.() ?? 'metric', clock.wallMs()];
     try {
       const format = { dateStyle: 'medium', timeStyle: 'long', timeZone: timeZone() } as const;
-      const since = new Date(sent.sinceMs).toLocaleString('en-GB', format);
+      const time = (ms: number): string => new Date(ms).toLocaleString('en-GB', format);
       const device = isAboutSites(sent.when) ? sent.device : deviceLabel(sent.device, directory);
-      return { words: { ...plainWords(sent, directory, units?.() ?? 'metric'), rule, device, since } };
+      const { text, when } = plainWords(sent, directory, units);
+      const lines = [text];
+      const open = (sent.isMissing && sent.state === 'resolved' ? activeAlerts(mirror, nowMs) : []).find(
+        (each) =>
+          each.rule === sent.rule && each.state === 'firing' && !each.isMissing && sent.devices.includes(each.device),
+      );
+      if (open) lines.push(`Still firing: ${activeText(open, mirror, directory, units, nowMs)}`);
+      if (isDelayed)
+        lines.push(
+          `Delayed since ${time(sent.atMs)}${sent.currentValue === undefined ? '' : '; the value is the latest'}.`,
+        );
+      return { words: { text: lines.join('\n'), when, rule, device, since: time(sent.sinceMs) } };
     } catch {
       // Wording must never keep an alert quiet, as with a time zone that this node does not know.
       return undefined;

@@ -94,7 +94,7 @@ describeWithNtfy("an owner's phone", () => {
     expect([calls > 0, monitor.requests.length]).toEqual([true, calls]);
     await ntfy.up();
     await wait(2 * MINUTE);
-    await phoneHas('is 4 °C, above -15 °C');
+    await phoneHas(/is 4 °C, above -15 °C\nDelayed since .*; the value is the latest/);
     await eventually(() => expect(monitor.requests.length).toBeGreaterThan(calls));
   });
 });

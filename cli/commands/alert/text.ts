@@ -62,13 +62,13 @@ export function listText({ rules, active, deliveries, away }: AlertsView): strin
   ]);
   const activeRows = active
     .slice(0, ACTIVE_SHOWN_MAX)
-    .map(({ rule, device, metric, state, isSilenced, isMissing, isFlapping, sinceMs, value, ack }) => [
+    .map(({ rule, device, metric, state, isSilenced, isMissing, isFlapping, sinceMs, value, currentValue, ack }) => [
       ...[
         rule,
         `${device} ${metric ?? ''}`.trim(),
         `${state}${isFlapping ? ' (flapping)' : ''}${isSilenced ? ' (silenced)' : ''}`,
       ],
-      ...[time(sinceMs), isMissing ? 'missing' : String(value ?? '')],
+      ...[time(sinceMs), isMissing ? 'missing' : String(currentValue ?? value ?? '')],
       ack
         ? `${time(ack.atMs)} ${ack.by ?? ''}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}${ack.untilMs ? ` (until ${time(ack.untilMs)})` : ''}`
         : '',

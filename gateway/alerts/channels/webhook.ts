@@ -14,10 +14,11 @@ export function sendWebhook(
 ): Promise<void> {
   const { request, hints, statusIn } = serviceOf(webhook);
   const { words, ...json } = notification;
-  const { id, severity, url: link } = json;
+  const { id, isPast, isUnwatched, url: link } = json;
   const text = (words?.text ?? json.summary) + (link === undefined ? '' : `\n${link}`);
-  // A past event is bad news, so it is not styled as a recovery.
-  const state = notification.isPast ? 'firing' : notification.state;
+  // Neither is good news, so they are not styled as a recovery.
+  const state = isPast || isUnwatched ? 'firing' : notification.state;
+  const severity = isUnwatched && json.severity !== 'info' ? 'warning' : json.severity;
   const message = { title: titleOf(notification), text, state, severity, link, json };
   const { url = webhook.url, headers, body } = request(message, new URL(webhook.url));
   return callUrl(url, { headers: { ...headers, 'idempotency-key': id }, body, timeoutMs, hints, statusIn }, signal);

@@ -20,7 +20,7 @@ const CAUSES: Record<NoDataCause, string> = {
   late: 'readings arrive, but too late to be checked',
   broker: 'Lattice cannot receive readings',
   stalled: 'Lattice is not processing readings',
-  moved: 'the location has changed',
+  moved: 'the location has changed. Correct the location or the rule; acknowledging accepts the move',
   absent: 'no device of that name reports the values that the rule needs',
   unmatched: '',
 };
@@ -91,6 +91,7 @@ export function notificationOf(
     ...(field && { metric }),
     ...(field?.unit && { unit: field.unit }),
     ...(isMissing && { isMissing }),
+    ...(isUnwatched(condition, transition) && { isUnwatched: true }),
     ...(transition.hasAckExpired && { hasAckExpired: true }),
     ...(flapping?.isOver === false && { isFlapping: true }),
     ...(ack && { ack }),
@@ -100,6 +101,12 @@ export function notificationOf(
     sinceMs: Math.floor(members.reduce((first, [, { sinceMs }]) => Math.min(first, sinceMs), atMs)),
     summary: outcome === undefined ? text + note + waiting : `${subject}: ${outcome}`,
   };
+}
+
+function isUnwatched(condition: Rule['condition'], { state, members }: Transition): boolean {
+  const hasLeft = ({ end }: Alert) =>
+    end?.isGone && [undefined, 'was put away', 'is no longer watched'].includes(end.detail);
+  return state === 'resolved' && isAboutDevices(condition) && members.every(([, alert]) => hasLeft(alert));
 }
 
 function nounOf(condition: Rule['condition']): string {
@@ -181,7 +188,10 @@ function singleText(
 
 function noDataTexts(cause: NoDataCause, name: string, silentMs: number): [firing: string, resolved: string] {
   if (cause === 'unmatched')
-    return ['No data: no device matches the rule and reports its values', 'The rule has a device to watch again'];
+    return [
+      'The rule watches nothing: no device matches it and reports its values',
+      'The rule has a device to watch again',
+    ];
   if (cause === 'moved')
     return [`${name} is no longer watched by this rule: ${CAUSES.moved}`, `${name} is watched again`];
   const time = silentMs > 0 && cause !== 'absent' ? ` for ${duration(silentMs)}` : '';
@@ -193,15 +203,17 @@ function noDataTexts(cause: NoDataCause, name: string, silentMs: number): [firin
 
 function groupText(
   { condition, when }: Described,
-  { state, remaining, members }: Transition,
+  transition: Transition,
   devices: string[],
   isMissing = false,
 ): string {
+  const { state, remaining, members } = transition;
   const more = devices.length - NAMED_MAX.summary;
   const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
   const subject = `${devices.length} ${nounOf(condition)}${devices.length === 1 ? '' : 's'}`;
+  const [over, open] = isMissing ? ['watched again', 'without data'] : ['recovered', 'firing'];
   if (state === 'resolved')
-    return `${subject} ${members.every(([, { end, noData }]) => noData && end?.isGone) ? 'no longer watched' : 'recovered'}: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
+    return `${subject} ${isUnwatched(condition, transition) ? 'no longer watched' : over}: ${names}${remaining > 0 ? `; ${remaining} still ${open}` : ''}`;
   const [cause, ...others] = new Set(members.map(([, { noData }]) => noData && CAUSES[noData.cause]));
   if (cause !== undefined)
     return `No data from ${subject}: ${names}${cause && others.length === 0 ? `; ${cause}` : ''}`;

@@ -37,6 +37,34 @@ async function until(isDone: () => boolean) {
 }
 const delivered = () => until(() => site.service.engine.mirror.queue.size === 0);
 
+describe('a phone gets no false all-clear', () => {
+  const last = async () => {
+    await delivered();
+    const { headers, body } = phone.requests.at(-1)!;
+    return `${headers['title']}\n${body}`;
+  };
+  beforeEach(async () => {
+    await site.label('a', { location: 'Shop' });
+    await site.add({ when: WARM, locations: ['Shop'], destinations: [{ ...hook(), format: 'ntfy' }] });
+    await report('a', 30 * S, { temperature: -10 });
+    await delivered();
+  });
+
+  it('when a dead sensor returns warm', async () => {
+    await wait(5 * MINUTE);
+    expect(await last()).toContain('[FIRING] No data for rule: a\n');
+    await report('a', 30 * S, { temperature: 4 });
+    expect(await last()).toMatch(/^\[RESOLVED] Data again for rule: a\n.*\nStill firing: .* is 4 °C/);
+    expect((await site.service.view()).active).toMatchObject([{ value: -10, currentValue: 4 }]);
+  });
+
+  it('when a warm sensor leaves the rule', async () => {
+    await site.label('a', { location: 'Shop 1' });
+    await until(() => phone.requests.length > 1);
+    expect(phone.requests[1]?.headers).toMatchObject({ title: '[NOT WATCHED] rule: a', tags: 'warning' });
+  });
+});
+
 describe('a dead sensor', () => {
   it.each([WARM, 'any temperature > -15', 'anomaly'])(
     'is reported within 5 minutes by a slow rule on %s, and so is its return',
@@ -242,7 +270,9 @@ describe('a rule that loses a device', () => {
   ])('to another location says so, until %s', async (_, end, text) => {
     await site.label('a', { location: 'Shop 1' });
     await report('a b', 2 * MINUTE);
-    expect(site.summaries).toEqual(['firing: a (Shop 1) is no longer watched by this rule: the location has changed']);
+    expect(site.summaries).toEqual([
+      'firing: a (Shop 1) is no longer watched by this rule: the location has changed. Correct the location or the rule; acknowledging accepts the move',
+    ]);
     await end();
     await report('a b', 2 * MINUTE);
     expect(site.summaries.slice(1)).toEqual([`resolved: ${text}`]);

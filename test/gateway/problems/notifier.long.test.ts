@@ -35,9 +35,9 @@ async function ownedSite(nodes = 1) {
   return { site, node: site.node, ntfy, pass, unread, next, text: async () => (await next())?.message };
 }
 
-async function publish(node: TestNode, payload: string): Promise<void> {
+async function publish(node: TestNode, payload: string, device = 'freezer'): Promise<void> {
   const client = await connect(node, node.endpoints, { keepalive: 0 });
-  await client.publishAsync('mesh/v1/home/freezer/state', payload, { qos: 1 });
+  await client.publishAsync(`mesh/v1/home/${device}/state`, payload, { qos: 1 });
   await client.endAsync(true);
 }
 
@@ -84,7 +84,22 @@ describeWithNtfy("the site's contact", () => {
       await pass(1 / 6);
     }
     expect(await text()).toMatch(/^freezer/);
-    expect(await text()).toMatch(/^The alert rule staff has no data\.[^\n]+$/);
+    expect(await text()).toMatch(/^The alert rule staff has no data from freezer\.[^\n]+$/);
+  });
+
+  it("hears of a rule's second dead sensor, and of no end during a silence", async () => {
+    const { node, pass, text, unread } = await ownedSite();
+    await node.cli('alert add thaw --when', 'temperature > -15');
+    for (const device of ['spare', 'freezer']) {
+      for (let sent = 0; sent < 12; sent++) {
+        await publish(node, '{"temperature":-20}', device);
+        await pass(1 / 6);
+      }
+      expect(await text()).toContain(`no data from ${device}.`);
+    }
+    await node.cli('alert silence thaw --for 1h');
+    await pass(4);
+    expect(await unread()).toEqual([]);
   });
 
   it('is warned weeks before the disk is full, and hears when it is', async () => {
@@ -128,7 +143,7 @@ describeWithNtfy("the site's contact", () => {
     await site.clock.advance(2 * DAY_MS, { stepMs: DAY_MS });
     await pass(2);
     await ntfy.up();
-    expect(await text()).toBe('Readings that were recorded are missing from the history.');
+    expect(await text()).toMatch(/^Readings that were recorded are missing from the history\.\nDelayed since /);
     await node.cli('gap ack store');
     expect(await text()).toMatch(/^Resolved: Readings/);
   });
