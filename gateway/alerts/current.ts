@@ -42,7 +42,8 @@ export function currentOf(rule: Rule, key: string, mirror: Mirror, names: Naming
   const texts = causes.map(({ check, samples }) =>
     causeText(level === 'breach' ? check : { ...check, limit: undefined }, samples, entryOf),
   );
-  const isLast = alerts.get(keyOf({ device, metric: sample.metric, isMissing: true }))?.phase === 'firing';
+  const missing = alerts.get(keyOf({ device, metric: sample.metric, isMissing: true }));
+  const isLast = missing?.phase === 'firing' && missing.end === undefined;
   const values = `${[...new Set(texts)].join('; ')}${isLast ? ' (its last reading)' : ''}`;
   const { summary } = notificationOf(rule, transition('firing', 0, [[key, alert]]), {
     id: '',
