@@ -37,8 +37,12 @@ export interface Broker {
   readonly addresses: BrokerAddresses;
   /** Ids of the other reachable brokers. */
   reachable(): readonly string[];
-  /** Why devices should use another broker now; undefined if they should stay. Cheap to call. */
+  /** Why devices should use another broker now; undefined if this one can acknowledge their messages. Cheap to call. */
   unavailableReason(): string | undefined;
+  /** Whether its disk fails, but rules still get its readings, and it reaches no other broker. */
+  isWatchingAlone(): boolean;
+  /** The remote addresses of the clients that receive an automation's commands. */
+  switchAddresses(): string[];
   /** Whether another broker is known to accept devices. */
   hasAlternative(): boolean;
   /**
@@ -196,13 +200,13 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
       const silent = replication?.silentPeers() ?? [];
       return balancer.isAnyAvailable(federation.reachable().filter((peer) => !silent.includes(peer)));
     },
+    isWatchingAlone: () => feed.held.isActive && !balancer.isDraining && federation.reachable().length === 0,
+    switchAddresses: () => server.switchAddresses(),
     unavailableReason() {
       if (listeners === undefined) return "it is waiting for the site's settings";
       if (balancer.isDraining) return 'it is draining';
       const state = replication?.state();
       if (state?.canAcknowledge === false) return `it cannot make a second copy: ${state.reason}`;
-      // A failed health check would cut the sensors off from the only node that can still watch them.
-      if (feed.held.isActive && federation.reachable().length === 0) return undefined;
       return store.fault && `it cannot write its journal (${store.fault})`;
     },
     setPeers(peers, removed) {

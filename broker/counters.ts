@@ -11,6 +11,8 @@ export class Counters {
   dropped = 0;
   /** Abandoned sessions that made room for new ones, and the messages that were dropped with them. */
   readonly evicted = { sessions: 0, messages: 0 };
+  /** Of the messages that the journal refused: those dropped before a gateway read them, and those whose receive time was forgotten. */
+  readonly unwritten = { unwatched: 0, undated: 0 };
   readonly quotas = new Quotas();
   /** By account, or by address before the login. */
   readonly refusedClients: RecentRefusals;

@@ -14,7 +14,7 @@ import { LocalStore } from '../core/store-client/index.ts';
 import { systemClock as clock, type Timer } from '../core/time/index.ts';
 import type { Consensus } from '../gateway/cluster/bootstrap/index.ts';
 import type { GatewayService } from '../gateway/gateway.ts';
-import { type Checker, HealthChecks } from './health-checks.ts';
+import { type Checker, HealthChecks, unmapped } from './health-checks.ts';
 import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 import { activeNodes, type Roster, removedParts } from './roster.ts';
@@ -44,6 +44,7 @@ export class Parts {
   readonly #accept: AcceptInProcess = (stream) => this.broker?.acceptInProcess(stream);
   #configs: PartConfigs = {};
   readonly #checks = new HealthChecks();
+  #isOnlyBroker = false;
   #resume: Timer | undefined;
   #unroute: (() => void) | undefined;
   /** Pings the store's thread, and returns whether it answered the previous ping. True while it starts, and without one. */
@@ -73,6 +74,13 @@ export class Parts {
     if (broker === undefined) return 'its broker is not running';
     this.#checks.note(checker, clock.monotonicMs());
     const reason = broker.unavailableReason();
+    if (broker.isWatchingAlone()) {
+      // Without the floating address, the sensors would lose the only node that can still watch them.
+      if (checker.startsWith('floating')) return undefined;
+      // An uptime monitor cuts nothing off, so it must not stop the automations.
+      const carriesSwitch = broker.switchAddresses().some((address) => checker === `balancer ${unmapped(address)}`);
+      if (this.#isOnlyBroker && !carriesSwitch) return reason;
+    }
     if (reason !== undefined && !broker.hasAlternative()) {
       for (const each of this.#running.get('gateway')?.features?.with('suspend') ?? [])
         each.suspend('no node can accept devices');
@@ -97,6 +105,7 @@ export class Parts {
       configs.broker !== undefined,
     );
     this.#configs = configs;
+    this.#isOnlyBroker = activeNodes(roster, 'broker').length === 1;
     const address = brokerAddressOf(configs);
     this.#unroute?.();
     this.#unroute = address === undefined ? undefined : routeInProcess(address, this.#accept);

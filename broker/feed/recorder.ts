@@ -107,10 +107,12 @@ export class FeedRecorder {
   }
 
   /** The message's shard, receive time and account; undefined for a topic that gateways do not ingest. */
-  receiptOf(topic: string, account: string): Receipt | undefined {
+  receiptOf(topic: string, account: string, receivedMs?: number): Receipt | undefined {
     const own = this.announcerShardOf(plainAccount(account));
     const shard = own !== NO_SHARD && this.isAnnounceable(topic) ? own : this.shardOf(topic);
-    return shard === NO_SHARD ? undefined : { shard, ...this.contextIn(shard, this.contextOf(account)) };
+    if (shard === NO_SHARD) return undefined;
+    const context = this.contextOf(account);
+    return receivedMs === undefined ? { shard, ...this.contextIn(shard, context) } : { shard, ...context, receivedMs };
   }
 
   /** Journals a QoS 0 message if its topic is ingested, and returns its receipt. */

@@ -3,7 +3,7 @@ import { IngestedCursor, zeroPerShard } from '../persistence/state/index.ts';
 import type { Batch } from './reader.ts';
 import { AccountNames, type Offsets, type ReadOptions, Scan } from './scan.ts';
 
-/** The oldest record is dropped at any of these limits. Its messages are already counted as refused or dropped. */
+/** The oldest record is dropped at any of these limits. */
 const LIMITS = { records: 4_096, bytes: 4 * 1_024 * 1_024, ageMs: 60_000 };
 
 interface Entry {
@@ -12,6 +12,8 @@ interface Entry {
   record: Buffer;
   /** The shard of each ingested message. */
   shards: number[];
+  /** The same, for the messages that no gateway has read. */
+  unread: number[];
 }
 
 /** The latest records that the journal could not write. Gateways read them for alerts and automations, and do not store them. */
@@ -20,12 +22,15 @@ export class RefusedRecords {
   hasRules: boolean | undefined;
   onAdded: () => void = () => {};
   readonly #clock: Clock;
+  readonly #onUnread: (count: number) => void;
   readonly #entries: Entry[] = [];
   #names: AccountNames | undefined;
   #bytes = 0;
   #next: number;
 
-  constructor(clock: Clock) {
+  /** `onUnread` counts the dropped messages that rules have missed. */
+  constructor(clock: Clock, onUnread: (count: number) => void) {
+    this.#onUnread = onUnread;
     this.#clock = clock;
     // A position from before a restart must not fall among this process's numbers.
     this.#next = Math.floor(clock.wallMs()) * 1_000;
@@ -35,7 +40,13 @@ export class RefusedRecords {
     const [cursor, shards] = [new IngestedCursor(), [] as number[]];
     for (cursor.open(record); cursor.next(); ) shards.push(cursor.shard);
     if (shards.length === 0) return;
-    this.#entries.push({ number: this.#next++, atMs: this.#clock.monotonicMs(), record: Buffer.from(record), shards });
+    this.#entries.push({
+      number: this.#next++,
+      atMs: this.#clock.monotonicMs(),
+      record: Buffer.from(record),
+      shards,
+      unread: shards,
+    });
     this.#bytes += record.length;
     this.#trim();
     this.onAdded();
@@ -58,7 +69,12 @@ export class RefusedRecords {
     const from = shards.map(([shard]) => [shard, 0] as const);
     this.#names ??= new AccountNames();
     const scan = new Scan(from, [start, end], this.#names, options);
-    for (const { record } of entries) if (!scan.isFull) scan.add(record);
+    const wanted = new Set(shards.map(([shard]) => shard));
+    for (const entry of entries) {
+      if (scan.isFull) break;
+      scan.add(entry.record);
+      entry.unread = entry.unread.filter((shard) => !wanted.has(shard));
+    }
     const left = end.position - scan.position;
     return { type: 'batch', advances: [], messages: scan.messages(), hasMore: left > 0, refusedEnd: this.#next - left };
   }
@@ -69,7 +85,10 @@ export class RefusedRecords {
 
   #trim(): void {
     const [entries, oldestMs] = [this.#entries, this.#clock.monotonicMs() - LIMITS.ageMs];
-    while (entries.length > LIMITS.records || this.#bytes > LIMITS.bytes || (entries[0]?.atMs ?? oldestMs) < oldestMs)
-      this.#bytes -= (entries.shift() as Entry).record.length;
+    while (entries.length > LIMITS.records || this.#bytes > LIMITS.bytes || (entries[0]?.atMs ?? oldestMs) < oldestMs) {
+      const { record, unread } = entries.shift() as Entry;
+      this.#bytes -= record.length;
+      if (this.hasRules) this.#onUnread(unread.length);
+    }
   }
 }

@@ -51,6 +51,8 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
       sessions: store.state.sessions.size,
       sessionsEvictedTotal: counters.evicted.sessions,
       evictedMessagesTotal: counters.evicted.messages,
+      ...(counters.unwritten.unwatched > 0 && { unwatchedTotal: counters.unwritten.unwatched }),
+      ...(counters.unwritten.undated > 0 && { undatedTotal: counters.unwritten.undated }),
       retained: store.state.retained.size,
       retainedBytes: store.state.retained.bytes,
       retainedBytesMax: limits.retainedBytesMax,

@@ -76,8 +76,8 @@ export function createFeed(
       lastNtpSyncMs,
       file: eraFile(dataDir, log),
     });
-  const refused = new RefusedRecords(clock);
-  const held = new HeldConnections({ store, refused, dataDir, clock });
+  const refused = new RefusedRecords(clock, (count) => (counters.unwritten.unwatched += count));
+  const held = new HeldConnections({ store, refused, counters, dataDir, clock });
   const recorder = new FeedRecorder({
     refused,
     site,

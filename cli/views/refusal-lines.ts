@@ -2,7 +2,7 @@ import { count, oneLine } from '../../core/command/output.ts';
 import type { BrokerHealth, GatewayStatus } from '../../core/protocol/index.ts';
 
 type Part = Pick<GatewayStatus, 'id' | 'refusals' | 'devicesEvictedTotal'> &
-  Pick<BrokerHealth, 'sessionsEvictedTotal' | 'evictedMessagesTotal'>;
+  Pick<BrokerHealth, 'sessionsEvictedTotal' | 'evictedMessagesTotal' | 'unwatchedTotal' | 'undatedTotal'>;
 
 /** What each part has refused or evicted at a limit since it started. */
 export function refusalLines(parts: readonly Part[]): string[] {
@@ -15,6 +15,9 @@ export function refusalLines(parts: readonly Part[]): string[] {
     const dropped = count(part.evictedMessagesTotal ?? 0);
     if (devices) lines.push(`${id} evicted briefly seen devices: ${count(devices)}; their readings are kept.`);
     if (sessions) lines.push(`${id} evicted abandoned sessions: ${count(sessions)}; messages dropped: ${dropped}.`);
+    const { unwatchedTotal: unwatched, undatedTotal: undated } = part;
+    if (unwatched) lines.push(`${id} could not write, and rules missed messages: ${count(unwatched)}.`);
+    if (undated) lines.push(`${id} could not write, and lost the exact receive time of messages: ${count(undated)}.`);
     return lines;
   });
 }

@@ -116,6 +116,9 @@ export const brokerHealthSchema = z.object({
   /** Abandoned sessions that made room for new ones since startup, and their queued messages. Older brokers omit both. */
   sessionsEvictedTotal: count.optional(),
   evictedMessagesTotal: count.optional(),
+  /** Messages that the disk refused since startup, and that rules missed or whose receive time was forgotten. Omitted if none. */
+  unwatchedTotal: count.optional(),
+  undatedTotal: count.optional(),
   subscriptions: count,
   retained: count,
   /** Retained-message storage; older brokers omit these fields. `retainedRefusedTotal` counts rejections at a limit since startup. */

@@ -17,6 +17,7 @@ import { WebhookReceiver } from '../support/webhook.ts';
 import { connect, type Login, mqttLogin } from './served-node.ts';
 
 const MIB = 1024 * 1024;
+const MONITOR = '127.0.0.2';
 const FAULTS = {
   'has 50 MiB free': { start: ({ disk }: TestNode) => disk.fill(50 * MIB), state: 'NO SPACE' },
   'is read-only': { start: ({ disk }: TestNode) => disk.break('EROFS'), state: 'DISK READ-ONLY' },
@@ -30,6 +31,7 @@ class Freezer {
   readonly sent: number[] = [];
   readonly acknowledged: number[] = [];
   readonly name: string;
+  connects = 1;
   readonly #qos: 0 | 1 | 2;
   #client!: MqttClient;
 
@@ -45,6 +47,7 @@ class Freezer {
       if (isClosed) client.reconnect({ incomingStore: client.incomingStore, outgoingStore: client.outgoingStore });
       isClosed = false;
     });
+    client.on('connect', () => this.connects++);
     this.#client = client.on('close', () => (isClosed = true));
     onTestFinished(() => {
       timer.cancel();
@@ -80,6 +83,14 @@ async function heatedHouse(node: TestNode): Promise<Greenhouse> {
   await house.start();
   await house.heat();
   return house;
+}
+
+function health(node: TestNode, localAddress: string): Promise<unknown> {
+  return nodeRequest(`${node.endpoints.nodes?.[0]?.url}/v1/health`, {
+    localAddress,
+    rejectUnauthorized: false,
+    schema: z.unknown(),
+  });
 }
 
 async function stored(node: TestNode, device: string, field = 'temperature'): Promise<unknown[]> {
@@ -142,8 +153,8 @@ it.each(sweep(NAMES.slice(0, 2), NAMES))(
     await soon(() => expect(notified('resolved')).toEqual(all));
     await soon(() => expect(new Set(published)).toEqual(new Set(['firing', 'resolved'])));
     expect(await cli(node, 'status', 1)).toContain(FAULTS[fault].state);
-    const health = { rejectUnauthorized: false, schema: z.unknown() };
-    expect(await nodeRequest(`${node.endpoints.nodes?.[0]?.url}/v1/health`, health)).toEqual({ ok: true });
+    if (isJournalled) expect(await health(node, MONITOR)).toEqual({ ok: true });
+    else await expect(health(node, MONITOR)).rejects.toThrow('503');
     const reliable = freezers.slice(1);
     if (!isJournalled) expect(reliable.map(({ acknowledged }) => acknowledged)).toEqual([[-20], [-20], []]);
     await clock.advance(70_000, { stepMs: 2_000 });
@@ -209,6 +220,38 @@ it.each(sweep(NAMES.slice(0, 1), NAMES))("moves the shards of two nodes' leader 
   await expectBalanced(node, fault);
   expect([notified('firing'), notified('resolved'), house.toggles]).toEqual([all, all, ['OFF', 'ON']]);
   expect(silence.notifications.filter(({ device }) => device === 'bed')).toEqual([]);
+});
+
+it('switches off before a load balancer drops a lone node whose disk fails', async () => {
+  const { node, clock } = await startSite();
+  const house = await heatedHouse(node);
+  node.disk.break();
+  await clock.advance(12_000, { stepMs: 500 });
+  await expect(health(node, '127.0.0.1')).rejects.toThrow('503');
+  await house.expect('OFF', /no node/);
+});
+
+it('sends sensors to their other address, and watches those that have none', async () => {
+  const { node, nodes, clock } = await startSite({ nodes: 2 });
+  const servers = nodes.map((each) => ({ host: '127.0.0.1', port: each.broker(0).port }));
+  const waiting = await new Freezer('freezer-0', 1).connect(node, node.endpoints, { servers });
+  const idle = await new Freezer('freezer-1', 2).connect(node, node.endpoints, { servers });
+  const fixed = await new Freezer('freezer-2', 1).connect(node, node.endpoints, { clean: false });
+  const freezers = [waiting, idle, fixed];
+  const notified = await addAlert(node);
+  for (const each of freezers) each.send(-20);
+  await soon(() => expect(freezers.flatMap(({ acknowledged }) => acknowledged)).toHaveLength(3));
+
+  node.disk.break();
+  waiting.send(-19);
+  await soon(() => expect([idle.connects, fixed.connects]).toEqual([2, 2]));
+  for (const each of [idle, fixed]) each.send(-19);
+  for (const each of [idle, waiting]) await soon(() => expect(each.acknowledged).toEqual([-20, -19]));
+  fixed.send(-18);
+  await clock.advance(60_000, { stepMs: 500 });
+  fixed.send(4);
+  await soon(() => expect(notified('firing')).toEqual([fixed.name]));
+  expect(fixed.connects).toBe(2);
 });
 
 it('watches a formula and a Lattice device whose window is full, and later stores both as usual', async () => {

@@ -283,7 +283,7 @@ export class FastPath {
   }
 
   #committed(batch: PacketBatch, position: number): void {
-    const { store, messageRouter, counters, isWantedElsewhere, onWanted, onUnfed } = this.#options;
+    const { store, messageRouter, counters, isWantedElsewhere, onWanted, onUnfed, held } = this.#options;
     let hasPersistent = false;
     let isWanted = false;
     for (let index = 0; index < batch.count; index++) {
@@ -308,7 +308,10 @@ export class FastPath {
     }
     const nowMs = this.clock.monotonicMs();
     for (let index = 0; index < batch.count; index++) {
-      acknowledge(batch.handlers[index] as FastPathConnection, batch.packetIds[index] as number, nowMs);
+      const handler = batch.handlers[index] as FastPathConnection;
+      acknowledge(handler, batch.packetIds[index] as number, nowMs);
+      if (handler.connection.isCommandOnly)
+        held.resends.noteUnacknowledged(handler.connection, batch.sentAt(index), batch.receivedMs[index] as number);
     }
     counters.published += batch.count;
     this.#done(batch);
@@ -337,10 +340,9 @@ export class FastPath {
     this.recorder.noteUnwritten(batch.bytes);
     for (const { connection } of new Set(batch.handlers)) this.observer.journalRefused(connection, error);
     for (const [index, { connection }] of batch.handlers.entries()) {
-      const { topic, shard } = batch.routes[index] as Route;
-      const sent = { topic, payload: batch.contentOf(index).payload as Buffer, messageId: batch.packetIds[index] };
+      const { shard } = batch.routes[index] as Route;
       connection.pendingPublishes -= 1;
-      held.noteRefused(connection, sent, shard !== NO_SHARD);
+      held.noteRefused(connection, batch.sentAt(index), shard === NO_SHARD ? undefined : batch.receivedMs[index]);
     }
     const handlers = new Set(batch.handlers.filter(({ connection }) => !connection.isCommandOnly));
     for (const handler of handlers) handler.isHeld = true;

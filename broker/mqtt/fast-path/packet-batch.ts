@@ -36,6 +36,7 @@ export class PacketBatch {
   /** Set for the packets that were delivered before the sync. */
   readonly early: (EarlySends | undefined)[] = [];
   readonly packetIds = new Uint16Array(BATCH_MESSAGES_MAX);
+  readonly receivedMs = new Float64Array(BATCH_MESSAGES_MAX);
   readonly starts = new Uint32Array(BATCH_MESSAGES_MAX);
   /** The offset of each packet id. */
   readonly idsAt = new Uint32Array(BATCH_MESSAGES_MAX);
@@ -54,7 +55,9 @@ export class PacketBatch {
     this.packetIds[count] = ((bytes[idAt] as number) << 8) | (bytes[idAt + 1] as number);
     this.routes[count] = route;
     this.handlers[count] = handler;
-    this.#writer.add(bytes as Buffer, start, end, route.shard, handler.receiptContext(route.shard));
+    const context = handler.receiptContext(route.shard);
+    this.receivedMs[count] = context.receivedMs;
+    this.#writer.add(bytes as Buffer, start, end, route.shard, context);
     this.end += end - start;
     this.count = count + 1;
   }
@@ -76,6 +79,11 @@ export class PacketBatch {
       this.endOf(index),
       this.stampMs,
     );
+  }
+
+  sentAt(index: number): { topic: string; payload: Buffer; messageId: number | undefined } {
+    const { topic } = this.routes[index] as Route;
+    return { topic, payload: this.contentOf(index).payload, messageId: this.packetIds[index] };
   }
 
   seal(stampMs: number): Buffer {

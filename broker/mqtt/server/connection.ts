@@ -36,7 +36,7 @@ export interface Connection {
   share: IntakeShare | undefined;
   /** Publishes awaiting the journal. Later ones must not overtake them. */
   pendingPublishes: number;
-  /** Monotonic time of its last PUBACK; undefined before the first. */
+  /** Monotonic time of its last PUBACK or PUBREC; undefined before the first. */
   ackedMs: number | undefined;
   pace: Pace | undefined;
   /** The properties of CONNECT; undefined for MQTT 3. */

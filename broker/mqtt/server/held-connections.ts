@@ -1,6 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { BROKERS_TOPIC, parseMeshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import type { Counters } from '../../counters.ts';
 import type { RefusedRecords } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Connection } from './connection.ts';
@@ -12,10 +13,23 @@ const TICK_MS = 1_000;
 const RECOVERY = { quietMs: 3_000, freeBytes: 1_024 * 1_024 };
 /** A client that connects to publish once may wait for ever for its acknowledgement, and so never send the next reading. */
 const ONE_SHOT_MS = 3_000;
+/** A client waits for acknowledgements if it is silent for several of its longest intervals, after one message or a full window. */
+const STALL = { intervals: 3, windowMin: 10, msMin: 10_000, unknownIntervalMs: 60_000 };
+/** At the limit, all are forgotten, and may be sent away again. */
+const SENT_AWAY_MAX = 100_000;
+
+interface Held {
+  /** Whether the client has sent only what looks like its first message. */
+  isOneShot?: boolean;
+  count?: number;
+  refusedMs?: number;
+  intervalMs?: number | undefined;
+}
 
 export interface HeldConnectionsOptions {
   store: Pick<BrokerStore, 'fault' | 'refusal'>;
   refused: Pick<RefusedRecords, 'hasRules'>;
+  counters: Counters;
   dataDir: string;
   clock: Clock;
 }
@@ -29,16 +43,19 @@ export class HeldConnections {
   /** Whether another broker is known to accept devices. */
   hasAlternative: () => boolean = () => false;
   discardWill: (connection: Connection) => void = () => {};
+  connections: () => Connection[] = () => [];
   readonly #options: HeldConnectionsOptions;
-  /** `oneShotMs` is set while the client has sent only what looks like its first message. */
-  readonly #held = new Map<Connection, { oneShotMs: number | undefined }>();
+  readonly #held = new Map<Connection, Held>();
+  /** Session keys of the clients that were sent to another broker during this fault. One that returns has no other address. */
+  readonly #sentAway = new Set<string>();
+  #hadAlternative = false;
   readonly #timer: OnDemandTimer;
   #fault: { error: unknown; atMs: number } | undefined;
   #isStopped = false;
 
   constructor(options: HeldConnectionsOptions) {
     this.#options = options;
-    this.resends = new Resends(options.clock);
+    this.resends = new Resends(options.clock, (count) => (options.counters.unwritten.undated += count));
     this.#timer = new OnDemandTimer(options.clock, TICK_MS, () => void this.#tick());
   }
 
@@ -56,15 +73,20 @@ export class HeldConnections {
   admit(connection: Connection): void {
     connection.mayResend = this.resends.areExpected;
     if (this.#options.store.fault === undefined || connection.client.clean || !this.#isWanted(connection)) return;
+    if (this.hasAlternative() && this.#takeMove(connection)) return;
     connection.isCommandOnly = true;
-    this.#held.set(connection, { oneShotMs: undefined });
+    this.#held.set(connection, {});
   }
 
-  /** Call for a QoS 1 or 2 message that was not written. Unless the connection is command-only afterwards, the caller closes it. */
-  noteRefused(connection: Connection, sent: Sent, isReading: boolean): void {
+  /**
+   * Call for a QoS 1 or 2 message that was not written, with a receive time if it is a reading. Unless the connection is command-only
+   * afterwards, the caller closes it.
+   */
+  noteRefused(connection: Connection, sent: Sent, receivedMs: number | undefined): void {
     const { store, refused, clock } = this.#options;
     if (store.refusal !== undefined) return;
-    if (isReading) this.resends.noteRefused(connection, sent);
+    const isReading = receivedMs !== undefined;
+    if (isReading) this.resends.noteUnacknowledged(connection, sent, receivedMs);
     // `lattice device remove` should fail instead of waiting.
     const isSource =
       (isReading && parseMeshTopic(sent.topic)?.kind !== 'removed') ||
@@ -74,7 +96,12 @@ export class HeldConnections {
     if (!isSource || refused.hasRules === undefined || this.#fault === undefined) return;
     const isFirst = !connection.isCommandOnly && !sent.dup && (sent.messageId ?? 0) <= FIRST_IDS;
     const isOneShot = isFirst && connection.sender?.session.subscriptions.size === 0;
-    this.#held.set(connection, { oneShotMs: isOneShot ? clock.monotonicMs() : undefined });
+    const [before, refusedMs] = [this.#held.get(connection), clock.monotonicMs()];
+    // Some clients repeat their unacknowledged messages while they wait.
+    if (sent.dup && before?.refusedMs !== undefined && !before.isOneShot) return;
+    const lastMs = before?.refusedMs ?? connection.ackedMs;
+    const intervalMs = lastMs === undefined ? undefined : Math.max(before?.intervalMs ?? 0, refusedMs - lastMs);
+    this.#held.set(connection, { isOneShot, count: (before?.count ?? 0) + 1, refusedMs, intervalMs });
     connection.isCommandOnly = true;
   }
 
@@ -87,6 +114,31 @@ export class HeldConnections {
     return isGateway(connection) ? this.#fault !== undefined && !this.#options.store.refusal : this.isActive;
   }
 
+  /** True once for each client and fault. */
+  #takeMove(connection: Connection): boolean {
+    if (isGateway(connection) || connection.socket === undefined || this.#sentAway.has(connection.client.id))
+      return false;
+    if (this.#sentAway.size >= SENT_AWAY_MAX) this.#sentAway.clear();
+    this.#sentAway.add(connection.client.id);
+    return true;
+  }
+
+  /** Publishers try their other addresses before a message is refused: MQTT.js falls silent if it returns with one. */
+  #moveIdle(error: unknown): void {
+    for (const each of this.connections()) {
+      const isIdle = each.ackedMs !== undefined && !each.isCommandOnly && each.pendingPublishes === 0;
+      if (isIdle && this.#takeMove(each)) this.#release(each, error);
+    }
+  }
+
+  /** Reconnecting restores the client's session and will, and makes it resend what was not acknowledged. */
+  #release(connection: Connection, error: unknown): void {
+    this.#held.delete(connection);
+    if (connection.client.closed) return;
+    this.discardWill(connection);
+    disconnectFor(connection, error);
+  }
+
   async #tick(): Promise<void> {
     const { store, dataDir, clock } = this.#options;
     const disk = await statfs(dataDir).catch(() => undefined);
@@ -95,16 +147,21 @@ export class HeldConnections {
     const hasRoom = disk === undefined || disk.bavail * disk.bsize >= RECOVERY.freeBytes;
     if (store.fault === undefined && hasRoom && nowMs - atMs >= RECOVERY.quietMs) this.#fault = undefined;
     else this.#timer.arm();
-    const hasAlternative = this.hasAlternative();
-    for (const [connection, { oneShotMs = nowMs }] of this.#held) {
+    this.resends.keep();
+    const hasAlternative = this.isActive && this.hasAlternative();
+    if (hasAlternative && !this.#hadAlternative) this.#moveIdle(error);
+    if (this.#fault === undefined) this.#sentAway.clear();
+    this.#hadAlternative = hasAlternative;
+    for (const [connection, held] of this.#held) {
+      const { isOneShot, count = 0, refusedMs = nowMs, intervalMs = STALL.unknownIntervalMs } = held;
       const { client, sender } = connection;
-      const canMove = hasAlternative && !isGateway(connection) && sender?.session.subscriptions.has(BROKERS_TOPIC);
-      if (!client.closed && this.#isWanted(connection) && !canMove && nowMs - oneShotMs < ONE_SHOT_MS) continue;
-      this.#held.delete(connection);
-      if (client.closed) continue;
-      // Reconnecting restores the client's session and will, and makes it resend what was not acknowledged.
-      this.discardWill(connection);
-      disconnectFor(connection, error);
+      const quietMs = nowMs - refusedMs;
+      const isOver = client.closed || !this.#isWanted(connection) || (isOneShot && quietMs >= ONE_SHOT_MS);
+      const knowsOthers = !isGateway(connection) && sender?.session.subscriptions.has(BROKERS_TOPIC);
+      const mayWait = count === 1 || count >= STALL.windowMin;
+      const isStalled = mayWait && quietMs >= Math.max(STALL.msMin, STALL.intervals * intervalMs);
+      if (isOver || (hasAlternative && (knowsOthers || (isStalled && this.#takeMove(connection)))))
+        this.#release(connection, error);
     }
   }
 }

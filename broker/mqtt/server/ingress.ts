@@ -150,9 +150,8 @@ export class Ingress {
   #noteUnwritten(connection: Connection, packet: IncomingPacket, record: PublishRecord): void {
     const { recorder, held } = this.#options;
     const kind = parseMeshTopic(packet.topic)?.kind;
-    const isReading = record.receipt !== undefined;
-    if (isReading) recorder.noteUnwritten(encodeRecord(record));
-    if (packet.qos > 0 && !record.will) held.noteRefused(connection, packet, isReading);
+    if (record.receipt !== undefined) recorder.noteUnwritten(encodeRecord(record));
+    if (packet.qos > 0 && !record.will) held.noteRefused(connection, packet, record.receipt?.receivedMs);
     // Gateways get these by subscription, and a repeat is harmless.
     if (held.isActive && (kind === 'availability' || kind === 'health'))
       this.#routeVolatile(volatileMessage(packet.topic, Buffer.from(packet.payload)));
@@ -343,7 +342,7 @@ export class Ingress {
   }
 
   #takeDurable(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
-    const { store, counters, observer, clock, sharedSync, isWantedElsewhere } = this.#options;
+    const { store, counters, observer, clock, sharedSync, isWantedElsewhere, held } = this.#options;
     const account = connection.identity?.username ?? '';
     const record = this.#recordFrom(connection, packet);
     if (packet.qos === 2 && !isWill && packet.messageId !== undefined) record.messageId = packet.messageId;
@@ -355,7 +354,9 @@ export class Ingress {
     connection.pendingPublishes += 1;
     const committed = (): void => {
       connection.pendingPublishes -= 1;
-      if (packet.qos === 1) connection.ackedMs = clock.monotonicMs();
+      if (packet.qos > 0) connection.ackedMs = clock.monotonicMs();
+      if (connection.isCommandOnly && record.receipt)
+        held.resends.noteUnacknowledged(connection, packet, record.receipt.receivedMs);
       counters.published += 1;
       if (isWill) observer.received(packet, account, record.receipt);
       else this.#received(connection, packet, record.receipt);
@@ -419,17 +420,23 @@ export class Ingress {
   /** A reading that is resent after a refusal keeps its first receive time. */
   #recordFrom(connection: Connection, packet: IncomingPacket): PublishRecord {
     const { permissions, identity, client } = connection;
-    const record = { ...this.#recordOf(packet, permissions?.account ?? identity?.username ?? ''), clientId: client.id };
-    if (record.receipt) record.receipt.receivedMs -= this.#options.held.resends.ageMsOf(connection, packet) ?? 0;
-    return record;
+    const firstMs = this.#options.held.resends.firstReceivedMs(connection, packet);
+    return {
+      ...this.#recordOf(packet, permissions?.account ?? identity?.username ?? '', firstMs),
+      clientId: client.id,
+    };
   }
 
-  #recordOf({ topic, payload, qos, retain, properties }: IncomingPacket, account: string): PublishRecord {
+  #recordOf(
+    { topic, payload, qos, retain, properties }: IncomingPacket,
+    account: string,
+    receivedMs?: number,
+  ): PublishRecord {
     const { brokerId, store, clock, recorder } = this.#options;
     const stampMs = retain ? store.hlc.now() : Math.floor(clock.wallMs());
     const record: PublishRecord = { kind: 'publish', topic, payload, qos, retain, stampMs, origin: brokerId };
     if (properties !== undefined) record.properties = properties;
-    const receipt = recorder.receiptOf(topic, account);
+    const receipt = recorder.receiptOf(topic, account, receivedMs);
     // An empty retained payload is a deletion, which gateways need only where it removes a discovered entity.
     const isDeletion = retain && payload.length === 0 && !(topic.endsWith('/config') && recorder.isAnnounceable(topic));
     if (receipt !== undefined) record.receipt = isDeletion ? { ...receipt, shard: NO_SHARD } : receipt;

@@ -79,14 +79,16 @@ export class MqttServer {
     this.#options = options;
     const { config, store, messageRouter, log, clock } = options;
     const throttled = new ThrottledLog(log, clock);
+    const connections = () => Object.values(this.#aedes.clients).flatMap((client) => client?.connection ?? []);
     const switches = new SwitchConnections({
       ...options,
-      connections: () => Object.values(this.#aedes.clients).flatMap((client) => client?.connection ?? []),
+      connections,
       discardWill: ({ client }) => this.#presence.discardWill(client),
     });
     this.#switches = switches;
     const { held } = options;
     held.hasAlternative = options.hasAlternative;
+    held.connections = connections;
     held.discardWill = ({ client }) => this.#presence.discardWill(client);
     store.onFault = (error) => {
       held.noteFault(error);
@@ -181,6 +183,10 @@ export class MqttServer {
           disconnect(connection, REASON.useAnotherServer, 'The broker is draining.', this.#options.serverReference()),
       };
     });
+  }
+
+  switchAddresses(): string[] {
+    return this.#switches.addresses();
   }
 
   /** Closes every connection that could still get an acknowledgement. */

@@ -57,6 +57,8 @@ export class PacketHandlers {
       case 'pubcomp':
         return acknowledgement(connection, sender, packet);
       case 'pubrel': {
+        // The stored session keeps the packet id, so the client must not reuse it yet. It repeats PUBREL when it reconnects.
+        if (connection.isCommandOnly && !connection.client._cleanStart) return Promise.resolve();
         const messageId = packet.messageId as number;
         if (mqtt5 === undefined || sender.session.incoming.has(messageId)) return undefined;
         return this.#replyInOrder(connection, {

@@ -2,8 +2,13 @@ import { hash } from 'node:crypto';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Connection } from './connection.ts';
 
-/** The older half is forgotten at the limit, and all are forgotten this long after the last refusal. */
-const MEMORY = { messagesMax: 100_000, ms: 3_600_000 };
+/** Arrivals are thinned out at the limit, to at most `gapIdsMax` packet ids apart. All are forgotten `ms` after the last fault. */
+const MEMORY = { messagesMax: 100_000, gapIdsMax: 256, ms: 3_600_000 };
+/** A client resends first [MQTT-4.6.0-1], so it has finished when its messages have been unknown for this long. */
+const UNKNOWN_MS = 10_000;
+/** A larger change of the wall clock is a correction, which also applies to earlier receive times. */
+const STEP_MS = 5_000;
+const PACKET_IDS = 65_535;
 /** Most libraries number their packets from 1 after each start, so a new message can equal an earlier one. */
 export const FIRST_IDS = 16;
 
@@ -14,44 +19,131 @@ export interface Sent {
   dup?: boolean;
 }
 
+interface Arrival {
+  key: number;
+  id: number;
+  /** The receive time, without the clock's steps. */
+  atMs: number;
+  /** The last connection that sent it. An equal message on that one is new: its packet ids have wrapped around. */
+  connection: number;
+  /** The next remembered arrival on the first connection, and whether some before it were thinned out. */
+  next: Arrival | undefined;
+  hasGap: boolean;
+}
+
 /**
- * Remembers when refused QoS 1 and 2 readings first arrived. Dated on its second arrival, an old reading would pass for the present
- * state. The DUP flag is not enough to recognize it, since MQTT.js does not set it; that library starts at a random packet id.
+ * Remembers when unacknowledged QoS 1 and 2 readings first arrived. Dated on its second arrival, an old reading would pass for the
+ * present state. The DUP flag is not enough to recognize it, since MQTT.js does not set it; that library starts at a random packet id.
  */
 export class Resends {
   readonly #clock: Clock;
-  readonly #arrivedMs = new Map<number, number>();
-  readonly #resending = new WeakSet<Connection>();
-  #refusedMs = 0;
+  readonly #onForgotten: (count: number) => void;
+  readonly #arrivals = new Map<number, Arrival>();
+  readonly #latest = new WeakMap<Connection, Arrival>();
+  /** By session key: the last resent arrival, if a gap follows it. */
+  readonly #gaps = new Map<string, Arrival>();
+  readonly #recognized = new WeakSet<Connection | Sent>();
+  readonly #unknownSinceMs = new WeakMap<Connection, number>();
+  #keptMs = 0;
+  #wallOffsetMs = 0;
+  #stepsMs = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, onForgotten: (count: number) => void) {
     this.#clock = clock;
+    this.#onForgotten = onForgotten;
   }
 
   get areExpected(): boolean {
-    if (this.#arrivedMs.size > 0 && this.#clock.monotonicMs() - this.#refusedMs > MEMORY.ms) this.#arrivedMs.clear();
-    return this.#arrivedMs.size > 0;
+    if (this.#arrivals.size > 0 && this.#clock.monotonicMs() - this.#keptMs > MEMORY.ms) {
+      this.#arrivals.clear();
+      this.#gaps.clear();
+    }
+    return this.#arrivals.size > 0;
   }
 
-  noteRefused(connection: Connection, sent: Sent): void {
-    const isResent = this.ageMsOf(connection, sent) !== undefined;
-    this.#refusedMs = this.#clock.monotonicMs();
-    // Its packet ids wrap around in a long fault, and must not match its own earlier messages.
-    if (!isResent) connection.mayResend = false;
-    if (!isResent && this.#arrivedMs.set(keyOf(connection, sent), this.#refusedMs).size > MEMORY.messagesMax)
-      for (const key of [...this.#arrivedMs.keys()].slice(0, MEMORY.messagesMax / 2)) this.#arrivedMs.delete(key);
+  /** Call while the fault lasts. */
+  keep(): void {
+    this.#keptMs = this.#clock.monotonicMs();
+    this.#followClock();
   }
 
-  /** Undefined for a new message. */
-  ageMsOf(connection: Connection, sent: Sent): number | undefined {
-    if (sent.messageId === undefined || !(connection.mayResend || sent.dup)) return undefined;
-    const isCandidate = this.areExpected && (sent.dup || sent.messageId > FIRST_IDS || this.#resending.has(connection));
-    const arrivedMs = isCandidate ? this.#arrivedMs.get(keyOf(connection, sent)) : undefined;
-    // A client resends before it sends anything new [MQTT-4.6.0-1], but its oldest messages may have been forgotten.
-    if (arrivedMs !== undefined) this.#resending.add(connection);
-    else if (!isCandidate || this.#resending.has(connection)) connection.mayResend = false;
-    return arrivedMs === undefined ? undefined : Math.round(this.#clock.monotonicMs() - arrivedMs);
+  /** Ignores a `sent` that `firstReceivedMs` has recognized. */
+  noteUnacknowledged(connection: Connection, sent: Sent, receivedMs: number): void {
+    this.keep();
+    if (sent.messageId === undefined || this.#recognized.has(sent)) return;
+    const [key, atMs] = [keyOf(connection, sent), receivedMs - this.#stepsMs];
+    const arrival = { key, id: sent.messageId, atMs, connection: connection.number, next: undefined, hasGap: false };
+    const previous = this.#latest.get(connection);
+    if (previous !== undefined) previous.next = arrival;
+    this.#latest.set(connection, arrival);
+    const replaced = this.#arrivals.get(key);
+    if (replaced !== undefined) this.#forget(replaced);
+    if (this.#arrivals.set(key, arrival).size > MEMORY.messagesMax) this.#thin();
   }
+
+  /** Undefined for a new message. Call it once for each packet. */
+  firstReceivedMs(connection: Connection, sent: Sent): number | undefined {
+    const { messageId, dup } = sent;
+    if (messageId === undefined || !(connection.mayResend || dup)) return undefined;
+    const nowMs = this.#clock.monotonicMs();
+    const sinceMs = this.#unknownSinceMs.get(connection) ?? nowMs;
+    const hasRestarted = messageId <= FIRST_IDS && !this.#recognized.has(connection);
+    connection.mayResend = this.areExpected && (dup || (!hasRestarted && nowMs - sinceMs < UNKNOWN_MS));
+    const atMs = connection.mayResend ? this.#find(connection, sent, messageId) : undefined;
+    if (atMs === undefined) {
+      this.#unknownSinceMs.set(connection, sinceMs);
+      return undefined;
+    }
+    this.#unknownSinceMs.delete(connection);
+    this.#recognized.add(connection).add(sent);
+    this.#followClock();
+    return atMs + this.#stepsMs;
+  }
+
+  /** In a gap, the time is interpolated by packet id. */
+  #find(connection: Connection, sent: Sent, id: number): number | undefined {
+    const { client, number } = connection;
+    const known = this.#arrivals.get(keyOf(connection, sent));
+    if (known !== undefined && (sent.dup || known.connection !== number)) {
+      known.connection = number;
+      this.#gaps.delete(client.id);
+      if (known.hasGap && this.#gaps.size < MEMORY.messagesMax) this.#gaps.set(client.id, known);
+      return known.atMs;
+    }
+    const from = this.#gaps.get(client.id);
+    if (from?.next === undefined) return undefined;
+    const share = idsBetween(from.id, id) / idsBetween(from.id, from.next.id);
+    return share > 0 && share < 1 ? from.atMs + Math.round(share * (from.next.atMs - from.atMs)) : undefined;
+  }
+
+  /** Frees a quarter: every other arrival of a connection, oldest first, and then the oldest arrivals. */
+  #thin(): void {
+    const [arrivals, before, target] = [this.#arrivals, this.#arrivals.size, MEMORY.messagesMax * 0.75];
+    for (const each of arrivals.values()) {
+      const { next } = each;
+      if (arrivals.size <= target || !next?.next || idsBetween(each.id, next.next.id) > MEMORY.gapIdsMax) continue;
+      [each.next, each.hasGap] = [next.next, true];
+      this.#forget(next);
+    }
+    for (const each of arrivals.values()) if (arrivals.size > target) this.#forget(each);
+    this.#onForgotten(before - arrivals.size);
+  }
+
+  /** Unlinks it too, or a reference to it would keep all later ones in memory. */
+  #forget(arrival: Arrival): void {
+    this.#arrivals.delete(arrival.key);
+    arrival.next = undefined;
+  }
+
+  #followClock(): void {
+    const offsetMs = Math.round(this.#clock.wallMs() - this.#clock.monotonicMs());
+    if (Math.abs(offsetMs - this.#wallOffsetMs) > STEP_MS) this.#stepsMs += offsetMs - this.#wallOffsetMs;
+    this.#wallOffsetMs = offsetMs;
+  }
+}
+
+function idsBetween(from: number, to: number): number {
+  return (to - from + PACKET_IDS) % PACKET_IDS;
 }
 
 function keyOf({ identity }: Connection, { topic, payload, messageId }: Sent): number {

@@ -102,7 +102,9 @@ export class Subscriptions {
     };
     const added = accepted.size === 0 ? undefined : this.#add(connection, sender, [...accepted.values()]).then(settle);
     return this.#acknowledge(connection, sender, added, () => {
-      reply(connection, { cmd: 'suback', messageId: packet.messageId as number, granted }, refusals[0]?.reason);
+      const stored = this.#storedFor(connection);
+      if (!stored || [...accepted.values()].every(({ topic, qos }) => stored.get(topic)?.qos === qos))
+        reply(connection, { cmd: 'suback', messageId: packet.messageId as number, granted }, refusals[0]?.reason);
       if (accepted.has(KEY_OFFER_TOPIC)) this.#options.keyRotation.sendOffer(connection);
       resume?.();
       for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription, existing);
@@ -120,7 +122,8 @@ export class Subscriptions {
       this.#plan(sender, filter, false) ? REASON.success : REASON.noSubscriptionExisted,
     );
     return this.#acknowledge(connection, sender, this.#remove(connection, sender, filters), () => {
-      reply(connection, { cmd: 'unsuback', messageId: packet.messageId as number, granted });
+      if (!filters.some((filter) => this.#storedFor(connection)?.has(filter)))
+        reply(connection, { cmd: 'unsuback', messageId: packet.messageId as number, granted });
       this.announce(connection, 'unsubscribes', filters);
     });
   }
@@ -131,6 +134,15 @@ export class Subscriptions {
     const { config, messageRouter } = this.#options;
     const payload = Buffer.from(JSON.stringify({ clientId: clientIdOf(client.id), subs }));
     messageRouter.routeVolatile(volatileMessage(`$SYS/${config.id}/new/${event}`, payload));
+  }
+
+  /**
+   * The stored subscriptions that will replace those of a session in memory. A change to them takes effect, but is not acknowledged.
+   * A gateway subscribes again on each connection.
+   */
+  #storedFor({ isCommandOnly, isResumed, expiryS, identity, client }: Connection) {
+    const willResume = isCommandOnly && (isResumed || expiryS) && identity?.role !== 'gateway';
+    return willResume ? this.#options.store.state.sessions.get(client.id)?.subscriptions : undefined;
   }
 
   #add(

@@ -87,6 +87,12 @@ export class SwitchConnections {
     return true;
   }
 
+  addresses(): string[] {
+    return this.#options
+      .connections()
+      .flatMap((each) => (each.socket && this.#switchesOf(each).length > 0 ? each.address : []));
+  }
+
   staysWhileDraining(connection: Connection): boolean {
     if (this.#switches.length === 0) return false;
     if (this.#kept.has(connection)) return true;

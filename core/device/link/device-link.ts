@@ -35,6 +35,8 @@ export interface Link {
 export interface PublishOptions {
   qos: 0 | 1;
   retain?: boolean;
+  /** The message is not kept in memory until its PUBACK, which is ignored. */
+  isUntracked?: boolean;
 }
 
 export interface DeviceLinkEvents {
@@ -107,7 +109,9 @@ export class DeviceLink implements Link {
   publish(kind: TopicKind, payload: string, options: PublishOptions, onAcknowledged?: () => void): boolean {
     const client = this.#client;
     if (client === undefined || this.#isLeaving) return false;
-    client.publish(this.#topicOf(kind), payload, { qos: options.qos, retain: options.retain ?? false }, (error) => {
+    const { qos, retain = false, isUntracked } = options;
+    const untrack = isUntracked && { cbStorePut: () => void client.removeOutgoingMessage(client.getLastMessageId()) };
+    client.publish(this.#topicOf(kind), payload, { qos, retain, ...untrack }, (error) => {
       // mqtt.js also calls back, with an error, when it discards its queue.
       if (!error && this.#client === client) onAcknowledged?.();
     });

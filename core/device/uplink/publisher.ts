@@ -140,7 +140,7 @@ export class Publisher {
       if (stamped === undefined) return;
       this.#readTo = position + 1;
       const message = messageFor(this.#numbered(stamped, position), this.#options.source, timestamps.nowMs());
-      link.publish(message.kind, message.payload, { qos: 1 });
+      link.publish(message.kind, message.payload, { qos: 1, isUntracked: true });
     }
   }
 

@@ -5,7 +5,9 @@ import { VirtualClock } from '../../../core/time/index.ts';
 
 function setUp() {
   const clock = new VirtualClock();
-  const refused = new RefusedRecords(clock);
+  const missed = { count: 0 };
+  const refused = new RefusedRecords(clock, (count) => (missed.count += count));
+  refused.hasRules = true;
   const add = (topic: string, shard = 1, bytes = 1): void => {
     const receipt = { shard, receivedMs: 1, isClockSynced: true, account: 'hub' };
     const payload = Buffer.alloc(bytes);
@@ -17,7 +19,7 @@ function setUp() {
     const batch = refused.read(position, [[1, 500]], 9, { bytesMax, allows: (topic) => topic !== 'private' });
     return { ...batch, topics: [...batch.messages].map(({ topic }) => topic) };
   };
-  return { clock, refused, add, read };
+  return { clock, refused, add, read, missed };
 }
 
 it("pages through a consumer's shards, within its link filters", () => {
@@ -33,12 +35,13 @@ it("pages through a consumer's shards, within its link filters", () => {
   expect(refused.waitedMs(second.refusedEnd)).toBeUndefined();
 });
 
-it('keeps only the newest records, by number, size and age', async () => {
-  const { clock, refused, add, read } = setUp();
+it('keeps only the newest records, by number, size and age, and counts those that nobody read', async () => {
+  const { clock, refused, add, read, missed } = setUp();
   for (let at = 0; at < 4_100; at++) add(`t${at}`);
   expect(read().topics[0]).toBe('t4');
   for (const topic of ['a', 'b', 'c']) add(topic, 1, 2_000_000);
   expect(read().topics).toEqual(['b', 'c']);
   await clock.advance(60_001);
   expect(refused.waitedMs(0)).toBeUndefined();
+  expect(missed.count).toBe(5);
 });

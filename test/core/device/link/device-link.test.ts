@@ -69,6 +69,16 @@ describe("a device's link", () => {
     expect(said.filter((it) => it.startsWith('heard'))).toHaveLength(2);
   });
 
+  it('sends an untracked message without waiting for its PUBACK', async () => {
+    const at = await broker();
+    const opened = open([at.url]);
+    await eventually(() => expect(opened.isUp).toBe(true));
+    for (const each of ['a', 'b', 'c'])
+      opened.publish('state', each, { qos: 1, isUntracked: each === 'b' }, () => said.push(each));
+    await eventually(() => expect(said.slice(1)).toEqual(['a', 'c']));
+    await eventually(() => expect(at.received.filter(({ kind }) => kind === 'state')).toHaveLength(3));
+  });
+
   it('fails over to the next broker when an address is invalid', async () => {
     const good = await broker();
     open(['mqtt://127.0.0.1:99999', good.url]);
