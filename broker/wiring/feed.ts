@@ -77,7 +77,8 @@ export function createFeed(
       file: eraFile(dataDir, log),
     });
   const refused = new RefusedRecords(clock, (count) => (counters.unwritten.unwatched += count));
-  const held = new HeldConnections({ store, refused, counters, dataDir, clock });
+  const reachesPeer = (): boolean => federation.reachable().length > 0;
+  const held = new HeldConnections({ store, refused, counters, reachesPeer, dataDir, clock });
   const recorder = new FeedRecorder({
     refused,
     site,

@@ -222,12 +222,12 @@ it.each(sweep(NAMES.slice(0, 1), NAMES))("moves the shards of two nodes' leader 
   expect(silence.notifications.filter(({ device }) => device === 'bed')).toEqual([]);
 });
 
-it('switches off before a load balancer drops a lone node whose disk fails', async () => {
-  const { node, clock } = await startSite();
+it.each([1, 2])('switches off before a load balancer drops all of %i nodes with failing disks', async (count) => {
+  const { node, nodes, clock } = await startSite({ nodes: count });
   const house = await heatedHouse(node);
-  node.disk.break();
-  await clock.advance(12_000, { stepMs: 500 });
-  await expect(health(node, '127.0.0.1')).rejects.toThrow('503');
+  for (const { disk } of nodes) disk.break();
+  await clock.advance(20_000, { stepMs: 500 });
+  for (const each of nodes) await expect(health(each, '127.0.0.1')).rejects.toThrow('503');
   await house.expect('OFF', /no node/);
 });
 
@@ -241,14 +241,14 @@ it('sends sensors to their other address, and watches those that have none', asy
   const notified = await addAlert(node);
   for (const each of freezers) each.send(-20);
   await soon(() => expect(freezers.flatMap(({ acknowledged }) => acknowledged)).toHaveLength(3));
+  await clock.advance(10_000, { stepMs: 500 });
 
   node.disk.break();
   waiting.send(-19);
   await soon(() => expect([idle.connects, fixed.connects]).toEqual([2, 2]));
   for (const each of [idle, fixed]) each.send(-19);
-  for (const each of [idle, waiting]) await soon(() => expect(each.acknowledged).toEqual([-20, -19]));
-  fixed.send(-18);
   await clock.advance(60_000, { stepMs: 500 });
+  for (const each of [idle, waiting]) await soon(() => expect(each.acknowledged).toEqual([-20, -19]));
   fixed.send(4);
   await soon(() => expect(notified('firing')).toEqual([fixed.name]));
   expect(fixed.connects).toBe(2);

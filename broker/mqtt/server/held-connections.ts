@@ -30,6 +30,7 @@ export interface HeldConnectionsOptions {
   store: Pick<BrokerStore, 'fault' | 'refusal'>;
   refused: Pick<RefusedRecords, 'hasRules'>;
   counters: Counters;
+  reachesPeer: () => boolean;
   dataDir: string;
   clock: Clock;
 }
@@ -48,6 +49,7 @@ export class HeldConnections {
   readonly #held = new Map<Connection, Held>();
   /** Session keys of the clients that were sent to another broker during this fault. One that returns has no other address. */
   readonly #sentAway = new Set<string>();
+  /** Lasts for the fault, because a broker that cannot write soon stops learning its peers' health. */
   #hadAlternative = false;
   readonly #timer: OnDemandTimer;
   #fault: { error: unknown; atMs: number } | undefined;
@@ -73,7 +75,7 @@ export class HeldConnections {
   admit(connection: Connection): void {
     connection.mayResend = this.resends.areExpected;
     if (this.#options.store.fault === undefined || connection.client.clean || !this.#isWanted(connection)) return;
-    if (this.hasAlternative() && this.#takeMove(connection)) return;
+    if (this.#takeMove(connection)) return;
     connection.isCommandOnly = true;
     this.#held.set(connection, {});
   }
@@ -114,8 +116,9 @@ export class HeldConnections {
     return isGateway(connection) ? this.#fault !== undefined && !this.#options.store.refusal : this.isActive;
   }
 
-  /** True once for each client and fault. */
+  /** True once for each client and fault, if there is a broker to try. */
   #takeMove(connection: Connection): boolean {
+    if (!(this.#hadAlternative ? this.#options.reachesPeer() : this.hasAlternative())) return false;
     if (isGateway(connection) || connection.socket === undefined || this.#sentAway.has(connection.client.id))
       return false;
     if (this.#sentAway.size >= SENT_AWAY_MAX) this.#sentAway.clear();
@@ -151,7 +154,7 @@ export class HeldConnections {
     const hasAlternative = this.isActive && this.hasAlternative();
     if (hasAlternative && !this.#hadAlternative) this.#moveIdle(error);
     if (this.#fault === undefined) this.#sentAway.clear();
-    this.#hadAlternative = hasAlternative;
+    this.#hadAlternative = this.isActive && (this.#hadAlternative || hasAlternative);
     for (const [connection, held] of this.#held) {
       const { isOneShot, count = 0, refusedMs = nowMs, intervalMs = STALL.unknownIntervalMs } = held;
       const { client, sender } = connection;
@@ -160,7 +163,7 @@ export class HeldConnections {
       const knowsOthers = !isGateway(connection) && sender?.session.subscriptions.has(BROKERS_TOPIC);
       const mayWait = count === 1 || count >= STALL.windowMin;
       const isStalled = mayWait && quietMs >= Math.max(STALL.msMin, STALL.intervals * intervalMs);
-      if (isOver || (hasAlternative && (knowsOthers || (isStalled && this.#takeMove(connection)))))
+      if (isOver || (hasAlternative && knowsOthers) || ((knowsOthers || isStalled) && this.#takeMove(connection)))
         this.#release(connection, error);
     }
   }
