@@ -83,8 +83,14 @@ function storable({ fromMs, toMs }: TimeRange): TimeRange {
 
 async function contextOf(read: ReadSummaries, rangeOf: (spanMs: number) => TimeRange): Promise<Summary[]> {
   let found: Summary[] = [];
-  for (const { spanMs, stepMs } of CONTEXTS)
-    if (found.length < CONTEXT_SUMMARIES_MIN) found = await readWithin(read, storable(rangeOf(spanMs)), stepMs);
+  for (const { spanMs, stepMs } of CONTEXTS) {
+    if (found.length >= CONTEXT_SUMMARIES_MIN) break;
+    // The finer summaries stay, since a coarse one would hide when an outage began.
+    const further = (await readWithin(read, storable(rangeOf(spanMs)), stepMs)).filter(
+      ({ timeMs, widthMs }) => !found.some((fine) => fine.timeMs >= timeMs && fine.timeMs < timeMs + widthMs),
+    );
+    found = [...found, ...further].sort((a, b) => a.timeMs - b.timeMs);
+  }
   return found;
 }
 
