@@ -5,6 +5,7 @@ import { json } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
+import { machineBoot, readMirrored, writeMirrored } from '../../core/files/index.ts';
 import type { AlertsView } from '../../core/protocol/index.ts';
 import { DashboardView } from '../dashboards/support/grafana-view.ts';
 import { eventually } from '../support/eventually.ts';
@@ -52,6 +53,10 @@ function suite(release: string): void {
     [hub, shop] = [await prepareAt(PORTS.hub, clock), await prepareAt(PORTS.shop, clock)];
     extractData(release, hub.dataDir, 'hub.tar.gz');
     extractData(release, shop.dataDir, 'shop.tar.gz');
+    // After a reboot, the site would wait five minutes for a time server before it reports its outage.
+    const lastRun = join(shop.dataDir, 'gateway-1', 'last-run.json');
+    const run = { ...JSON.parse(String(readMirrored(lastRun))), boot: await machineBoot() };
+    await writeMirrored(lastRun, JSON.stringify(run), { isPlain: true });
     await once(webhook.listen(PORTS.webhook, '127.0.0.1'), 'listening');
     await hub.up();
   });

@@ -18,9 +18,9 @@ const RULES = {
   store: {
     admit: ['GET /ping', 'GET /health', 'GET /query', 'POST /query'],
     refuse: [
-      ...['GET /metrics', 'GET /store/export', 'GET /store/damage', 'GET /store/size'],
+      ...['GET /metrics', 'GET /store/export', 'GET /store/damage', 'GET /store/size', 'GET /store/space'],
       ...posts('', 'write api/v2/write'),
-      ...posts('/store', 'backup check compact damage/accept erase rollups'),
+      ...posts('/store', 'backup check compact damage/accept erase rollups space'),
       ...posts('/store/group', 'schema series columns folds ends change write behind complete'),
     ],
   },
@@ -42,7 +42,7 @@ async function withRoutes<T>(start: () => Promise<T>): Promise<[T, Set<string>]>
   const routes = new Set<string>();
   const listen = (message: unknown): unknown =>
     (message as { fastify: FastifyInstance }).fastify.addHook('onRoute', ({ method, url }) => {
-      if (method !== 'HEAD') routes.add(`${method} ${url}`);
+      for (const each of [method].flat()) if (each !== 'HEAD') routes.add(`${each} ${url}`);
     });
   subscribe('fastify.initialization', listen);
   return [await start().finally(() => unsubscribe('fastify.initialization', listen)), routes];
