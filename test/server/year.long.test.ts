@@ -31,8 +31,8 @@ async function startShop(size: number) {
     response.writeHead(world.isOnline ? 200 : 503).end();
   };
 
-  /** A day. Most of it is a pause of the machines, after which they run for `awakeMs`. */
-  async function turn(awakeMs = 5_000) {
+  /** A day. Most of it is a pause of the machines, after which they run for `awakeMs`. Peers need a whole long poll to catch up. */
+  async function turn(awakeMs = size === 1 ? 5_000 : 12_500) {
     const calls = monitor.requests.length;
     if (!client.connected) client = await eventually(() => connect(node, node.endpoints, { keepalive: 0 }));
     const send = (id, values) => client.publish(`mesh/v1/home/${id}/state`, JSON.stringify(values), { qos: 1 });
