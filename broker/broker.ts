@@ -39,6 +39,7 @@ export interface Broker {
   reachable(): readonly string[];
   /** Why devices should use another broker now; undefined if this one can acknowledge their messages. Cheap to call. */
   unavailableReason(): string | undefined;
+  hasDiskFault(): boolean;
   /** Whether its disk fails, but rules still get its readings, and it reaches no other broker. */
   isWatchingAlone(): boolean;
   /** The remote addresses of the clients that receive an automation's commands. */
@@ -200,6 +201,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
       const silent = replication?.silentPeers() ?? [];
       return balancer.isAnyAvailable(federation.reachable().filter((peer) => !silent.includes(peer)));
     },
+    hasDiskFault: () => store.fault !== undefined,
     isWatchingAlone: () => feed.held.isActive && !balancer.isDraining && federation.reachable().length === 0,
     switchAddresses: () => server.switchAddresses(),
     unavailableReason() {

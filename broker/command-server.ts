@@ -62,7 +62,7 @@ export async function startCommandServer(
     const send = (command: Command): void => {
       const { topic, payload } = command;
       const filter = filters.find((each) => filterMatches(each, topic));
-      const recipient = `${login.username}\0${filter}`;
+      const recipient = `${address} ${login.username}\0${filter}`;
       if (filter === undefined || !permissions?.mayRead(topic) || recipients.get(command)?.has(recipient)) return;
       if (command.isOnce) recipients.set(command, (recipients.get(command) ?? new Set<string>()).add(recipient));
       write({ cmd: 'publish', topic, payload, qos: 0, retain: false, dup: false });

@@ -75,8 +75,10 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
   });
 
   app.get('/v1/ca', ({ ip }) => ({ ca: tls.ca, clientAddress: unmapped(ip) }));
-  app.get('/v1/health', ({ ip }, reply) => {
-    const reason = node.parts.checkHealth(`balancer ${unmapped(ip)}`);
+  app.get('/v1/health', ({ ip, socket }, reply) => {
+    const pin = peerKeyPin(socket);
+    const isPeer = node.setup.state.nodes.some(({ keyPin }) => keyPin === pin);
+    const reason = node.parts.checkHealth(isPeer ? 'peer' : `balancer ${unmapped(ip)}`);
     return reply.code(reason === undefined ? 200 : 503).send({ ok: reason === undefined, reason });
   });
   app.post('/v1/join', ({ body, socket }) =>

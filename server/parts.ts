@@ -49,6 +49,8 @@ export class Parts {
   #unroute: (() => void) | undefined;
   /** Pings the store's thread, and returns whether it answered the previous ping. True while it starts, and without one. */
   pingStore = (): boolean => true;
+  /** Asks the other nodes whether one accepts devices. */
+  isPeerHealthy = async (): Promise<boolean> => false;
 
   constructor(log: Logger, onFatal: (error: unknown) => void) {
     this.#log = log;
@@ -69,11 +71,12 @@ export class Parts {
    * Answers keepalived or a load balancer: why devices should use another node now, or undefined if this one can acknowledge their
    * messages. They cut the devices off after a few failed checks, so without another node the switches go to their safe state first.
    */
-  checkHealth(checker: Checker): string | undefined {
+  checkHealth(checker: Checker | 'peer'): string | undefined {
     const { broker } = this;
     if (broker === undefined) return 'its broker is not running';
-    this.#checks.note(checker, clock.monotonicMs());
     const reason = broker.unavailableReason();
+    if (checker === 'peer') return reason;
+    this.#checks.note(checker, clock.monotonicMs());
     if (broker.isWatchingAlone()) {
       // Without the floating address, the sensors would lose the only node that can still watch them.
       if (checker.startsWith('floating')) return undefined;
@@ -81,19 +84,29 @@ export class Parts {
       const carriesSwitch = broker.switchAddresses().some((address) => checker === `balancer ${unmapped(address)}`);
       if (this.#isOnlyBroker && !carriesSwitch) return reason;
     }
-    if (reason !== undefined && !broker.hasAlternative()) {
-      for (const each of this.#running.get('gateway')?.features?.with('suspend') ?? [])
-        each.suspend('no node can accept devices');
-      this.#resumeLater();
-    }
+    if (reason !== undefined) void this.#suspendIfStranded();
     return reason;
+  }
+
+  /** Resolves with whether no node accepts devices. */
+  async #suspendIfStranded(): Promise<boolean> {
+    const { broker } = this;
+    if (broker?.unavailableReason() === undefined) return false;
+    // A broker that cannot write no longer learns of its peers' health.
+    const hasAlternative = broker.hasDiskFault() ? await this.isPeerHealthy() : broker.hasAlternative();
+    if (hasAlternative || broker !== this.broker) return false;
+    for (const each of this.#running.get('gateway')?.features?.with('suspend') ?? [])
+      each.suspend('no node can accept devices');
+    this.#resumeLater();
+    return true;
   }
 
   #resumeLater(): void {
     this.#resume?.cancel();
-    this.#resume = clock.setTimer(RESUME_MS, () => {
-      if (this.broker?.unavailableReason() !== undefined && !this.broker.hasAlternative()) this.#resumeLater();
-      else for (const each of this.#running.get('gateway')?.features?.with('resume') ?? []) each.resume();
+    this.#resume = clock.setTimer(RESUME_MS, async () => {
+      // A load balancer that still cuts off a lone node restarts this timer with each check.
+      if (!this.broker?.isWatchingAlone() && (await this.#suspendIfStranded())) return;
+      for (const each of this.#running.get('gateway')?.features?.with('resume') ?? []) each.resume();
     });
   }
 

@@ -1,6 +1,7 @@
 import { Agent } from 'node:https';
 import { isIP } from 'node:net';
 import type { Logger } from 'pino';
+import { z } from 'zod';
 import { messageOf } from '../core/errors/index.ts';
 import { isLoopback } from '../core/net/index.ts';
 import { pinnedTo } from '../core/net/links/index.ts';
@@ -13,6 +14,8 @@ import { activeNodes, apiAddress, type NodeRecord, nodeName } from './roster.ts'
 
 /** The interval between exchanges with a linked node while nothing changes. */
 const QUIET_MS = 30_000;
+/** Less than the time between a load balancer's first failed check and its disconnecting the devices. */
+const HEALTH_TIMEOUT_MS = 1_500;
 
 export interface PeersOptions {
   tls: Omit<Credentials, 'caKey'>;
@@ -34,6 +37,7 @@ export class Peers {
   /** The last message sent to each peer. */
   readonly #sent = new Map<string, { text: string; atMs: number }>();
   readonly #hints = new Map<string, string>();
+  #health: Promise<boolean> | undefined;
   #search: { address: string; mdns: MdnsDiscovery } | undefined;
 
   constructor(options: PeersOptions) {
@@ -62,6 +66,24 @@ export class Peers {
     });
     await Promise.all(due.map((node) => this.#exchangeWith(node)));
     for (const node of due) this.#sent.set(nodeName(node), sending);
+  }
+
+  /** Whether another node accepts devices now. Never rejects. */
+  isAnyHealthy(): Promise<boolean> {
+    const request = { agent: this.#agent, schema: z.unknown(), timeoutMs: HEALTH_TIMEOUT_MS };
+    const ask = (node: NodeRecord): Promise<unknown> =>
+      nodeRequest(`https://${apiAddress(node)}/v1/health`, {
+        ...request,
+        servername: nodeName(node),
+        ...pinnedTo(node.keyPin),
+      });
+    this.#health ??= Promise.any(this.others.map(ask))
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => (this.#health = undefined));
+    return this.#health;
   }
 
   async updateSearch(): Promise<void> {

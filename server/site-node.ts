@@ -79,6 +79,7 @@ export class SiteNode {
     this.tls = { ca: read('ca'), cert: read('cert'), key: read('key') };
     this.#renewCertificate = certificateRenewer(setup.dataDir);
     this.parts = new Parts(log, onFatal);
+    this.parts.isPeerHealthy = () => this.#peers.isAnyHealthy();
     this.keys = new NodeKeys(setup);
     this.floating = new FloatingAddress(() => setup.state, this.parts, log);
     this.#peers = new Peers({

@@ -40,8 +40,6 @@ export interface Check {
   told: ReadonlyMap<string, Told>;
   /** The parts that did not respond. Their problems are unknown, not over. */
   unheard: readonly string[];
-  /** The keys of problems that a silence hides. They are not over either. */
-  silenced?: readonly string[];
   nowMs: number;
 }
 
@@ -95,9 +93,8 @@ export class Tracker {
     }
   }
 
-  #end(seen: Map<string, Sighting>, { told, unheard, silenced, nowMs }: Check, { ended, writes }: News): void {
-    const isKnown = ({ key, part }: Told): boolean =>
-      !silenced?.includes(key) && (part === undefined ? unheard.length === 0 : !unheard.includes(part));
+  #end(seen: Map<string, Sighting>, { told, unheard, nowMs }: Check, { ended, writes }: News): void {
+    const isKnown = ({ part }: Told): boolean => (part === undefined ? unheard.length === 0 : !unheard.includes(part));
     const absent = [...told].filter(([id, record]) => !seen.has(id) && record.state !== 'over' && isKnown(record));
     this.#absences = new Map(absent.map(([id]) => [id, (this.#absences.get(id) ?? 0) + 1]));
     const ageMs = ({ atMs }: Told): number => Math.abs(nowMs - atMs);

@@ -226,9 +226,12 @@ it.each([1, 2])('switches off before a load balancer drops all of %i nodes with 
   const { node, nodes, clock } = await startSite({ nodes: count });
   const house = await heatedHouse(node);
   for (const { disk } of nodes) disk.break();
-  await clock.advance(20_000, { stepMs: 500 });
+  await clock.advance(6_000, { stepMs: 500 });
   for (const each of nodes) await expect(health(each, '127.0.0.1')).rejects.toThrow('503');
   await house.expect('OFF', /no node/);
+  // A lone node resumes because the checks have ended.
+  nodes[1]?.disk.repair();
+  await house.expect('ON');
 });
 
 it('sends sensors to their other address, and watches those that have none', async () => {
@@ -252,6 +255,11 @@ it('sends sensors to their other address, and watches those that have none', asy
   fixed.send(4);
   await soon(() => expect(notified('firing')).toEqual([fixed.name]));
   expect(fixed.connects).toBe(2);
+
+  const boot = (clientId: string) =>
+    new Freezer('freezer-3', 1).connect(node, node.endpoints, { clean: false, clientId });
+  (await boot('boot-1').catch(() => boot('boot-2'))).send(4);
+  await soon(() => expect(notified('firing')).toContain('freezer-3'));
 });
 
 it('watches a formula and a Lattice device whose window is full, and later stores both as usual', async () => {

@@ -47,7 +47,7 @@ export class HeldConnections {
   connections: () => Connection[] = () => [];
   readonly #options: HeldConnectionsOptions;
   readonly #held = new Map<Connection, Held>();
-  /** Session keys of the clients that were sent to another broker during this fault. One that returns has no other address. */
+  /** Session keys or logins of the clients that were sent to another broker during this fault. One that returns has no other address. */
   readonly #sentAway = new Set<string>();
   /** Lasts for the fault, because a broker that cannot write soon stops learning its peers' health. */
   #hadAlternative = false;
@@ -75,7 +75,9 @@ export class HeldConnections {
   admit(connection: Connection): void {
     connection.mayResend = this.resends.areExpected;
     if (this.#options.store.fault === undefined || connection.client.clean || !this.#isWanted(connection)) return;
-    if (this.#takeMove(connection)) return;
+    // Some devices choose a new client id at each boot.
+    const { client, address, identity } = connection;
+    if (!this.#sentAway.has(client.id) && this.#takeMove(connection, `${address} ${identity?.username}`)) return;
     connection.isCommandOnly = true;
     this.#held.set(connection, {});
   }
@@ -117,12 +119,11 @@ export class HeldConnections {
   }
 
   /** True once for each client and fault, if there is a broker to try. */
-  #takeMove(connection: Connection): boolean {
+  #takeMove(connection: Connection, key = connection.client.id): boolean {
     if (!(this.#hadAlternative ? this.#options.reachesPeer() : this.hasAlternative())) return false;
-    if (isGateway(connection) || connection.socket === undefined || this.#sentAway.has(connection.client.id))
-      return false;
+    if (isGateway(connection) || connection.socket === undefined || this.#sentAway.has(key)) return false;
     if (this.#sentAway.size >= SENT_AWAY_MAX) this.#sentAway.clear();
-    this.#sentAway.add(connection.client.id);
+    this.#sentAway.add(key).add(connection.client.id);
     return true;
   }
 
