@@ -14,9 +14,9 @@ const UNDELIVERED_MS = 60_000;
 const CLOCK = { offsetMsMax: 300_000, recentMs: 600_000 };
 
 /** One for each firing, so that a sensor which died months ago does not hide the next from the site's contact. */
-export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number): Findings {
+export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isSilenced = false): Findings {
   const missing = activeAlerts(mirror, nowMs).filter(
-    (each) => each.isMissing && each.state === 'firing' && !each.isSilenced,
+    (each) => each.isMissing && each.state === 'firing' && each.isSilenced === isSilenced,
   );
   const firings = [...Map.groupBy(missing.reverse(), ({ rule }) => rule).values()]
     .slice(0, LISTED_MAX)

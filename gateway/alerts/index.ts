@@ -2,7 +2,7 @@ export { listBatteries } from './batteries.ts';
 export { SITE_PROBLEM, sendMail } from './channels/index.ts';
 export type { SiteContacts } from './core/index.ts';
 export { downtimeEvents, downtimeOf } from './downtime.ts';
-export { clockFindings } from './findings.ts';
+export { clockFindings, noDataFindings } from './findings.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { deviceLabel } from './plain-words.ts';
 export { ruleKey as alertRuleKey, withoutAcks } from './records.ts';

@@ -3,8 +3,8 @@ import { fullText } from '../../core/operations/settings.text.ts';
 import { type Problem, verdictOf } from '../../core/protocol/verdict.ts';
 import {
   type AlertService,
-  activeAlerts,
   deviceLabel,
+  noDataFindings,
   PROBLEMS_PREFIX,
   problemEvent,
   SITE_PROBLEM,
@@ -71,10 +71,10 @@ export class Notifier {
     const surveyed = await this.#survey.run(engine.peers().map(({ gateway }) => gateway));
     const [told, nowMs] = [this.#told(), Math.floor(clock.wallMs())];
     const seen = this.#sightings(surveyed, told, contact);
-    const silenced = activeAlerts(engine.mirror, nowMs).flatMap(({ rule, isMissing, isSilenced }) =>
-      isMissing && isSilenced ? `ALERT_NO_DATA/${rule}` : [],
-    );
-    const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, silenced, nowMs });
+    // A silenced problem is neither news nor over.
+    for (const { code, rule, reason } of noDataFindings(engine.mirror, engine.directory, nowMs, true))
+      seen.push({ key: `${code}/${rule}`, text: reason, cover: 'pending' });
+    const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, nowMs });
     // While the contact is unreachable, news waits here, where it stays current and cannot pile up.
     const isBehind = [...engine.mirror.queue.values()].some(
       ({ notification, targets }) => notification.when === SITE_PROBLEM && targets.includes(`contact/${contact}`),

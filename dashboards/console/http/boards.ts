@@ -69,8 +69,10 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
       const from = name
         ? { ...(await sites.read(name, user?.scope)), sees: undefined }
         : { devices, tiles, alerts: firing, sees };
-      const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity, isMissing }) =>
-        tiled.includes(device) ? { rule, ruleLabel, device, isSilenced, severity, isMissing } : [],
+      const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity, isMissing, metric }) =>
+        tiled.includes(device)
+          ? { rule, ruleLabel, device, isSilenced, severity, isMissing, ...(isMissing && { metric }) }
+          : [],
       );
       return { ...from, alerts, days: hasDays ? await from.tiles.of(tiled, from.sees) : [] };
     };

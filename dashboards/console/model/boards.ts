@@ -36,5 +36,5 @@ export interface BoardView {
   /** Changes with the page's script. */
   version: string;
   pins: PinView[];
-  alerts: Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity' | 'isMissing'>[];
+  alerts: Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity' | 'isMissing' | 'metric'>[];
 }

@@ -434,7 +434,9 @@ function resolve(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transit
     else if (ended.length > 0) {
       const remaining = members.length - ended.length;
       const isQuiet = Math.abs(nowMs - lastEndMs(ended)) >= GROUP_WINDOW_MS;
-      if (remaining === 0 || isQuiet) close(ended, { isGroup: true, remaining });
+      // A device that has left the rule must not be listed as recovered.
+      const kinds = Map.groupBy(remaining === 0 || isQuiet ? ended : [], ([, { end }]) => end?.isGone === true);
+      for (const kind of kinds.values()) close(kind, { isGroup: true, remaining });
     }
   }
   return transitions;

@@ -65,6 +65,20 @@ describe('a phone gets no false all-clear', () => {
   });
 });
 
+it('does not list a warm device that has left a group as recovered', async () => {
+  const names = [...'abcdefghijkl'];
+  for (const name of names) await site.label(name, { location: 'Shop' });
+  await site.add({ when: WARM, locations: ['Shop'], destinations: [hook()] });
+  await report(names.join(' '), 30 * S, { temperature: -10 });
+  await site.label('l', { location: 'Yard' });
+  await report(names.slice(0, -1).join(' '), 30 * S);
+  await delivered();
+  const ends = phone.notifications.filter(({ state }) => state === 'resolved');
+  expect(ends.filter(({ devices }) => devices.includes('l'))).toMatchObject([{ count: 1, isUnwatched: true }]);
+  expect(ends.map(({ count }) => count).sort()).toEqual([1, 11]);
+  expect(new Set(ends.map(({ id }) => id)).size).toBe(2);
+});
+
 describe('a dead sensor', () => {
   it.each([WARM, 'any temperature > -15', 'anomaly'])(
     'is reported within 5 minutes by a slow rule on %s, and so is its return',

@@ -96,8 +96,8 @@ describeWithNtfy("the site's contact", () => {
         await pass(1 / 6);
       }
       expect(await text()).toContain(`no data from ${device}.`);
+      await node.cli(`alert silence thaw --device ${device} --for 1h`);
     }
-    await node.cli('alert silence thaw --for 1h');
     await pass(4);
     expect(await unread()).toEqual([]);
   });
