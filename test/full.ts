@@ -6,6 +6,7 @@ import { Argument, program } from 'commander';
 const OWN_PART = ['broker', 'gateway', 'store', 'dashboards', 'integration', 'simulation'];
 const others = readdirSync(import.meta.dirname).filter((name) => !OWN_PART.includes(name) && !name.includes('.'));
 const vitest = (...folders: string[]): string[] => ['vitest', 'run', ...folders.map((folder) => `test/${folder}/`)];
+const SITE_YEAR = 'a shop with 3 nodes';
 const PARTS: Record<string, string[]> = {
   ...Object.fromEntries(
     OWN_PART.filter((folder) => folder !== 'integration').map((folder) => [folder, vitest(folder)]),
@@ -13,7 +14,9 @@ const PARTS: Record<string, string[]> = {
   'integration-1': [...vitest('integration'), '--shard=1/2'],
   'integration-2': [...vitest('integration'), '--shard=2/2'],
   consensus: ['test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
-  other: vitest(...others),
+  'year-faulty': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*reports`],
+  'year-healthy': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*healthy`],
+  other: [...vitest(...others), '-t', `^(?!.*${SITE_YEAR})`],
 };
 const names = Object.keys(PARTS);
 

@@ -19,7 +19,9 @@ const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 async function startShop(size: number) {
   const random = seededRandom(`year-${size}-${SEED}`);
   const [phone, monitor] = [await WebhookReceiver.start(), await WebhookReceiver.start()];
-  const { node, nodes, clock } = await startSite({ nodes: size, at: '2031-01-01' });
+  // The daily comparison of three stores' whole history would take most of the time.
+  const settings = { gateway: { jobs: { repair: '0 0 29 2 *' } } };
+  const { node, nodes, clock } = await startSite({ nodes: size, at: '2031-01-01', settings });
   const freezers = ['a', 'b', 'c'].map((id) => ({ id, name: id, isWarm: false, offsetMs: 0, fault: '' }));
   const world = { turns: 0, isOnline: true, hasBeaten: false, messages: [], log: [] as string[] };
   const pick = <T>(items: T[]): T => items[random.below(items.length)] as T;
