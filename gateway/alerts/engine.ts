@@ -231,7 +231,7 @@ export class Engine {
   get isActing(): boolean {
     if (!this.isAlone) return this.#isLeader;
     const own = this.#options.gateway;
-    const yields = this.reports.fresh().some(({ gateway, hasHandedOver }) => gateway === own && hasHandedOver);
+    const yields = this.#hasHandedOver();
     return !this.peers().some(
       ({ gateway, role, hasHandedOver }) =>
         role === 'leader' || (role === 'alone' && !hasHandedOver && (yields || gateway < own)),
@@ -389,9 +389,17 @@ export class Engine {
     return this.reports.fresh().filter(({ gateway }) => gateway !== this.#options.gateway);
   }
 
+  #hasHandedOver(): boolean {
+    return this.reports
+      .fresh()
+      .some(({ gateway, hasHandedOver }) => gateway === this.#options.gateway && hasHandedOver);
+  }
+
   #isMine({ condition }: Rule, device: string): boolean {
     if (!this.isAlone) return true;
     if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
+    // It gets no readings, so it would notify from outdated state whenever a peer lags.
+    if (this.#hasHandedOver()) return false;
     const shard = shardOf(this.#options.site, this.#options.names.ownName(subjectOf(device).device));
     return !this.peers().some(({ currentShards }) => currentShards.includes(shard));
   }

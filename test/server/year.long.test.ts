@@ -23,7 +23,7 @@ async function startShop(size: number) {
   const settings = { gateway: { jobs: { repair: '0 0 29 2 *' } } };
   const { node, nodes, clock } = await startSite({ nodes: size, at: '2031-01-01', settings });
   const freezers = ['a', 'b', 'c'].map((id) => ({ id, name: id, isWarm: false, offsetMs: 0, fault: '' }));
-  const world = { turns: 0, isOnline: true, hasBeaten: false, messages: [], log: [] as string[] };
+  const world = { turns: 0, isFailingOver: false, isOnline: true, hasBeaten: false, messages: [], log: [] as string[] };
   const pick = <T>(items: T[]): T => items[random.below(items.length)] as T;
   const cli = (...args: [string, ...string[]]) => eventually(() => node.cli(...args));
   let client = await connect(node, node.endpoints, { keepalive: 0 });
@@ -45,7 +45,11 @@ async function startShop(size: number) {
     if (world.turns % 100 === 0) send('door', { open: false });
     if (random.below(10) === 0) send(`car-${world.turns}`, { temperature: 20 });
     await clock.advance(1_500);
-    await clock.advance(DAY - 1_500 - awakeMs, { stepMs: DAY, shortMs: 0 });
+    // A pause in the middle of a failover would be a partition, in which both sides may notify.
+    const failoverMs = world.isFailingOver ? 10_000 : 0;
+    await clock.advance(failoverMs, { stepMs: 500 });
+    world.isFailingOver = false;
+    await clock.advance(DAY - 1_500 - failoverMs - awakeMs, { stepMs: DAY, shortMs: 0 });
     await clock.advance(awakeMs, { stepMs: awakeMs / 5 });
     world.hasBeaten = monitor.requests.length > calls;
     world.turns++;
@@ -79,6 +83,7 @@ async function startShop(size: number) {
   const onDisk = (spoil) => () => {
     const { disk } = pick(nodes);
     spoil(disk);
+    world.isFailingOver = size > 1;
     return () => disk.repair();
   };
   /** Each returns its repair. */
