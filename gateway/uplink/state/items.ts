@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { inSlices } from '../../../core/collections/index.ts';
+import { withoutUrls } from '../../../core/errors/index.ts';
 import { deviceAtHub } from '../../../core/hub/device-name.ts';
 import { ITEMS } from '../../../core/hub/state.ts';
 import { isProbe } from '../../../core/protocol/index.ts';
@@ -9,7 +10,6 @@ import { factsOf } from '../../api/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { staleAfterMs } from '../../series/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import { withoutUrls } from './problems.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -1,4 +1,5 @@
 import { networkInterfaces } from 'node:os';
+import { withoutUrls } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, shardOf } from '../../../core/protocol/index.ts';
 import { HttpClient, outputOf, readStoreDamage } from '../../../core/store-client/index.ts';
@@ -7,9 +8,6 @@ import type { Site } from '../../wiring/index.ts';
 const STORE_TIMEOUT_MS = 2_000;
 /** A broker's health travels through its journal, so a journal that cannot be written shows as silence. */
 const HEALTH_AGE_MS_MAX = 60_000;
-
-/** A URL in an error message may hold a password or a token. */
-export const withoutUrls = (text: string): string => text.replace(/\b[a-z][\w+]{1,20}:\/\/\S*[^\s.,:]/gi, '(URL)');
 
 /** The findings of `lattice status` that one node can see. */
 export async function problemsOf({ config, clock, readings }: Site, status: GatewayStatus): Promise<string[]> {

@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { hubLines } from '../../../../cli/views/hub-lines.ts';
+import { withoutUrls } from '../../../../core/errors/index.ts';
 import type { Operation } from '../../../../core/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
@@ -10,7 +11,6 @@ import { HUB_HISTORY } from '../../../../core/operations/hub-history.ts';
 import { SITES } from '../../../../core/operations/sites.ts';
 import { siteViewOf } from '../../../../gateway/features/site-view.ts';
 import { Outbox } from '../../../../gateway/uplink/history/outbox.ts';
-import { withoutUrls } from '../../../../gateway/uplink/state/problems.ts';
 import { cleanup, connect, credentials, SITE } from '../../../broker/support/harness.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
 import { eventually } from '../../../support/eventually.ts';
