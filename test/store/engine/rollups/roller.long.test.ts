@@ -160,7 +160,9 @@ describe('retention', () => {
   });
 
   it('keeps readings whose rollups the store refuses, and says why', async () => {
-    await store.open({ seriesMax: 2 });
+    // Leaves room for the minutes only. Idle series are counted before those exist, so that none is exempt.
+    await store.open({ seriesMax: 4 });
+    await store.writeLines(['one', 'two'].map((name) => `${name} t=1 ${START_MS}`));
     await store.keep('autogen', 5);
     await store.write(old);
     await expect(store.rollUp()).rejects.toMatchObject({ message: expect.stringContaining('series') });
