@@ -5,8 +5,7 @@ import { gatewayStatusSchema, meshAccount, meshDelivery } from '../../core/proto
 import type { SiteFacts } from '../../core/protocol/verdict.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import { defineMethod, Rpc } from '../cluster/transport/rpc/index.ts';
-import { holdsFloatingAddress } from '../uplink/state/problems.ts';
-import { type Site, wholeStatus } from '../wiring/index.ts';
+import { holdsFloatingAddress, type Site, wholeStatus } from '../wiring/index.ts';
 import type { DiskWatch } from './disk-watch.ts';
 import { StoreCheck } from './store-check.ts';
 

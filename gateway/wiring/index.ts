@@ -2,6 +2,7 @@ export { bufferDirectoryOf } from './buffer-maintenance.ts';
 export { progressFileOf } from './checkpoints.ts';
 export type { GatewayDeps } from './deps.ts';
 export type { Feature, Finding, Running } from './feature.ts';
+export { holdsFloatingAddress } from './floating.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { listen } from './http.ts';
 export { noteLateWrite } from './late-writes.ts';

@@ -1,6 +1,4 @@
-import { networkInterfaces } from 'node:os';
 import { withoutUrls } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, shardOf } from '../../../core/protocol/index.ts';
 import { HttpClient, outputOf, readStoreDamage } from '../../../core/store-client/index.ts';
 import type { Site } from '../../wiring/index.ts';
@@ -48,18 +46,4 @@ export async function problemsOf({ config, clock, readings }: Site, status: Gate
     Boolean(status.deadLetters) && 'The site has rejected messages.',
   ];
   return [...new Set(found.flatMap((text) => (text ? withoutUrls(text) : [])))];
-}
-
-/** Undefined without a floating address, or if a node that has no gateway to report it might hold it. */
-export function holdsFloatingAddress({ config: { admin } }: Site): boolean | undefined {
-  try {
-    const mesh = admin?.meshDir === undefined ? undefined : loadEndpoints(admin.meshDir);
-    if (mesh?.floatingAddress === undefined || mesh.nodes?.length !== mesh.gateways.length) return undefined;
-    return Object.values(networkInterfaces())
-      .flat()
-      .some((each) => each?.address === mesh.floatingAddress);
-  } catch {
-    // An unreadable mesh.json must not keep the alerts from the hub.
-    return undefined;
-  }
 }

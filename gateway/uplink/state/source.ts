@@ -6,13 +6,13 @@ import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { repeat, type Timer } from '../../../core/time/index.ts';
 import { VERSION } from '../../../core/version.ts';
 import type { AlertService } from '../../alerts/index.ts';
-import { type Finding, type Site, wholeStatus } from '../../wiring/index.ts';
+import { type Finding, holdsFloatingAddress, type Site, wholeStatus } from '../../wiring/index.ts';
 import type { HistorySource } from '../history/source.ts';
 import type { ReadingsSource } from '../readings/source.ts';
 import { INTERVALS } from '../send-loop.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { alertItems, deviceItems, type Encoded } from './items.ts';
-import { holdsFloatingAddress, problemsOf } from './problems.ts';
+import { problemsOf } from './problems.ts';
 
 const WATCH_MS = 1_000;
 /** A large site is not scanned again for each piece or alert. */
