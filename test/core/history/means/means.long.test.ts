@@ -164,12 +164,15 @@ it.each(Array.from({ length: sweep(8, 25) }, (_, n) => `${SEED}-${n}`))(
   },
 );
 
-it.each([1, 2, 3, 10])('does not carry %i minutes of readings across the outage in which a range begins', async (minutes) => {
-  const offMs = START + minutes * MINUTE;
-  const series = memorySeries([
-    ...steady(START, minutes * MINUTE, SECOND, -20),
-    ...steady(offMs + 7 * MINUTE, MINUTE, SECOND, -3),
-  ]);
-  const range = { fromMs: offMs + MINUTE, toMs: offMs + 8 * MINUTE, bucketMs: 5 * SECOND };
-  expect((await charted(series, range)).overall).toMatchObject({ mean: -3, notes: ['partial'] });
-});
+it.each([1, 2, 3, 10])(
+  'does not carry %i minutes of readings across the outage in which a range begins',
+  async (minutes) => {
+    const offMs = START + minutes * MINUTE;
+    const series = memorySeries([
+      ...steady(START, minutes * MINUTE, SECOND, -20),
+      ...steady(offMs + 7 * MINUTE, MINUTE, SECOND, -3),
+    ]);
+    const range = { fromMs: offMs + MINUTE, toMs: offMs + 8 * MINUTE, bucketMs: 5 * SECOND };
+    expect((await charted(series, range)).overall).toMatchObject({ mean: -3, notes: ['partial'] });
+  },
+);
