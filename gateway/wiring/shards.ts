@@ -14,6 +14,7 @@ import {
   loadMap,
   migrateStandbyLog,
   ShardService,
+  shareLostCounts,
   Watermarks,
   watchUnreachable,
 } from '../pipeline/shards/index.ts';
@@ -43,6 +44,7 @@ export class ShardParts {
   readonly #stopped = new AbortController();
   readonly #load: LoadMeter;
   readonly #losses: ReturnType<typeof handOverLosses>;
+  readonly #stopSharing: () => void;
   readonly #handover: DiskHandover;
   #covering: Timer | undefined;
   readonly #stopListening: () => void;
@@ -71,6 +73,7 @@ export class ShardParts {
       monotonicMs: () => deps.clock.monotonicMs(),
     });
     this.#losses = handOverLosses(transport, recovered.delivery);
+    this.#stopSharing = shareLostCounts(transport, recovered.delivery, { clock: deps.clock, peers: () => peers });
     this.settings = new SettingsGate({
       shared,
       clock: deps.clock,
@@ -151,6 +154,7 @@ export class ShardParts {
     this.#covering?.cancel();
     this.#stopListening();
     this.#losses.stop();
+    this.#stopSharing();
     this.#handover.stop();
     this.watermarks.stop();
     await this.service.stop();

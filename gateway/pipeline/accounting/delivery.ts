@@ -34,6 +34,7 @@ const REASON_LENGTH_MAX = 200;
 
 /** Delivery accounting from the brokers to the store: counts per journal, affected devices, and losses. */
 export class Delivery {
+  onJournalLost: (() => void) | undefined;
   readonly journals: Journals;
   /** Grows with each change that only this gateway knows of, and that therefore needs a checkpoint soon. */
   version = 0;
@@ -134,6 +135,7 @@ export class Delivery {
   #addLostJournal(journal: Journal, atMs: number): void {
     const loss = { id: lossId(journal), node: journal.broker, cause: 'FEED_JOURNAL_LOST', count: null, devices: [] };
     this.addLoss(loss, atMs, journal.caughtUpMs);
+    this.onJournalLost?.();
   }
 
   lostJournals(): LostJournal[] {

@@ -2,7 +2,7 @@ export { nextMap } from './core/index.ts';
 export { DiskHandover } from './disk-handover.ts';
 export { reportKey, SHARDS_KEY, weightKey } from './keys.ts';
 export { LoadMeter } from './load.ts';
-export { handOverLosses } from './loss-handover.ts';
+export { handOverLosses, shareLostCounts } from './loss-handover.ts';
 export { loadMap } from './map-file.ts';
 export { MapReconciler } from './map-reconciler.ts';
 export { ShardService } from './shard-service.ts';

@@ -1,8 +1,11 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type Delivery, lostJournalSchema } from '../accounting/index.ts';
 
 const CHANNEL = 'lost-journals';
+/** The counts are repeated, because a peer ignores them until it has noticed the loss itself. */
+const REPEAT = { everyMs: 1_000, times: 30 };
 
 /**
  * When the shard map changes, sends the other gateways the delivery gap record and last known counts of each lost broker journal.
@@ -22,4 +25,28 @@ export function handOverLosses(
     }
   };
   return { send, stop };
+}
+
+/** Shares a lost journal's last counts. If they were lost with this gateway's disk, its stored readings would count as dropped. */
+export function shareLostCounts(
+  transport: Pick<Transport, 'send'>,
+  delivery: Delivery,
+  { clock, peers }: { clock: Clock; peers: () => readonly string[] },
+): () => void {
+  let left = 0;
+  const timer: OnDemandTimer = new OnDemandTimer(clock, REPEAT.everyMs, () => {
+    for (const { journal } of delivery.lostJournals()) {
+      if (journal.hasCopies || journal.isRecovered) continue;
+      for (const peer of peers()) transport.send(peer, CHANNEL, Buffer.from(JSON.stringify({ journal })));
+    }
+    if (--left > 0) timer.arm();
+  });
+  delivery.onJournalLost = () => {
+    left = REPEAT.times;
+    timer.arm();
+  };
+  return () => {
+    delivery.onJournalLost = undefined;
+    timer.cancel();
+  };
 }

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { meshDelivery } from '../../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
-import { handOverLosses } from '../../../../gateway/pipeline/shards/index.ts';
+import { handOverLosses, shareLostCounts } from '../../../../gateway/pipeline/shards/index.ts';
 import { MemoryNetwork } from '../../../support/memory-transport.ts';
 
 async function handOver(from: Delivery, to: Delivery): Promise<void> {
@@ -38,4 +38,31 @@ it('gives a gateway with a new disk the gap, counts and acknowledgement of a los
   await handOver(fresh, old);
   await handOver(old, fresh);
   expect(afterRestart()).toMatchObject({ counts, gaps: [{ acknowledged: true }] });
+});
+
+it("shares a lost journal's counts with a gateway that notices the loss later", async () => {
+  const [clock, owner, peer] = [new VirtualClock(0), new Delivery(), new Delivery()];
+  const lose = (delivery: Delivery) => delivery.noteJournalLost(delivery.journals.current('b1')!, 1);
+  for (const [delivery, stored] of [
+    [owner, 9],
+    [peer, 7],
+  ] as const)
+    delivery.journals
+      .open('b1', 'e1')
+      .partitions[3]!.noteState({ shard: 3, received: 9, oldest: 0, offset: stored, counts: { stored } });
+  const listeners = [];
+  const transport = {
+    send: (_peer, _channel, bytes) => listeners[0]('g1', bytes),
+    onFrame: (_channel, listener) => listeners.push(listener) && (() => {}),
+  };
+  handOverLosses(transport, peer);
+  shareLostCounts(transport, owner, { clock, peers: () => ['g2'] });
+  const counts = () => meshDelivery([{ delivery: peer.status(() => true) }])?.counts;
+
+  lose(owner);
+  await clock.advance(3_000);
+  lose(peer);
+  expect(counts()).toMatchObject({ stored: 7, dropped: 2 });
+  await clock.advance(1_000);
+  expect(counts()).toMatchObject({ stored: 9, dropped: 0 });
 });
