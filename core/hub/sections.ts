@@ -1,5 +1,14 @@
 /** The kinds of section. The numbers are on the wire, so never reuse one. */
-export const SECTION = { state: 1, edits: 2, live: 3, backlog: 4, digests: 5, history: 6 } as const;
+export const SECTION = {
+  state: 1,
+  edits: 2,
+  live: 3,
+  backlog: 4,
+  digests: 5,
+  history: 6,
+  claim: 7,
+  records: 8,
+} as const;
 
 /** The limit of a request's sections together, before compression. */
 export const SECTIONS_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,4 +1,5 @@
 import type { HubMember, HubQuota } from '../../core/operations/hub.ts';
+import type { Span } from '../../core/time/index.ts';
 import type { Running, Site } from '../wiring/index.ts';
 
 export interface Sender {
@@ -9,6 +10,17 @@ export interface Sender {
   /** Identifies the enrolment. It changes when the name is invited again. */
   id: string;
   quota: HubQuota;
+  /** Set once the sender has been admitted, which is before any receiver sees it. */
+  branch?: Branch;
+}
+
+/** One line of a site's history. A reinstallation or a restore starts another. */
+export interface Branch {
+  id: string;
+  /** A restore keeps it. */
+  installation: string;
+  /** The periods in which the hub heard from an earlier installation, or from this one after the backup that it was restored from. */
+  others: Span[];
 }
 
 /** Consumes one kind of section on each node of a hub. */
