@@ -17,6 +17,8 @@ export interface DirectoryOptions {
   nodes: NodeStates;
   members: ReceiverContext['members'];
   clock: Clock;
+  /** The problems that the hub itself finds with a site. */
+  problemsOf?: (site: string) => string[];
 }
 
 interface Contents extends Pick<SiteSummary, 'devices' | 'offline'> {
@@ -111,7 +113,11 @@ export class SiteDirectory {
     const { quietMs, limitMs } = this.#silence(member);
     const isStale = state !== 'connected' || quietMs >= limitMs;
     const lost = all.filter((node) => !reporting.includes(node)).map(({ node }) => `${node} does not reach the hub.`);
-    const problems = [...contents.problems, ...lost];
+    const isSendingHistory = reporting.some(({ about }) => about?.isSendingHistory) || undefined;
+    const unsent = (figures.backlog ?? 0) + (figures.missing ?? 0);
+    const problems = [...(this.#options.problemsOf?.(name) ?? []), ...contents.problems, ...lost];
+    if (unsent > 0) problems.push(`${unsent} ${unsent === 1 ? 'reading has' : 'readings have'} yet to reach the hub.`);
+    if (isSendingHistory) problems.push('Earlier readings or edits have yet to reach the hub.');
     const alerts = contents.alerts.map(({ texts, ...alert }) => ({
       ...alert,
       state: 'firing' as const,
@@ -123,7 +129,6 @@ export class SiteDirectory {
     if (isStale) health = state === 'connected' ? 'silent' : state;
     const worst = alerts[0] && `${alerts[0].text}${alerts[0].value === undefined ? '' : ' (when it fired)'}`;
     const headline = health === 'alert' ? worst : (problems[0] ?? worst);
-    const isSendingHistory = reporting.some(({ about }) => about?.isSendingHistory) || undefined;
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
     return {
       site: {

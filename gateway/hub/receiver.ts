@@ -30,10 +30,13 @@ export interface Receiver extends Pick<Running, 'findings' | 'limits' | 'status'
   receive(from: Sender, body: Uint8Array): Promise<Uint8Array>;
   /** Called for each authenticated request, also for a heartbeat without sections. */
   onContact?(from: Sender): unknown;
+  /** Comes first in the site's problems. Called for each site in a list, so it must be cheap. */
+  problemsOf?(site: string): string[];
 }
 
 export interface ReceiverContext {
   members: { get(name: string): HubMember | undefined; list(): HubMember[] };
+  parts: readonly Receiver[];
   receiver<R extends Receiver>(kind: number): R | undefined;
 }
 

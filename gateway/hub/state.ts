@@ -29,7 +29,8 @@ export class StateReceiver implements Receiver {
     const [{ clock }, { members }] = [site, context];
     [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
     this.#share = new TimeShare(clock);
-    this.directory = new SiteDirectory({ nodes: this.#nodes, members, clock });
+    const problemsOf = (name: string): string[] => context.parts.flatMap((part) => part.problemsOf?.(name) ?? []);
+    this.directory = new SiteDirectory({ nodes: this.#nodes, members, clock, problemsOf });
   }
 
   async onContact({ site, node }: Sender): Promise<void> {

@@ -26,31 +26,13 @@ export async function showSites(options: { data: string; json: boolean }, name?:
 function sitesTable(sites: SiteSummary[]): string {
   return table(
     ['SITE', 'HEALTH', 'LAST CONTACT', 'DEVICES', 'ALERTS', 'BACKLOG', 'SENT', 'STORED', 'NOTE'],
-    sites.map(
-      ({
-        name,
-        health,
-        lastContactMs,
-        devices,
-        firing,
-        backlog,
-        sent,
-        stored,
-        headline,
-        isStale,
-        isSendingHistory,
-      }) => [
-        name,
-        health,
-        ago(lastContactMs),
-        ...[devices, firing, backlog, sent, stored].map(figure),
-        headline
-          ? oneLine(`${isStale ? 'Last known: ' : ''}${headline}`, 70)
-          : isSendingHistory
-            ? 'History is incomplete.'
-            : '',
-      ],
-    ),
+    sites.map(({ name, health, lastContactMs, devices, firing, backlog, sent, stored, headline, isStale }) => [
+      name,
+      health,
+      ago(lastContactMs),
+      ...[devices, firing, backlog, sent, stored].map(figure),
+      headline ? oneLine(`${isStale ? 'Last known: ' : ''}${headline}`, 70) : '',
+    ]),
   );
 }
 

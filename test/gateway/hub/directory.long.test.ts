@@ -55,6 +55,18 @@ it('rates a site by its worst fact, and never as OK without a current state', ()
   expect(site().health).toBe('silent');
 });
 
+it('is not OK while the hub lacks readings or edits', () => {
+  const hub = new TestHub();
+  hub.report('shop', { about: { ...ABOUT, isSendingHistory: true } });
+  expect(hub.describe('shop').site).toMatchObject({ health: 'warning', headline: expect.stringContaining('edits') });
+  hub.report('shop');
+  const healths = [{ missing: 2 }, { backlog: 2 }, { sent: 2 }].map((figures) => {
+    hub.nodes.apply('shop', 'a', { set: [], figures });
+    return hub.describe('shop').site.health;
+  });
+  expect(healths).toEqual(['warning', 'warning', 'ok']);
+});
+
 it('merges both sides of a partition, and forgets a node that was lost and then removed', () => {
   const hub = new TestHub();
   const silent = { ...DEVICE, state: 'silent' };
