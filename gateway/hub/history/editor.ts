@@ -18,6 +18,9 @@ export interface Editor {
   close(): Promise<unknown>;
 }
 
+export type InEach = (change: (editor: Editor) => Promise<void>) => Promise<void>;
+export type Rewrite = (inEach: InEach, signal: AbortSignal) => Promise<void>;
+
 export function assertStored({ rejected }: WriteResult): void {
   const refusal = rejected.find(({ reason }) => !reason.includes('retention'));
   if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);

@@ -13,6 +13,7 @@ import { Lock, Session } from '../../cluster/coordination/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import type { ReadingsReceiver } from '../readings/receiver.ts';
 import type { Receiver, ReceiverContext, Sender } from '../receiver.ts';
+import type { Rewrite } from './editor.ts';
 import { type Caller, HistoryTasks } from './tasks.ts';
 
 /** A longer task continues in the background, so that it does not hold up the site's live readings. */
@@ -21,8 +22,12 @@ const MINUTE_MS = 60_000;
 /** In values of the day's quota. */
 const COST = { request: 500, valueRead: 0.05, change: 5_000 };
 
+export interface EditsReceiver extends Receiver {
+  rewrite(from: Sender, work: Rewrite): Promise<void> | undefined;
+}
+
 /** Runs one task at a time for each site, and a few for all. The site repeats a request until it gets the result. */
-export function historyReceivers(site: Site, context: ReceiverContext): Receiver[] {
+export function historyReceivers(site: Site, context: ReceiverContext): [EditsReceiver, Receiver] {
   const { config, clock, cluster, deps } = site;
   const { writer, usage, drained } = context.receiver(SECTION.live) as ReadingsReceiver;
   const tasks = outputOf(config.store).language && new HistoryTasks(config, site.store, clock);
@@ -32,6 +37,7 @@ export function historyReceivers(site: Site, context: ReceiverContext): Receiver
 
   const charge = (from: Sender, values: number): void => usage.chargeWork(from, values, clock.wallMs());
   const callerOf = (from: Sender): Caller => ({
+    ...writer.guardOf?.(from),
     site: from.site,
     // The request's token is written later, so a store that loses these readings loses it too.
     write: (points) => writer.write(from, points, { mustFlush: false }),
@@ -111,7 +117,7 @@ export function historyReceivers(site: Site, context: ReceiverContext): Receiver
         reason: `The history of ${name} is not being updated: ${fault}`,
       }));
   return [
-    { kind: SECTION.edits, receive },
+    { kind: SECTION.edits, receive, rewrite: (from, work) => tasks?.rewrite(callerOf(from), work) },
     { kind: SECTION.digests, receive, findings, stop: () => tasks?.close() },
   ];
 }

@@ -16,7 +16,8 @@ import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts'
 import { type Clock, delay, type Span } from '../../../core/time/index.ts';
 import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
-import { ALWAYS, type Editor, STAGED } from './editor.ts';
+import type { Guard } from '../deletions/guard.ts';
+import { ALWAYS, type Editor, type Rewrite, STAGED } from './editor.ts';
 import { editorsOf } from './editors.ts';
 
 /** Holds the tokens of requests and applied edits. They are in the store, so that they are restored or lost with its readings. */
@@ -26,7 +27,7 @@ const ROUNDING = 1e-8;
 const POLL_MS = 1_000;
 
 /** The hub's services for one site's request. */
-export interface Caller {
+export interface Caller extends Partial<Guard> {
   site: string;
   write(points: Point[]): Promise<unknown>;
   /** Charges the site for values that the hub reads. */
@@ -90,6 +91,11 @@ export class HistoryTasks {
     return ack;
   }
 
+  /** Runs a change by the hub's operator under the site's lock. */
+  rewrite(caller: Caller, work: Rewrite): Promise<void> {
+    return this.#change(caller, (signal) => work((change) => this.#inEach(change, caller.drained?.()), signal));
+  }
+
   async close(): Promise<void> {
     this.#stopped.abort();
     await Promise.all([this.#archive, ...this.#editors].map((each) => each.close()));
@@ -109,7 +115,7 @@ export class HistoryTasks {
         ...new Set([...patterns.filter(isMeshName), ...known.filter((name) => patterns.some(selects(name)))]),
       ];
       const edit: PointEdit = given.kind === 'delete' ? { ...given, devices } : given;
-      if (devices.length > 0) {
+      if (devices.length > 0 && (await caller.beforeEdit?.(id, edit, signal)) !== false) {
         const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
         for (const count of days.values()) caller.charge(count);
         await this.#inEach((editor) => editor.apply(site, edit, signal), caller.drained?.());
@@ -144,7 +150,10 @@ export class HistoryTasks {
     if (this.#archive.victoria) caller.charge(await this.#archive.count({ tags }, ALWAYS));
     // A retry would not find these readings in the main store, so nothing is removed while a queue may hold them.
     await caller.drained?.();
-    await this.#change(caller, (signal) => this.#inEach((editor) => editor.remove(caller.site, points, signal)));
+    await this.#change(caller, async (signal) => {
+      const gone = (await caller.beforeRemove?.(points)) ?? points;
+      if (gone.length > 0) await this.#inEach((editor) => editor.remove(caller.site, gone, signal));
+    });
     caller.onChanged(span);
   }
 

@@ -19,22 +19,7 @@ export function victoriaEditor(config: StoreConfig, deps: StoreDeps): Editor {
   const monitored = new VictoriaStore(config, deps);
   // The samples were admitted when they were first written.
   const writer = createStore({ ...config, driver: 'line-protocol' }, deps);
-  const admin = new HttpClient(
-    { ...config, url: (config.queryUrl ?? config.url).replace('/select/', '/delete/') },
-    deps,
-  );
-
-  async function drop(series: Series, signal: AbortSignal): Promise<void> {
-    const body = new URLSearchParams({ 'match[]': archive.selector(series) }).toString();
-    const request = {
-      path: '/api/v1/admin/tsdb/delete_series',
-      contentType: 'application/x-www-form-urlencoded',
-      body,
-    };
-    const { status } = await admin.send({ method: 'POST', ...request }, signal);
-    if (status !== 204)
-      throw new LatticeError('STORE_REJECTED', `${writer.name} returned HTTP ${status} to a deletion.`);
-  }
+  const drop = (series: Series, signal: AbortSignal) => dropSeries(config, deps, archive.selector(series), signal);
 
   /** Deletes the source only once the copy is durable and has been counted: a write can be dropped without an error. */
   async function move(from: Series, measurement: string, signal: AbortSignal, change: Change = (point) => point) {
@@ -84,6 +69,16 @@ export function victoriaEditor(config: StoreConfig, deps: StoreDeps): Editor {
       const [gone, devices] = [byKey(points, true), new Set(points.map(({ tags }) => tags['device'] as string))];
       return rewrite(site, [...devices], signal, (point) => (gone.has(keyOf(point, true)) ? undefined : point));
     },
-    close: () => Promise.all([archive, monitored, writer, admin].map((each) => each.close())),
+    close: () => Promise.all([archive, monitored, writer].map((each) => each.close())),
   };
+}
+
+export async function dropSeries(config: StoreConfig, deps: StoreDeps, selector: string, signal: AbortSignal) {
+  const url = (config.queryUrl ?? config.url).replace('/select/', '/delete/');
+  const admin = new HttpClient({ ...config, url }, deps);
+  const body = new URLSearchParams({ 'match[]': selector }).toString();
+  const request = { path: '/api/v1/admin/tsdb/delete_series', contentType: 'application/x-www-form-urlencoded', body };
+  const { status } = await admin.send({ method: 'POST', ...request }, signal).finally(() => admin.close());
+  if (status !== 204)
+    throw new LatticeError('STORE_REJECTED', `VictoriaMetrics returned HTTP ${status} to a deletion.`);
 }

@@ -4,6 +4,7 @@ import { msOf } from '../../../core/history/index.ts';
 import { printable, type Receipt } from '../../../core/hub/readings.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { Guard } from '../deletions/guard.ts';
 import type { Sender } from '../receiver.ts';
 import type { HubOutputs } from './outputs.ts';
 import { OPERATION_VALUES, type Usage } from './usage.ts';
@@ -39,6 +40,7 @@ export class HubWriter {
   readonly paused = new Set<string>();
   /** Why the last write failed. */
   fault: string | undefined;
+  guardOf: ((from: Sender) => Guard) | undefined;
   readonly #options: WriterOptions;
   readonly #listeners: StoredListener[] = [];
 
