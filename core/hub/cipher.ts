@@ -15,6 +15,24 @@ const CIPHER = 'aes-256-gcm';
 /** RFC 8410, section 7. */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
+/** One end of a session. Encrypt with each counter only once. */
+export type Channel = Record<'encrypt' | 'decrypt', (counter: number, body: Buffer) => Buffer>;
+
+/** A handshake of two messages. `accept` and `finish` throw unless the message is authentic. */
+export interface Protocol {
+  /** The first byte of the site's request. */
+  type: number;
+  initiate(
+    own: KeyPair,
+    hubKey: Buffer,
+    payload: Buffer,
+  ): { message: Buffer; finish(response: Buffer): { channel: Channel; plain: Buffer } };
+  accept(
+    hub: KeyPair,
+    message: Buffer,
+  ): { publicKey: Buffer; payload: Buffer; respond(plain: Buffer): { channel: Channel; response: Buffer } };
+}
+
 /** An X25519 key pair. */
 export class KeyPair {
   readonly publicKey: Buffer;
@@ -25,11 +43,10 @@ export class KeyPair {
     this.publicKey = Buffer.from(this.#privateKey.export({ format: 'jwk' }).x as string, 'base64url');
   }
 
-  /** Derives the next key of a handshake from the previous one and the secret shared with `peer`. Throws for an invalid key. */
-  mix(previous: Buffer, peer: Buffer): Buffer {
+  /** The secret shared with `peer`. Throws for an invalid key. */
+  dh(peer: Buffer): Buffer {
     const key = { kty: 'OKP', crv: 'X25519', x: peer.toString('base64url') };
-    const shared = diffieHellman({ privateKey: this.#privateKey, publicKey: createPublicKey({ key, format: 'jwk' }) });
-    return deriveKey(shared, 'mix', previous);
+    return diffieHellman({ privateKey: this.#privateKey, publicKey: createPublicKey({ key, format: 'jwk' }) });
   }
 }
 
@@ -40,21 +57,21 @@ export function deriveKey(secret: Buffer | string, purpose: string, salt: Buffer
   return Buffer.from(hkdfSync('sha256', secret, salt, `lattice/v1/hub/${purpose}`, KEY_BYTES));
 }
 
-/** Use each counter only once with a key. */
-export function encrypt(key: Buffer, counter: number, plain: Buffer): Buffer {
-  const cipher = createCipheriv(CIPHER, key, nonceOf(counter));
+/** Use each nonce only once with a key. */
+export function encrypt(key: Buffer, nonce: bigint, plain: Buffer, associated: Buffer = Buffer.of()): Buffer {
+  const cipher = createCipheriv(CIPHER, key, ivOf(nonce)).setAAD(associated);
   return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** Throws unless the bytes were encrypted with this key and counter. */
-export function decrypt(key: Buffer, counter: number, bytes: Buffer): Buffer {
-  const decipher = createDecipheriv(CIPHER, key, nonceOf(counter), { authTagLength: TAG_BYTES });
+/** Throws unless the bytes were encrypted with this key, nonce and associated data. */
+export function decrypt(key: Buffer, nonce: bigint, bytes: Buffer, associated: Buffer = Buffer.of()): Buffer {
+  const decipher = createDecipheriv(CIPHER, key, ivOf(nonce), { authTagLength: TAG_BYTES }).setAAD(associated);
   decipher.setAuthTag(bytes.subarray(-TAG_BYTES));
   return Buffer.concat([decipher.update(bytes.subarray(0, -TAG_BYTES)), decipher.final()]);
 }
 
-function nonceOf(counter: number): Buffer {
-  const nonce = Buffer.alloc(12);
-  nonce.writeUInt32BE(counter, 8);
-  return nonce;
+function ivOf(nonce: bigint): Buffer {
+  const iv = Buffer.alloc(12);
+  iv.writeBigUInt64BE(nonce, 4);
+  return iv;
 }

@@ -1,11 +1,12 @@
 import { LatticeError, messageOf } from '../errors/index.ts';
 import type { Clock } from '../time/index.ts';
-import { decrypt, encrypt, KeyPair } from './cipher.ts';
+import { type Channel, KeyPair } from './cipher.ts';
 import { Connection } from './connection.ts';
 import { packSections, unpackResults } from './envelope.ts';
-import { greet, HEADER_BYTES, REQUEST, SESSION_GONE, type SessionKeys, TICKET_BYTES } from './handshake.ts';
+import { greet, HEADER_BYTES, type NoisePins, REQUEST, SESSION_GONE, TICKET_BYTES } from './handshake.ts';
+import { legacy } from './legacy-handshake.ts';
 import type { Section } from './sections.ts';
-import type { Credential } from './token.ts';
+import { type Credential, requiresNoise } from './token.ts';
 
 const ENROL_TIMEOUT_MS = 12_000;
 const REASONS: Record<number, string> = {
@@ -17,19 +18,23 @@ const REASONS: Record<number, string> = {
   503: 'the hub is not ready',
 };
 
+const pinsInMemory = (): NoisePins => Object.assign(new Set<string>(), { isUpgraded: () => false });
+
 /** A node's client of its hub. It takes one call at a time. */
 export class HubClient {
   readonly #credential: Credential;
   readonly #node: string;
   readonly #own: KeyPair;
+  readonly #pins: NoisePins;
   /** The first is in use. */
   readonly #connections: Connection[];
   readonly #closing = new AbortController();
-  #session: (SessionKeys & { ticket: Uint8Array; counter: number }) | undefined;
+  #session: (Channel & { ticket: Uint8Array; counter: number }) | undefined;
 
-  constructor(credential: Credential, { node, clock }: { node: string; clock: Clock }) {
+  constructor(credential: Credential, { node, clock, pins }: { node: string; clock: Clock; pins?: NoisePins }) {
     this.#credential = credential;
     this.#node = node;
+    this.#pins = pins ?? pinsInMemory();
     this.#own = new KeyPair(Buffer.from(credential.privateKey, 'base64url'));
     this.#connections = credential.urls.map((url) => new Connection(url, clock));
   }
@@ -57,12 +62,12 @@ export class HubClient {
       const counter = ++session.counter;
       const header = Buffer.concat([Buffer.of(REQUEST.sections), session.ticket], HEADER_BYTES);
       header.writeUInt32BE(counter, 1 + TICKET_BYTES);
-      const response = await this.#post(Buffer.concat([header, encrypt(session.up, counter, plain)]), timeoutMs);
+      const response = await this.#post(Buffer.concat([header, session.encrypt(counter, plain)]), timeoutMs);
       if (response.status === SESSION_GONE && !isNew) {
         this.#session = undefined;
         return exchange();
       }
-      const results = unpackResults(verified(response, (body) => decrypt(session.down, counter, body)));
+      const results = unpackResults(verified(response, (body) => session.decrypt(counter, body)));
       if (results.length !== sections.length) throw new Error('the response is incomplete');
       return results;
     };
@@ -98,11 +103,22 @@ export class HubClient {
 
   async #greet(timeoutMs: number) {
     const { name, id, secret, hubKey } = this.#credential;
-    const greeting = greet(this.#own, Buffer.from(hubKey, 'base64url'), { name, id, secret, node: this.#node });
-    const { keys, plain } = verified(await this.#post(greeting.request, timeoutMs), greeting.finish);
-    const [ticket] = unpackResults(plain);
+    const hello = { name, id, secret, node: this.#node, noise: this.#pins.isUpgraded() ? 'site' : 'node' } as const;
+    const key = Buffer.from(hubKey, 'base64url');
+    let greeting = greet(this.#own, key, hello);
+    let response = await this.#post(greeting.request, timeoutMs);
+    if (response.status === 400) {
+      if (this.#pins.has(id) || requiresNoise(secret))
+        throw new Error('the handshake was refused (HTTP 400); if the hub went back to 0.4.0, invite this site again');
+      // Anyone can forge that status, but only a hub of 0.4.0 accepts a legacy hello that has `noise`.
+      greeting = greet(this.#own, key, hello, legacy);
+      response = await this.#post(greeting.request, timeoutMs);
+    }
+    const { channel, plain } = verified(response, greeting.finish);
+    const [ticket, isUpgraded] = unpackResults(plain);
     if (!(ticket instanceof Uint8Array)) throw ticket;
-    this.#session = { ...keys, ticket, counter: 0 };
+    if (isUpgraded instanceof Uint8Array && isUpgraded[0] === 1) await this.#pins.add(id);
+    this.#session = { ...channel, ticket, counter: 0 };
     return this.#session;
   }
 

@@ -7,6 +7,8 @@ import { BODY_BYTES_MAX } from './envelope.ts';
 /** The idle time before a TCP keepalive probe. Probes cost data, so by default a heartbeat comes first. */
 const PROBE_MS = { min: 20_000, max: 600_000 };
 const PROBING_LASTS_MS = 6 * 3_600_000;
+/** Some firewalls refuse a request without a user agent. It has no version, since the site pays for each byte. */
+const HEADERS = { 'User-Agent': 'Lattice' };
 
 export class RequestTimeout extends Error {}
 
@@ -40,7 +42,7 @@ export class Connection {
 
   async post(body: Buffer, timeoutMs: number, signal: AbortSignal): Promise<{ status: number; body: Buffer }> {
     const idleMs = this.#clock.monotonicMs() - this.#usedMs;
-    const options = { method: 'POST', agent: this.#agent, signal };
+    const options = { method: 'POST', agent: this.#agent, signal, headers: HEADERS };
     const request = this.#module.request(this.url.replace(/\/*$/, HUB.receive.path), options);
     let timeout: RequestTimeout | undefined;
     const timer = this.#clock.setTimer(timeoutMs, () => {

@@ -5,7 +5,7 @@ import { codeOf, ERROR_CODES, type ErrorCode, LatticeError } from '../errors/ind
 import { SECTIONS_BYTES_MAX, type Section } from './sections.ts';
 
 /** The limit of a request or response, with its framing. */
-export const BODY_BYTES_MAX = SECTIONS_BYTES_MAX + 1_024;
+export const BODY_BYTES_MAX = SECTIONS_BYTES_MAX + 2_560;
 const SECTIONS_MAX = 16;
 const COMPRESSED_BYTES_MIN = 48;
 const [ACK, ERROR] = [0, 1];

@@ -21,6 +21,10 @@ export type Credential = z.infer<typeof credentialSchema>;
 /** An enrolment's id is a hash of its token's secret, so the hub stores nothing secret. */
 export const idOf = (secret: string): string => deriveKey(secret, 'id').toString('hex', 0, 16);
 
+/** A longer secret means that the whole hub supports Noise. 0.4.0 accepts any length, and the mark cannot be removed. */
+export const newSecret = (isUpgraded: boolean): string => randomBytes(isUpgraded ? 18 : 16).toString('base64url');
+export const requiresNoise = (secret = ''): boolean => Buffer.byteLength(secret, 'base64url') > 16;
+
 export function formatToken({ name, urls, hubKey, secret }: Token): string {
   return `${PREFIX}${Buffer.from([name, ...urls].join(' ')).toString('base64url')}.${secret}.${hubKey}`;
 }

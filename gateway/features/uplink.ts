@@ -23,7 +23,7 @@ function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Uplink>): void
   const status = async (): Promise<UplinkStatus> => (await loaded.refresh())?.describe() ?? { state: 'none' };
   route(HUB.uplink, () => loaded.current?.describe() ?? status());
   route(HUB.connect, async ({ body }, request) => {
-    await (await load()).connect(site, body.token, actorOf(request), loaded.current?.describe().state === 'revoked');
+    await (await load()).connect(site, body.token, actorOf(request), loaded.current?.describe().state);
     return status();
   });
   route(HUB.disconnect, async (_input, request) => {

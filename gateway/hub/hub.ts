@@ -7,6 +7,7 @@ import type { Section } from '../../core/hub/sections.ts';
 import type { Site } from '../wiring/index.ts';
 import { serveRequest } from './endpoint.ts';
 import { Members } from './members.ts';
+import { openNoisePins } from './noise-pins.ts';
 import type { Receiver, ReceiverContext, ReceiverFactory, Sender } from './receiver.ts';
 import { RECEIVERS } from './receivers.ts';
 import { Sessions } from './sessions.ts';
@@ -30,6 +31,7 @@ export class Hub implements ReceiverContext {
     this.#sessions = new Sessions({
       keys: allSiteKeys(site.config).map(hubKeyOf),
       members: this.members,
+      pins: openNoisePins(site),
       clock: site.clock,
       deliver: (from, sections) => this.#deliver(from, sections),
     });

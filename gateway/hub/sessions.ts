@@ -1,14 +1,14 @@
 import { randomBytes } from 'node:crypto';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { decrypt, encrypt, type KeyPair } from '../../core/hub/cipher.ts';
+import type { Channel, KeyPair } from '../../core/hub/cipher.ts';
 import { BODY_BYTES_MAX, packResults, unpackSections } from '../../core/hub/envelope.ts';
 import {
   type Greeting,
+  type NoisePins,
   REQUEST,
   readGreeting,
   SESSION_GONE,
-  type SessionKeys,
   TICKET_BYTES,
 } from '../../core/hub/handshake.ts';
 import type { Section } from '../../core/hub/sections.ts';
@@ -19,6 +19,10 @@ import type { Sender } from './receiver.ts';
 
 const HELLO_BYTES_MAX = 1_024;
 const NODES_MAX = 64;
+const DOWNGRADE = {
+  ofPath: 'Something between this site and its hub blocks the Noise handshake.',
+  ofSite: 'This site has run a later release. Upgrade this node, or invite the site again.',
+};
 
 /** A response's body, or the HTTP status of a refusal. */
 export type Outcome = Buffer | number;
@@ -39,7 +43,7 @@ interface Peer {
   nodes: Map<string, { used: string; offered: string; isBusy: boolean }>;
 }
 
-interface Session extends SessionKeys {
+interface Session extends Channel {
   from: Omit<Sender, 'quota'>;
   counter: number;
 }
@@ -47,6 +51,7 @@ interface Session extends SessionKeys {
 interface Options {
   keys: readonly KeyPair[];
   members: Pick<Members, 'get' | 'check' | 'enrol'>;
+  pins: NoisePins;
   clock: Clock;
   deliver(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]>;
 }
@@ -62,7 +67,7 @@ export class Sessions {
   }
 
   async respond(header: Buffer, { bytes, read, onLimit }: Body): Promise<Outcome> {
-    if (header[0] === REQUEST.hello)
+    if (header[0] === REQUEST.hello || header[0] === REQUEST.legacyHello)
       return bytes > HELLO_BYTES_MAX ? 413 : this.#greet(Buffer.concat([header, await read()]));
     if (header[0] !== REQUEST.sections) return 400;
     const [ticket, counter] = [header.toString('hex', 1, 1 + TICKET_BYTES), header.readUInt32BE(1 + TICKET_BYTES)];
@@ -75,13 +80,17 @@ export class Sessions {
   }
 
   async #greet(request: Buffer): Promise<Outcome> {
-    const { keys, members } = this.#options;
+    const { keys, members, pins } = this.#options;
     const greeting = keys.map((key) => readGreeting(key, request)).find(Boolean);
     if (greeting === undefined) return 403;
     try {
       const { id, state } = members.check(greeting);
+      const { noise } = greeting.hello;
+      if (request[0] === REQUEST.legacyHello && (noise || pins.has(id)))
+        throw new LatticeError('HUB_REFUSED', noise ? DOWNGRADE.ofPath : DOWNGRADE.ofSite);
       const response = await this.#peerOf(id).hellos.run(0, async () => {
         if (state === 'invited') await members.enrol(greeting);
+        if (noise === 'site') await pins.add(id);
         return this.#offer(greeting);
       });
       return response ?? 429;
@@ -96,10 +105,10 @@ export class Sessions {
       throw new LatticeError('HUB_REFUSED', `A site may have ${NODES_MAX} nodes.`);
     const tickets = getOrCreate(nodes, node, () => ({ used: '', offered: '', isBusy: false }));
     const ticket = randomBytes(TICKET_BYTES);
-    const { keys, response } = respond(packResults([ticket]));
+    const { channel, response } = respond(packResults([ticket, Buffer.of(Number(this.#options.pins.isUpgraded()))]));
     this.#sessions.delete(tickets.offered);
     tickets.offered = ticket.toString('hex');
-    this.#sessions.set(tickets.offered, { ...keys, from: { site: name, id, node }, counter: 0 });
+    this.#sessions.set(tickets.offered, { ...channel, from: { site: name, id, node }, counter: 0 });
     return response;
   }
 
@@ -109,7 +118,7 @@ export class Sessions {
     if (valid === undefined) return SESSION_GONE;
     const { session, from } = valid;
     const { nodes, requests } = this.#peerOf(from.id);
-    const plain = decrypt(session.up, counter, body);
+    const plain = session.decrypt(counter, body);
     session.counter = counter;
     const node = nodes.get(from.node);
     // A retry must not overtake the request that timed out.
@@ -124,7 +133,7 @@ export class Sessions {
     requests.charge(sections.reduce((sum, section) => sum + section.body.length, -BODY_BYTES_MAX));
     node.isBusy = true;
     try {
-      return encrypt(session.down, counter, packResults(await this.#options.deliver(from, sections)));
+      return session.encrypt(counter, packResults(await this.#options.deliver(from, sections)));
     } finally {
       node.isBusy = false;
     }

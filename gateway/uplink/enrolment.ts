@@ -3,10 +3,11 @@ import { allSiteKeys, decryptSecret, encryptSecret } from '../../core/auth/index
 import { LatticeError } from '../../core/errors/index.ts';
 import { hubKeyOf } from '../../core/hub/cipher.ts';
 import { HubClient } from '../../core/hub/client.ts';
-import { credentialOf, credentialSchema, parseToken } from '../../core/hub/token.ts';
-import { HUB, HUB_KEYS } from '../../core/operations/hub.ts';
+import { type Credential, credentialOf, credentialSchema, parseToken } from '../../core/hub/token.ts';
+import { HUB, HUB_KEYS, type UplinkStatus } from '../../core/operations/hub.ts';
 import { adminAccess, auditLogOf } from '../api/index.ts';
 import { auditedTransaction } from '../cluster/audit-log/index.ts';
+import { openNoisePins } from '../hub/noise-pins.ts';
 import type { Site } from '../wiring/index.ts';
 import type { SourceFactory } from './source.ts';
 import { Uplink } from './uplink.ts';
@@ -29,7 +30,21 @@ export function uplinkOf(site: Site, value: string, sources?: readonly SourceFac
   return hasEnded(site, saved.id) ? undefined : new Uplink(site, saved, sources);
 }
 
-export async function connect(site: Site, token: string, actor: Actor, isRevoked: boolean): Promise<void> {
+function shakeHands(site: Site, credential: Credential): Promise<void> {
+  const client = new HubClient(credential, { node: site.config.id, clock: site.clock, pins: openNoisePins(site) });
+  return client.enrol().finally(() => client.close());
+}
+
+/** A link's state lags by minutes, so a good one is checked. */
+async function isWorking(site: Site, credential: Credential, state = 'connecting'): Promise<boolean> {
+  if (!['connecting', 'connected', 'over-quota'].includes(state)) return false;
+  const tries = await Promise.allSettled(
+    credential.urls.map((url) => shakeHands(site, { ...credential, urls: [url] })),
+  );
+  return tries.some(({ status }) => status === 'fulfilled');
+}
+
+export async function connect(site: Site, token: string, actor: Actor, state?: UplinkStatus['state']): Promise<void> {
   const { config, clock } = site;
   const credential = credentialOf(parseToken(token), config.siteKey);
   const { id, name, urls, hubKey } = credential;
@@ -41,10 +56,10 @@ export async function connect(site: Site, token: string, actor: Actor, isRevoked
     throw new LatticeError('HUB_REFUSED', 'This site has already used this token.');
   // A hub's key changes with its site key.
   const isSameHub = old?.hubKey === hubKey || old?.urls.some((url) => urls.includes(url));
-  if (old && !isRevoked && !hasEnded(site, old.id) && (!isSameHub || old.name !== name))
+  const isBound = old && state !== 'revoked' && !hasEnded(site, old.id);
+  if (isBound && (old.name !== name || (!isSameHub && (await isWorking(site, old, state)))))
     throw new LatticeError('USAGE', `This site is already connected to a hub, as ${old.name}. Disconnect it first.`);
-  const client = new HubClient(credential, { node: config.id, clock });
-  await client.enrol().finally(() => client.close());
+  await shakeHands(site, credential);
   const saved = { ...credential, secret: undefined, connectedMs: Math.round(clock.wallMs()) };
   const act = { act: HUB.connect.audit, details: { name, urls, ...actor } };
   const { succeeded } = await auditedTransaction(logOf(site), act, {

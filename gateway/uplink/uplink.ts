@@ -2,6 +2,7 @@ import { HubClient } from '../../core/hub/client.ts';
 import { SECTION } from '../../core/hub/sections.ts';
 import type { Credential } from '../../core/hub/token.ts';
 import type { UplinkStatus } from '../../core/operations/hub.ts';
+import { openNoisePins } from '../hub/noise-pins.ts';
 import type { Site } from '../wiring/index.ts';
 import type { ReadingsSource } from './readings/source.ts';
 import { SendLoop } from './send-loop.ts';
@@ -27,7 +28,7 @@ export class Uplink implements SourceContext {
     this.#site = site;
     this.#urls = saved.urls;
     this.#factories = factories;
-    const client = new HubClient(saved, { node: config.id, clock });
+    const client = new HubClient(saved, { node: config.id, clock, pins: openNoisePins(site) });
     this.#loop = new SendLoop({ ...config.uplink, client, clock, log, random: deps.random.fork('uplink') });
   }
 

@@ -43,6 +43,7 @@ const PEERS = {
   socat: 'socat',
   '/usr/lib/python3/dist-packages/pymodbus': 'python3-pymodbus',
   '/usr/lib/python3/dist-packages/serial_asyncio': 'python3-serial-asyncio',
+  '/usr/lib/python3/dist-packages/dissononce': 'python3-dissononce',
   nc: 'netcat-openbsd',
   cc: 'gcc',
   'g++': 'g++',

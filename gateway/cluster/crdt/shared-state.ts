@@ -127,11 +127,16 @@ export class SharedState {
     return this.#options.clock.monotonicMs() < this.#catchUpEndMs && !(this.isWhole && this.#node.isUpToDate);
   }
 
+  /** Undefined until the members are known. */
+  get otherGateways(): string[] | undefined {
+    return this.#node.stability.required?.filter((name) => !isSite(name));
+  }
+
   /** The site's other gateways (undefined until the members are known), and whether this replica has the writes of those it reaches. */
   get progress(): { peers: number | undefined; reachable: number; isUpToDate: boolean } {
     const isGateway = (name: string): boolean => !isSite(name);
     return {
-      peers: this.#node.stability.required?.filter(isGateway).length,
+      peers: this.otherGateways?.length,
       reachable: this.#peers.filter(isGateway).length,
       isUpToDate: this.isWhole && this.#node.isUpToDate,
     };

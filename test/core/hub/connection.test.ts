@@ -24,7 +24,7 @@ it('keeps one socket, and probes it only after an idle one was dropped silently'
   const post = () => connection.post(Buffer.of(1), 1_000, new AbortController().signal);
   await post();
   await post();
-  expect(seen).toEqual([expect.stringContaining('/farm/uplink host,content-length '), seen[0]]);
+  expect(seen).toEqual([expect.stringContaining('/farm/uplink user-agent,host,content-length '), seen[0]]);
   expect(probing).toHaveBeenLastCalledWith(true, 600_000);
   clock.advance(240_000);
   await expect(post()).rejects.toBeInstanceOf(RequestTimeout);

@@ -81,6 +81,24 @@ it('takes a site from its invitation through a quota, a revocation and a new inv
   for (const act of ['connect', 'disconnect']) expect(await dump(site)).toContain(`hub.${act}`);
 });
 
+it('moves to another hub under the same name only once its own is lost', async () => {
+  const [lost, next] = await Promise.all([
+    startHub({ receivers }),
+    startNode({ receivers }, 'the-key-of-the-next-hub'),
+  ]);
+  const site = await startNode({ sources: [], config: { uplink: { intervalMs: 60_000 } } });
+  const connects = (url: string) =>
+    eventually(async () => expect(await site.call(HUB.uplink)).toMatchObject({ state: 'connected', urls: [url] }));
+  await site.call(HUB.connect, { token: await lost.invite('shop') });
+  await connects(lost.url);
+  const token = await next.invite('shop');
+  await expect(site.call(HUB.connect, { token })).rejects.toThrow('Disconnect it first');
+  await lost.stop();
+  await expect(site.call(HUB.connect, { token: await next.invite('barn') })).rejects.toThrow('Disconnect it first');
+  await site.call(HUB.connect, { token });
+  await connects(next.url);
+});
+
 it('admits one site for a token, also after the KV store returns to an older state', async () => {
   const hub = await startHub({ receivers });
   await expect(hub.invite(SITE)).rejects.toThrow('own name');
@@ -135,6 +153,7 @@ it('fails over among URLs, and refuses bad requests and sections one by one', as
     expect.not.stringContaining('secret'),
     'shop n1 500000',
   ]);
+  expect(String(await send(randomBytes(SECTIONS_BYTES_MAX)))).toBe(`shop n1 ${SECTIONS_BYTES_MAX}`);
   await expect(send(Buffer.alloc(2 * SECTIONS_BYTES_MAX))).rejects.toThrow('HTTP 400');
   await client.enrol();
   await expect(send(randomBytes(SECTIONS_BYTES_MAX + 2_000))).rejects.toThrow('HTTP 413');

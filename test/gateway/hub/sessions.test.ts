@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { decrypt, encrypt, KeyPair } from '../../../core/hub/cipher.ts';
+import { KeyPair } from '../../../core/hub/cipher.ts';
 import { packSections, unpackResults } from '../../../core/hub/envelope.ts';
 import { greet, HEADER_BYTES, REQUEST, SESSION_GONE } from '../../../core/hub/handshake.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
@@ -16,6 +16,7 @@ function hubNode() {
     // The site pinned the key from before a rotation.
     keys: [new KeyPair(), hubKey],
     members: { get, check: ({ hello }) => get(hello.name), enrol: vi.fn() },
+    pins: Object.assign(new Set<string>(), { isUpgraded: () => true }),
     clock,
     deliver,
   });
@@ -27,15 +28,15 @@ function hubNode() {
     });
   async function open(name = 'shop', node = 'n1') {
     const hello = greet(siteKey, hubKey.publicKey, { name, id: name, node });
-    const { keys, plain } = hello.finish((await post(hello.request)) as Buffer);
+    const { channel, plain } = hello.finish((await post(hello.request)) as Buffer);
     const request = (counter: number, bytes = 1) =>
       Buffer.concat([
         Buffer.of(REQUEST.sections),
         unpackResults(plain)[0] as Buffer,
         Buffer.of(0, 0, 0, counter),
-        encrypt(keys.up, counter, packSections([{ kind: 1, body: Buffer.alloc(bytes) }])),
+        channel.encrypt(counter, packSections([{ kind: 1, body: Buffer.alloc(bytes) }])),
       ]);
-    return { hello: hello.request, keys, request };
+    return { hello: hello.request, channel, request };
   }
   return { clock, deliver, onLimit, post, open };
 }
@@ -58,10 +59,12 @@ it('delivers a request once, and only in the process that opened its session', a
 it('has a key for each session and direction, and binds a response to its request', async () => {
   const hub = hubNode();
   const [one, two] = [await hub.open(), await hub.open('shop', 'n2')];
-  expect(new Set([one, two].flatMap(({ keys }) => [keys.up.join(), keys.down.join()])).size).toBe(4);
+  const sent = one.channel.encrypt(1, Buffer.of(0));
+  expect(two.channel.encrypt(1, Buffer.of(0))).not.toEqual(sent);
+  expect(() => one.channel.decrypt(1, sent)).toThrow();
   const response = (await hub.post(one.request(1))) as Buffer;
-  expect(unpackResults(decrypt(one.keys.down, 1, response))).toEqual([]);
-  expect(() => decrypt(one.keys.down, 2, response)).toThrow();
+  expect(unpackResults(one.channel.decrypt(1, response))).toEqual([]);
+  expect(() => one.channel.decrypt(2, response)).toThrow();
 });
 
 it("does not let a retry overtake the node's earlier request", async () => {
