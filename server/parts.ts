@@ -28,6 +28,8 @@ const STAGES: Role[][] = [
 
 /** Automations resume this long after the last failed health check, so that a flapping fault does not toggle their switches. */
 const RESUME_MS = 10_000;
+/** A load balancer may still drop its devices for this long after a failed check. It allows for checks 5 minutes apart. */
+const BALANCER_MS = 360_000;
 
 interface Part {
   stop(): Promise<void>;
@@ -46,6 +48,7 @@ export class Parts {
   readonly #checks = new HealthChecks();
   #isOnlyBroker = false;
   #resume: Timer | undefined;
+  #mayDropUntilMs = Number.NEGATIVE_INFINITY;
   #unroute: (() => void) | undefined;
   /** Pings the store's thread, and returns whether it answered the previous ping. True while it starts, and without one. */
   pingStore = (): boolean => true;
@@ -84,7 +87,9 @@ export class Parts {
       const carriesSwitch = broker.switchAddresses().some((address) => checker === `balancer ${unmapped(address)}`);
       if (this.#isOnlyBroker && !carriesSwitch) return reason;
     }
-    if (reason !== undefined) void this.#suspendIfStranded();
+    if (reason === undefined) return undefined;
+    if (checker.startsWith('balancer')) this.#mayDropUntilMs = clock.monotonicMs() + BALANCER_MS;
+    void this.#suspendIfStranded();
     return reason;
   }
 
@@ -104,8 +109,9 @@ export class Parts {
   #resumeLater(): void {
     this.#resume?.cancel();
     this.#resume = clock.setTimer(RESUME_MS, async () => {
-      // A load balancer that still cuts off a lone node restarts this timer with each check.
-      if (!this.broker?.isWatchingAlone() && (await this.#suspendIfStranded())) return;
+      // A lone node can run automations without its disk, unless a load balancer may yet drop a switch that is on.
+      const canRunAlone = this.broker?.isWatchingAlone() && clock.monotonicMs() >= this.#mayDropUntilMs;
+      if (!canRunAlone && (await this.#suspendIfStranded())) return;
       for (const each of this.#running.get('gateway')?.features?.with('resume') ?? []) each.resume();
     });
   }

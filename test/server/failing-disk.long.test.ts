@@ -229,9 +229,24 @@ it.each([1, 2])('switches off before a load balancer drops all of %i nodes with 
   await clock.advance(6_000, { stepMs: 500 });
   for (const each of nodes) await expect(health(each, '127.0.0.1')).rejects.toThrow('503');
   await house.expect('OFF', /no node/);
-  // A lone node resumes because the checks have ended.
-  nodes[1]?.disk.repair();
-  await house.expect('ON');
+  nodes.at(-1)?.disk.repair();
+  await clock.advance(45_000, { stepMs: 500 });
+  expect(house.toggles).toEqual(['OFF', 'ON']);
+});
+
+it('stays off between the checks of a slow load balancer, and resumes when they end', async () => {
+  const { node, clock } = await startSite();
+  const house = await heatedHouse(node);
+  node.disk.break();
+  await clock.advance(6_000, { stepMs: 500 });
+  for (const intervalMs of [90_000, 300_000]) {
+    await expect(health(node, '127.0.0.1')).rejects.toThrow('503');
+    await clock.advance(intervalMs, { stepMs: 2_000 });
+    expect(house.toggles).toEqual(['OFF']);
+  }
+  await expect(health(node, MONITOR)).rejects.toThrow('503');
+  await clock.advance(80_000, { stepMs: 2_000 });
+  expect(house.toggles).toEqual(['OFF', 'ON']);
 });
 
 it('sends sensors to their other address, and watches those that have none', async () => {
