@@ -35,7 +35,7 @@ export const reportSchema = z.object({
   /** This field and the following ones are absent in reports from 0.2.0. */
   role: z.enum(['leader', 'follower', 'alone']).optional(),
   isDiskFull: z.boolean().optional(),
-  /** Its disk fails and others have its shards, so its last-seen times may stand still. */
+  /** Other gateways own its shards because its disk is failing, so its last-seen times may be stale. */
   hasHandedOver: z.boolean().optional(),
   heartbeat: heartbeatCallsSchema.optional(),
   /** Whether the gateway has lately finished a round over the rules, and whether its observations are stuck. Absent before 0.5.0. */
