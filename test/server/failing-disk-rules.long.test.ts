@@ -1,3 +1,5 @@
+import { createConnection } from 'node:net';
+import { MqttClient } from 'mqtt';
 import { expect, it, onTestFinished } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { soon } from '../integration/heater/greenhouse.ts';
@@ -79,6 +81,15 @@ it('follows schedules and revocations after a start on a read-only disk, and run
   await soon(() => expect(heard).toEqual(['OFF', 'shut']));
   await (await subscribe()).subscribeAsync('cmnd/fan/#');
   expect(heard.filter((payload) => payload !== 'OFF')).toEqual(['shut']);
+  const route = { host: '127.0.0.1', port: failing.broker(0).port, localAddress: '127.0.0.2' };
+  const { username, password } = plug;
+  const second = new MqttClient(() => createConnection(route), { username, password, reconnectPeriod: 0 });
+  onTestFinished(() => void second.end(true));
+  const heardBySecond: string[] = [];
+  second.on('message', (_, payload) => heardBySecond.push(String(payload)));
+  // The second SUBACK follows the commands for the first subscription.
+  for (const filter of ['cmnd/fan/#', 'cmnd/fan/POWER']) await second.subscribeAsync(filter);
+  expect(heardBySecond, 'another plug with the same account').toContain('shut');
   const guesses = Array.from({ length: 20 }, (_, at) => mqttLogin(failing, { username: 'fan', password: `${at}` }));
   expect(new Set(await Promise.all(guesses)), 'wrong, then throttled').toEqual(new Set([4, 3]));
 
