@@ -87,6 +87,6 @@ export {
   previousSiteKeysSchema,
   type SiteKeyRing,
 } from './site-keys.ts';
-export { decryptSecret, encryptSecret } from './site-secrets.ts';
+export { decryptSecret, encryptSecret, SECRET_PURPOSES } from './site-secrets.ts';
 export { URL_TOKEN_ID_LENGTH, urlToken, urlTokenId } from './url-tokens.ts';
 export { viewerClientId, viewerOf } from './viewer.ts';

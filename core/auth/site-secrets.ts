@@ -5,8 +5,11 @@ const CIPHER = 'aes-256-gcm';
 const TAG_AT = 12;
 const BODY_AT = 28;
 
+export const SECRET_PURPOSES = ['alert-destinations', 'sso', 'uplink'] as const;
+type Purpose = (typeof SECRET_PURPOSES)[number];
+
 /** Encrypts a JSON value for the KV store, which readers can read. Each `purpose` has its own key. */
-export function encryptSecret(purpose: string, value: unknown, { siteKey }: SiteKeyRing): string {
+export function encryptSecret(purpose: Purpose, value: unknown, { siteKey }: SiteKeyRing): string {
   const nonce = randomBytes(TAG_AT);
   const cipher = createCipheriv(CIPHER, keyOf(siteKey, purpose), nonce);
   const body = Buffer.concat([cipher.update(JSON.stringify(value)), cipher.final()]);
@@ -14,7 +17,7 @@ export function encryptSecret(purpose: string, value: unknown, { siteKey }: Site
 }
 
 /** Undefined unless the site key, or a previous one, decrypts it. */
-export function decryptSecret(purpose: string, secret: string, keys: SiteKeyRing): unknown {
+export function decryptSecret(purpose: Purpose, secret: string, keys: SiteKeyRing): unknown {
   const bytes = Buffer.from(secret, 'base64');
   for (const siteKey of allSiteKeys(keys)) {
     try {
@@ -29,6 +32,6 @@ export function decryptSecret(purpose: string, secret: string, keys: SiteKeyRing
   return undefined;
 }
 
-function keyOf(siteKey: string, purpose: string): Buffer {
+function keyOf(siteKey: string, purpose: Purpose): Buffer {
   return Buffer.from(hkdfSync('sha256', siteKey, '', `lattice/v1/${purpose}`, 32));
 }

@@ -21,6 +21,7 @@ export { localSiteKeys, releaseFor } from './site-keys.ts';
 export { SiteMetrics } from './site-metrics.ts';
 export {
   type BackupSource,
+  CLUSTER_KEYS,
   type SnapshotRecord,
   type SnapshotSources,
   snapshotRecordSchema,

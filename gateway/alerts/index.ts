@@ -5,7 +5,7 @@ export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { clockFindings, noDataFindings } from './findings.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { deviceLabel } from './plain-words.ts';
-export { ruleKey as alertRuleKey, withoutAcks } from './records.ts';
+export { HEARTBEAT_KEY, ruleKey as alertRuleKey, withoutAcks } from './records.ts';
 export { notifySaved } from './saved-destinations.ts';
 export { AlertService, type AlertServiceOptions } from './service.ts';
 export { PROBLEMS_PREFIX, problemEvent } from './site-notices.ts';

@@ -32,6 +32,19 @@ Examples:
   $ lattice site set --public-url https://farm.example/lattice --trusted-proxy 192.168.1.5
   $ lattice site set --public-url default`)
     .run(async (options) => (await load()).setSite(options));
+  meshOptions(site.command('separate'))
+    .description('make a copied or restored data folder a site of its own, with its own keys')
+    .option('--keep-store', 'keep the external store, because the original does not use it', false)
+    .option('--encryption-key-file <file>', 'key of an encrypted folder, if its file has moved')
+    .option('--yes', 'do not ask', false)
+    .details(`
+Stop the copy first. Readings, rules and users stay; each device needs a new login. The command lists the changes, and
+asks; without confirmation, nothing changes (exit code 4). If it is interrupted, repeat it.
+
+Examples:
+  $ lattice site separate
+  $ lattice site separate --data second-shop --yes`)
+    .run(async (options) => (await import('./separate.ts')).separate(options));
 }
 
 const load = () => import('./site.ts');

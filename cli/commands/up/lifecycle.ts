@@ -6,10 +6,23 @@ import { checkJsonVersion, lockDirectory, MIRROR_SUFFIX, makePrivateDirectory } 
 import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
 import { encryptMeshFolder } from '../encryption/mesh-folder.ts';
 
+/** Exists in a data folder while `lattice site separate` changes it. */
+export const SEPARATION_MARK = 'separation.unfinished';
+
 /** Runs `work` while holding the data folder's lock. Throws DATA_LOCKED, DATA_UNUSABLE, FORMAT_UNSUPPORTED, and for a wrong or missing key. */
-export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, encryptionKeyFile?: string): Promise<T> {
+export async function inDataFolder<T>(
+  dataDir: string,
+  work: () => Promise<T>,
+  encryptionKeyFile?: string,
+  { isSeparating = false } = {},
+): Promise<T> {
   const unlock = await takeDirectory(dataDir);
   try {
+    if (!isSeparating && existsSync(join(dataDir, SEPARATION_MARK)))
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        `\`lattice site separate\` did not finish in ${dataDir}; repeat it.`,
+      );
     await encryptMeshFolder(dataDir, encryptionKeyFile);
     for (const name of ['layout.json', 'network.json', 'secrets.json'])
       await checkJsonVersion(join(dataDir, name), versionsOf(name));

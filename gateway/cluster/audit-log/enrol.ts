@@ -8,7 +8,7 @@ import type { AuditAuthor } from './chain.ts';
 import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';
 
 /** The author that initialises the log and enrols other authors. */
-const ROOT_AUTHOR = 'site';
+export const ROOT_AUTHOR = 'site';
 const SEED_BYTES = 32;
 const RETRY_MS = 1_000;
 

@@ -8,9 +8,9 @@ export {
 } from './append.ts';
 export type { AuditAuthor } from './chain.ts';
 export { checkedAppend } from './check-append.ts';
-export { enrolAuthor, enrolInBackground, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
+export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
 export type { Act, AuditEntry } from './entry.ts';
-export { HEAD_KEY } from './keys.ts';
+export { authorKey, HEAD_KEY } from './keys.ts';
 export { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';
 export { auditLogLines, entryAt, verifyAuditLogOf } from './read.ts';
 export { AuditVerifier, auditLogError, type Trust, type Verdict, verifyAuditLog } from './verify.ts';

@@ -43,10 +43,7 @@ export async function salvageSoleMember(options: SalvageOptions): Promise<void> 
   const members = membersOf(remains);
   if (members.some((member) => member.name !== name && !gone.includes(member.name))) return;
 
-  const saved = snapshot && splitSnapshot(snapshot.data);
-  if (saved !== undefined) machine.restore(saved.state);
-  for (const { type, data, index } of entries)
-    if (type === 'EntryNormal' && data.length > 0) machine.apply(data, index);
+  const saved = replay(remains, machine);
   // The last index that the snapshot covers. Without a snapshot it is 1, because a group's first log entry has index 2.
   const covered = snapshot?.metadata.index ?? 1;
   const lastIndex = entries.at(-1)?.index ?? covered;
@@ -62,6 +59,26 @@ export async function salvageSoleMember(options: SalvageOptions): Promise<void> 
   book.apply({ requestId: '', added: [...members, { id, name, address }] }, confState);
   const metadata = { confState, index: lastIndex + 1, term: remains.term + TERM_BUMP };
   await replaceRaftStorage(directory, { metadata, data: joinSnapshot(book, [options.state()]) }, { clock });
+}
+
+/** Applies a stopped member's whole log, and resolves with its last index, or 0. Rejects with RAFT_STORAGE_DAMAGED. */
+export async function replayStorage(
+  directory: string,
+  machine: SalvageOptions['machine'],
+  clock: Clock,
+): Promise<number> {
+  await (await openRaftStorage(directory, { clock })).close();
+  const parts = await readIntactParts(directory, { clock });
+  replay(parts, machine);
+  return parts.entries.at(-1)?.index ?? parts.snapshot?.metadata.index ?? 0;
+}
+
+function replay({ snapshot, entries }: IntactParts, machine: SalvageOptions['machine']) {
+  const saved = snapshot && splitSnapshot(snapshot.data);
+  if (saved !== undefined) machine.restore(saved.state);
+  for (const { type, data, index } of entries)
+    if (type === 'EntryNormal' && data.length > 0) machine.apply(data, index);
+  return saved;
 }
 
 /** The members as of the last intact entry. Their roles are not tracked. */

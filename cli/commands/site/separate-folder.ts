@@ -1,0 +1,88 @@
+// Each step can be repeated, and the former keys are deleted last. So a second run finishes one that was interrupted.
+import { randomUUID } from 'node:crypto';
+import { existsSync, readdirSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pino } from 'pino';
+import { brokerConfigSchema } from '../../../broker/config/config.ts';
+import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
+import { generatePassword } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { existsMirrored, readMirrored, syncDirectory, writeMirrored } from '../../../core/files/index.ts';
+import { loadSecrets, rotatedKeys, saveEngines, saveSecrets, updateKeys } from '../../../core/local-mesh/index.ts';
+import type { OfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
+import { StateStore } from '../../../gateway/cluster/crdt/index.ts';
+import { createSite } from '../../../server/enrol.ts';
+import { ownRecord } from '../../../server/folder.ts';
+import { type NodeSetup, partConfigs } from '../../../server/plan.ts';
+import { refuse } from '../../../server/refuse.ts';
+import { partId, removedParts } from '../../../server/roster.ts';
+import { DEPS } from '../../clients/site.ts';
+import { reencrypted, separateKeys } from './separate-keys.ts';
+
+/** The CRDT collections that tie this site's history to a hub. */
+const COLLECTIONS = ['hub-history', 'hub-takeovers'];
+/** Credentials, caches under the former keys, and progress in the former cluster; with their mirrors. */
+const PART_FILES = /^(ledger\.key|(accounts|alerts|sessions|shards|kv-copy|engine-progress|uplink-progress)\.json)/;
+const SITE_FILES = /^(config|(operator\.key|mesh\.json)(\.mirror)?)$/;
+const deps = { ...DEPS, log: pino({ level: 'silent' }) };
+
+/** Changes the folder in place, so that queued readings and the timers of switches stay. */
+export async function separateFolder(setup: NodeSetup, kv: OfflineKv, keepStore: boolean): Promise<void> {
+  const { dataDir, state, settings } = setup;
+  const own = ownRecord(state);
+  const gatewayDir = join(dataDir, partId(own, 'gateway'));
+  const secrets = await updateKeys(dataDir, (keys) => rotatedKeys(keys, deps.clock.wallMs(), 0));
+  await separateKeys(kv, secrets);
+  await saveEngines(dataDir, keepStore ? { store: settings.engines?.store } : {});
+  await reencryptAccounts({ ...setup, secrets });
+  await dropCollections(join(gatewayDir, 'state'));
+  const automations = join(gatewayDir, 'automations.json');
+  if (existsMirrored(automations))
+    await writeMirrored(automations, reencrypted(String(readMirrored(automations)), secrets));
+
+  for (const role of ['gateway', 'store', 'console'] as const)
+    await removeFrom(join(dataDir, partId(own, role)), PART_FILES);
+  await removeFrom(dataDir, SITE_FILES);
+  await removeFrom(join(dataDir, 'node'), /^(?!node\.json)/);
+  const nodes = state.nodes.map((node) => (node === own ? node : { ...node, isRemoved: true }));
+  const drainedBrokers = removedParts(nodes, 'broker');
+  // A restored folder, or one of `lattice up`, gets its identity when it starts.
+  if (own.keyPin !== '') await createSite(dataDir, { siteId: randomUUID(), own: own.number, nodes, drainedBrokers });
+
+  for (const user of [secrets.operator, secrets.reader]) if (user) user.password = generatePassword();
+  await saveSecrets(dataDir, { ...secrets, previousSiteKeys: undefined });
+  await loadSecrets(dataDir);
+}
+
+/** A broker does this as it opens its journal, but only logs a failure. So the result is read back without the former keys. */
+async function reencryptAccounts(setup: NodeSetup): Promise<void> {
+  const config = {
+    ...brokerConfigSchema.parse(partConfigs(setup).broker),
+    ack: 'local',
+    accounts: [] as never[],
+  } as const;
+  async function accountsWith(previousSiteKeys: typeof config.previousSiteKeys) {
+    const { store, authenticator } = await openBrokerData({ ...config, previousSiteKeys }, deps);
+    await store.close();
+    return authenticator.directory.records.size;
+  }
+  if ((await accountsWith(config.previousSiteKeys)) !== (await accountsWith([])))
+    throw new LatticeError('DISK_FAILED', 'The accounts were not saved. Check the disk, and repeat the command.');
+}
+
+async function dropCollections(directory: string): Promise<void> {
+  const newReplica = () => refuse(`${directory} is damaged. Copy the folder again while its site is stopped.`);
+  const [stampMs, turn] = [() => Math.round(deps.clock.wallMs()), async () => {}];
+  const store = await StateStore.open({ directory, newReplica, stampMs, turn, log: deps.log }, deps);
+  for (const collection of COLLECTIONS)
+    for (const doc of [...store.state.docs(collection)])
+      for (const { leaf } of [...doc.leaves()]) store.state.write({ collection, key: doc.key, leaf }, undefined);
+  await store.checkpoint(store.state.vector(), turn).finally(() => store.close());
+}
+
+async function removeFrom(folder: string, names: RegExp): Promise<void> {
+  if (!existsSync(folder)) return;
+  for (const name of readdirSync(folder)) if (names.test(name)) await rm(join(folder, name), { recursive: true });
+  await syncDirectory(folder);
+}
