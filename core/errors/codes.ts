@@ -878,6 +878,10 @@ export const ERROR_CODES = {
     remedy:
       'On the site, `lattice hub backfill` tries again. If the hub rightly has more, as after restoring the site, add --accept.',
   },
+  HUB_CLOCK_DIFFERS: {
+    what: 'The clocks of a site and its hub differ by over a minute.',
+    remedy: 'Run `lattice time` on both, and correct the wrong clock.',
+  },
   HUB_OVER_QUOTA: {
     what: 'The site has reached its quota at the hub.',
     remedy: 'Raise it on the hub with `lattice hub quota`.',

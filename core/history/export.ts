@@ -12,6 +12,7 @@ import {
 } from '../protocol/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
 import { billOf, type Price, pricesOf, QUARTER_MS } from './costs/index.ts';
+import { clipped, type Era, hasReadings, sourceWithin } from './eras.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans, limitTotals } from './means/index.ts';
 import { nearNames } from './near-names.ts';
@@ -34,7 +35,7 @@ export interface ExportRequest extends Selection {
   below?: number | undefined;
 }
 
-interface MetricFacts {
+export interface MetricFacts {
   unit?: string | undefined;
   /** From the user or the device. Default: guessed from the name. */
   kind?: NumberKind | undefined;
@@ -51,9 +52,13 @@ export interface ExportSite {
   /** What the site knows about a metric besides its name. */
   describe(device: string, metric: string): MetricFacts;
   calibrations?(device: string, metric: string): Calibration[];
+  /** Replaces `describe`, `calibrations` and `timeZone`. The eras cover all time, oldest first. */
+  erasOf?: ((device: string, metric: string) => Era[]) | undefined;
   /** Undefined if they cannot be read. */
   prices?: readonly Price[] | undefined;
 }
+
+type Describer = Pick<ExportSite, 'describe' | 'erasOf'>;
 
 export interface Column {
   field: string;
@@ -62,6 +67,7 @@ export interface Column {
   kind: NumberKind;
   /** Whether the kind comes only from the name. */
   isGuess: boolean;
+  era?: Era | undefined;
 }
 
 /** Fields about the reading itself, which are exported only by name. */
@@ -102,11 +108,22 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
     if (periods !== undefined) {
       for (const column of columns) {
         const rows: ExportRow[] = [];
-        const series = { ...column, ...range, device, limits, approximate: request.approximate, cost: request.cost };
+        const own = column.era
+          ? await inEra(request, site, { ...column.era, device, field: column.field })
+          : { site, range, periods };
+        if (own === undefined) continue;
+        const series = {
+          ...column,
+          ...own.range,
+          device,
+          limits,
+          approximate: request.approximate,
+          cost: request.cost,
+        };
         if (limits.length > 0 && units.add(column.unit || column.metric).size > 1)
           throw new LatticeError('USAGE', `One limit cannot serve ${[...units].join(' and ')}; choose one --metric.`);
         const rowsOf = limits.length > 0 ? limitRows : column.kind === 'measurement' ? meanRows : counterRows;
-        for await (const row of rowsOf(site, series, periods, warnings)) {
+        for await (const row of rowsOf(own.site, series, own.periods, warnings)) {
           if (rows.push(row) < AGGREGATES_PER_EVENT) continue;
           yield { type: 'rows', done, rows: rows.splice(0) };
           // Neither the periods between two readings nor a fast client wait for I/O.
@@ -116,12 +133,14 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
       }
       continue;
     }
-    const scan = { ...range, device, fields: columns.map(({ field }) => field) };
+    const scan = { ...range, device, fields: [...new Set(columns.map(({ field }) => field))] };
+    const cells = columns.map((column) => ({ ...column, at: scan.fields.indexOf(column.field) }));
     if (!warnings.includes(EXPIRED) && (await hasExpired(source, scan))) warnings.push(EXPIRED);
     for await (const page of source.rows(scan)) {
       const rows: ExportRow[] = [];
       for (const row of page) {
-        for (const [at, { metric, unit }] of columns.entries()) {
+        for (const { at, metric, unit, era } of cells) {
+          if (era && (row[0] < era.fromMs || row[0] >= era.toMs)) continue;
           const value = row[at + 1] ?? null;
           if (value !== null) rows.push([row[0], device, metric, typeof value === 'boolean' ? +value : value, unit]);
         }
@@ -134,6 +153,16 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const patterns = request.metric ?? (kind === 'counter' ? ['*'] : []);
   const metrics = await select(kind, patterns, [...found], [...known].sort());
   yield { type: 'end', warnings: [...warnings, ...metrics.warnings] };
+}
+
+/** The part of an aggregated export that lies in one era of a metric; undefined if it is empty. */
+async function inEra(request: ExportRequest, site: ExportSite, era: Era & FieldRange) {
+  const { timeZone } = era;
+  const periods = periodsOf(request.every as string, timeZone);
+  const range = clipped(widened(timeRangeOf(request, timeZone, site.nowMs), periods), widened(era, periods));
+  if (range.fromMs >= range.toMs || !(await hasReadings(site.source, era))) return undefined;
+  const source = sourceWithin(site.source, era);
+  return { periods, range, site: { ...site, source, timeZone, calibrations: () => era.calibrations } };
 }
 
 function limitsOf({ above, below }: ExportRequest) {
@@ -198,32 +227,40 @@ function unmatched(kind: string, missing: string[], found: string[], known: stri
 }
 
 /** A numeric field's unit and kind, if `data consumption` takes it for a counter. */
-export function counterOf(site: Pick<ExportSite, 'describe'>, device: string, field: string): Column | undefined {
-  return columnsOf({ every: '1d', onlyCounters: true }, site, device, new Map([[field, true]]))[0];
+export function counterOf(site: Describer, device: string, field: string): Column | undefined {
+  return countersOf(site, device, field).at(-1);
 }
 
-function columnsOf(
-  request: ExportRequest,
-  site: Pick<ExportSite, 'describe'>,
-  device: string,
-  fields: Map<string, boolean>,
-): Column[] {
+/** The same for each era in which it is a counter. */
+export function countersOf(site: Describer, device: string, field: string): Column[] {
+  return columnsOf({ every: '1d', onlyCounters: true }, site, device, new Map([[field, true]]));
+}
+
+/** Completes the facts from the metric's name. */
+export function meaningOf(
+  name: string,
+  { unit, kind, isGuess }: MetricFacts,
+): Pick<Column, 'unit' | 'kind' | 'isGuess'> {
+  return { unit: unit ?? metricOf(name)?.symbol ?? '', kind: kind ?? guessedKindOf(name), isGuess: isGuess || !kind };
+}
+
+function columnsOf(request: ExportRequest, site: Describer, device: string, fields: Map<string, boolean>): Column[] {
   return [...fields.keys()].sort().flatMap((field): Column[] => {
     const isNumeric = fields.get(field) === true;
     const name = isNumeric ? field : field.replace(/_text$/, '');
     const isNamed = request.metric?.includes(field) === true;
     const isByNameOnly = BOOKKEEPING.has(field) || (request.every !== undefined && isRawField(field));
     if (!isNamed && (isByNameOnly || !isSelected(request.metric, name))) return [];
-    const facts = site.describe(device, name);
-    const unit = isNumeric ? (facts.unit ?? metricOf(name)?.symbol ?? '') : '';
-    const own = facts.kind ?? guessedKindOf(name);
-    const isOverridden = request.counter === (own === 'measurement');
-    const asked = request.kind ?? (isOverridden ? (request.counter ? counterKindOf(name) : 'measurement') : undefined);
-    const kind = asked ?? own;
-    const isGuess = asked === undefined && (facts.isGuess || facts.kind === undefined);
-    if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
-    // A metric that has both numbers and text keeps them apart, under the name of the text's field.
-    return [{ field, metric: fields.has(name) ? field : name, unit, kind, isGuess }];
+    return (site.erasOf?.(device, name) ?? [undefined]).flatMap((era) => {
+      const own = meaningOf(name, era?.facts ?? site.describe(device, name));
+      const isOverridden = request.counter === (own.kind === 'measurement');
+      const asked =
+        request.kind ?? (isOverridden ? (request.counter ? counterKindOf(name) : 'measurement') : undefined);
+      const [unit, kind, isGuess] = [isNumeric ? own.unit : '', asked ?? own.kind, asked === undefined && own.isGuess];
+      if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
+      // A metric that has both numbers and text keeps them apart, under the name of the text's field.
+      return [{ field, metric: fields.has(name) ? field : name, unit, kind, isGuess, era }];
+    });
   });
 }
 

@@ -14,6 +14,7 @@ export {
   type PointEdit,
   pointEditSchema,
 } from './edits.ts';
+export { clipped, type Era, hasReadings, sourceWithin } from './eras.ts';
 export {
   ERASE_PATH,
   type EraseRequest,
@@ -29,7 +30,15 @@ export {
   selectsValue,
 } from './erasure.ts';
 export { type ExportEvent, type ExportRow, type ExportStart, eventLine, readEvents } from './events.ts';
-export { counterOf, type ExportRequest, type ExportSite, exportEvents, widened } from './export.ts';
+export {
+  counterOf,
+  countersOf,
+  type ExportRequest,
+  type ExportSite,
+  exportEvents,
+  meaningOf,
+  widened,
+} from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans, exportMeans, stretchesOf } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';

@@ -1,5 +1,5 @@
 import type { SiteFigures } from '../operations/sites.ts';
-import { digestOf, hashOf, LAST_KEY } from './state.ts';
+import { ACK_BYTES, digestOf, hashOf, LAST_KEY } from './state.ts';
 
 export interface StatePiece {
   body: Uint8Array;
@@ -41,11 +41,11 @@ export class StateSender {
         if (json === 'null') this.#known.delete(key);
         else this.#known.set(key, hashOf(key, json));
       }
-      if (hasMore || digestOf(this.#known.values()).equals(ack)) return true;
+      if (hasMore || digestOf(this.#known.values()).equals(ack.subarray(0, ACK_BYTES.digest))) return true;
       this.#known.clear();
       this.#cursor = '';
       return false;
     };
-    return { body: Buffer.from(JSON.stringify({ set, range, figures })), hasMore, onAck };
+    return { body: Buffer.from(JSON.stringify({ set, range, figures, time: true })), hasMore, onAck };
   }
 }

@@ -102,15 +102,30 @@ export const stateSectionSchema = z.object({
   /** `set` has every item whose key is above the first and up to the second. */
   range: z.tuple([z.string(), z.string()]).optional(),
   figures: siteFiguresSchema.optional(),
+  /** Asks for the hub's time, which follows the digest if the hub knows it. */
+  time: z.boolean().optional(),
 });
 export type StateSection = z.output<typeof stateSectionSchema>;
 
 export const hashOf = (itemKey: string, json: string): number =>
   hash('sha256', itemKey + json, 'buffer').readUInt32BE();
 
+export const ACK_BYTES = { digest: 4, time: 6 };
+
 /** The acknowledgement. */
 export function digestOf(hashes: Iterable<number>): Buffer {
-  const digest = Buffer.alloc(4);
+  const digest = Buffer.alloc(ACK_BYTES.digest);
   digest.writeUInt32BE([...hashes].reduce((sum, each) => (sum + each) >>> 0, 0));
   return digest;
+}
+
+export function withTime(digest: Uint8Array, nowMs: number): Buffer {
+  const ack = Buffer.concat([digest], ACK_BYTES.digest + ACK_BYTES.time);
+  ack.writeUIntBE(Math.floor(nowMs), ACK_BYTES.digest, ACK_BYTES.time);
+  return ack;
+}
+
+export function timeIn(ack: Uint8Array): number | undefined {
+  const { digest, time } = ACK_BYTES;
+  return ack.length < digest + time ? undefined : Buffer.from(ack).readUIntBE(digest, time);
 }

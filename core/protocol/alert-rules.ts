@@ -22,6 +22,7 @@ export const ALERT_CONDITIONS = [
   { when: 'battery low', meaning: "a battery's percentage, flag, level or voltage is low" },
   { when: 'automation fault', meaning: 'an automation is locked out, has a stale input or is not obeyed' },
   { when: 'site silent', meaning: 'a site stops reporting to this hub' },
+  { when: 'site alert', meaning: "a site of this hub has an alert of at least the rule's severity" },
 ] as const;
 
 export const alertNameSchema = z

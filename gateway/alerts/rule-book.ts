@@ -21,6 +21,7 @@ import {
   type Audience,
   contactsOf,
   isAboutDevices,
+  isAboutSites,
   isInForce,
   type Machines,
   matches,
@@ -152,8 +153,7 @@ export class RuleBook {
       };
       const record = this.#record(request, known, by);
       // The alerts of the devices that are still covered continue; the leader ends the others.
-      const isContinued =
-        record.when === known?.when && (isAboutDevices(old.condition) || old.condition.kind === 'site silent');
+      const isContinued = record.when === known?.when && (isAboutDevices(old.condition) || isAboutSites(old.when));
       return isContinued ? { ...record, id: old.id, createdAtMs: old.createdAtMs } : record;
     });
   }
@@ -244,7 +244,8 @@ export class RuleBook {
 
   #patternsOf(rule: RuleRecord, device: string): string[] {
     const { condition } = ruleOf(rule);
-    const isAboutNodes = !isAboutDevices(condition) && !['automation fault', 'site silent'].includes(condition.kind);
+    const isAboutNodes =
+      !isAboutDevices(condition) && !isAboutSites(condition.kind) && condition.kind !== 'automation fault';
     return isAboutNodes ? withParts(device, this.#options.machines) : [device];
   }
 

@@ -37,7 +37,7 @@ export class Scoped {
   /** The user's devices that a rule covers. Without any, the rule is hidden. */
   devicesOf(name: string): string[] {
     const rule = this.#site.mirror.rules.get(name);
-    if (rule?.condition.kind === 'site silent')
+    if (rule && isAboutSites(rule.when))
       return [...(this.#sites?.()?.keys() ?? [])].filter(
         (site) => this.#sees.site?.(site) && selects(rule.selector, site),
       );

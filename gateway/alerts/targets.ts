@@ -55,7 +55,7 @@ export class Targets {
     const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
     const notification = {
       ...queued,
-      ...(isOwn && { severity: severityOf(rule) }),
+      ...(isOwn && { severity: queued.severity ?? severityOf(rule) }),
       ...(base !== undefined && { url: `${base}/alerts${isOwn ? `/${rule.name}` : ''}` }),
     };
     if (target === 'mqtt') {

@@ -8,6 +8,7 @@ import type {
 import type { UnitSystem } from '../../core/units/index.ts';
 import {
   type Alert,
+  isAboutSites,
   isInForce,
   isSilenced,
   keyOf,
@@ -73,7 +74,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
 export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
   const active: ActiveAlert[] = [];
   for (const rule of mirror.rules.values()) {
-    for (const [key, { phase, end, sinceMs, firedAtMs, value, flap, ack }] of mirror.alertsOf(rule)) {
+    for (const [key, { phase, end, sinceMs, firedAtMs, value, flap, ack, severity }] of mirror.alertsOf(rule)) {
       const isFlapping = flap?.state !== undefined;
       if (phase === 'over' || (end !== undefined && !isFlapping)) continue;
       active.push({
@@ -81,13 +82,13 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
         ruleLabel: rule.label,
         ...subjectOf(key),
         ...(isFlapping && { isFlapping }),
-        ...(rule.condition.kind === 'site silent' && { isSite: true }),
+        ...(isAboutSites(rule.when) && { isSite: true }),
         state: phase,
         sinceMs: Math.floor(sinceMs),
         value,
         firedAtMs: firedAtMs && Math.floor(firedAtMs),
         isSilenced: isSilenced(rule, key, nowMs),
-        severity: severityOf(rule),
+        severity: severity ?? severityOf(rule),
         ack,
       });
     }

@@ -8,6 +8,7 @@ import {
   hysteresisWarnings,
   type Input,
   isAboutDevices,
+  isAboutSites,
   isBatteryLow,
   isInVolts,
   isLithiumIon,
@@ -48,19 +49,20 @@ export function warningsOf(rule: Rule, sources: WarningSources): string[] {
   );
   const upgrade = [
     ...older((report) => (isUnknownTo030(condition) ? !report.automations : isNewStyle && isOld(report)), 'this rule'),
+    ...older((report) => condition.kind === 'site alert' && report.isEvaluating === undefined, 'this rule'),
     ...older((report) => rule.until !== undefined && !report.automations, 'its until'),
     ...older((report) => hasPolicy && !report.automations, 'its contacts, reminders and recurring silences'),
   ];
   const hysteresis = condition.kind === 'threshold' ? hysteresisWarnings(condition, hysteresisOf(rule)) : [];
   if (isAboutDevices(condition)) return [...upgrade, ...hysteresis, ...deviceWarnings(rule, sources)];
   if (condition.kind === 'automation fault') return upgrade;
-  if (condition.kind === 'site silent') {
+  if (isAboutSites(rule.when)) {
     const limits = [...(sources.sites?.() ?? [])].flatMap(([name, { limitMs }]) =>
       selects(rule.selector, name) ? limitMs : [],
     );
     if (limits.length === 0) return [...upgrade, 'No connected site matches. See `lattice hub sites`.'];
     const limitMs = Math.max(...limits);
-    if (rule.forMs >= limitMs) return upgrade;
+    if (rule.forMs >= limitMs || condition.kind === 'site alert') return upgrade;
     return [...upgrade, `An idle site calls rarely, so this rule fires only after ${duration(limitMs)}.`];
   }
   const nodes = [...nodeLevels(rule, sources, 0).keys()];

@@ -11,6 +11,7 @@ import {
   influxQlSource,
   metricsQlSource,
   type Source,
+  timeRangeOf,
 } from '../../core/history/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
 import { EXPORT } from '../../core/operations/export.ts';
@@ -32,7 +33,7 @@ import { router } from './router.ts';
 const EXPORTS_MAX = 32;
 const QUERY_TIMEOUT_MS = 120_000;
 
-export interface ExportApi extends Pick<ExportSite, 'sees'> {
+export interface ExportApi extends Pick<ExportSite, 'sees' | 'erasOf'> {
   site: string;
   timeZone: string;
   store: StoreConfig;
@@ -41,6 +42,8 @@ export interface ExportApi extends Pick<ExportSite, 'sees'> {
   setting: (device: string, metric: string) => MetricSetting | undefined;
   calibrations: NonNullable<ExportSite['calibrations']>;
   prices?: () => Promise<ExportSite['prices']>;
+  /** How the site, or one device, was described at a time. Only for a connected site that was reinstalled or restored. */
+  asOf?(atMs: number, device?: string): Pick<SiteView, 'timeZone' | 'device' | 'setting' | 'calibrations' | 'labelOf'>;
   /** Reasons why the site's stored readings may be incomplete. */
   warnings?: string[];
   clock: Clock;
@@ -130,13 +133,14 @@ export function factsOf(
 }
 
 async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
-  const { timeZone, calibrations, clock, sees } = api;
+  const { calibrations, erasOf, clock, sees } = api;
+  const { timeZone } = api.asOf?.(timeRangeOf(request, api.timeZone, clock.wallMs()).toMs - 1) ?? api;
   const { source, readers } = openSource(api);
   const describe: ExportSite['describe'] = (device, metric) =>
     factsOf(metric, api.device(device), api.setting(device, metric));
   try {
     const prices = request.cost ? await api.prices?.() : undefined;
-    const site = { timeZone, describe, calibrations, source, nowMs: clock.wallMs(), sees, prices };
+    const site = { timeZone, describe, calibrations, erasOf, source, nowMs: clock.wallMs(), sees, prices };
     for await (const event of exportEvents(request, site)) {
       if (event.type === 'end') event.warnings.push(...[api, ...readers].flatMap(({ warnings = [] }) => [...warnings]));
       yield event;

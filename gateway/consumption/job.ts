@@ -1,7 +1,13 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { oneLine } from '../../core/command/output.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { counterOf, type ExportSite, matchesPattern, periodsOf } from '../../core/history/index.ts';
+import {
+  type ConsumptionQuery,
+  countersOf,
+  type ExportSite,
+  matchesPattern,
+  periodsOf,
+} from '../../core/history/index.ts';
 import { guessedKindOf } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { tagOf } from '../admin/index.ts';
@@ -14,7 +20,7 @@ const OVERDUE_MS = 55 * 60_000;
 /** Beyond its budget, a scheduled run pauses this many times as long as it has worked. */
 const PAUSE_FACTOR = 3;
 
-export interface ConsumptionJobOptions extends Pick<ExportSite, 'timeZone' | 'describe' | 'calibrations'> {
+export interface ConsumptionJobOptions extends Pick<ExportSite, 'timeZone' | 'describe' | 'calibrations' | 'erasOf'> {
   site: string;
   /** The metrics that may be counters although their names do not suggest it. */
   statedCounters(): ReadonlySet<string>;
@@ -117,11 +123,22 @@ export class ConsumptionJob {
       if (!stated.has(field) && guessedKindOf(field) === 'measurement') continue;
       const periods = periodsOf('1d', timeZone);
       for (const device of await source.devicesWith(field)) {
-        const { kind = 'measurement', isGuess, unit } = counterOf(this.#options, device, field) ?? {};
-        if (kind === 'measurement') continue;
-        const query = { device, field, kind, isGuess, periods, timeZone, calibrations: calibrations?.(device, field) };
-        const tags = { device, metric: field, site, unit: tagOf(unit) || '-' };
-        meters.push({ tags, query, changedMs: changedMs?.(device, field) });
+        const byUnit = Map.groupBy(countersOf(this.#options, device, field), ({ unit }) => tagOf(unit) || '-');
+        for (const [unit, columns] of byUnit) {
+          const { kind, isGuess } = columns.at(-1) as Pick<ConsumptionQuery, 'kind' | 'isGuess'>;
+          const query = {
+            device,
+            field,
+            kind,
+            isGuess,
+            periods,
+            timeZone,
+            calibrations: calibrations?.(device, field),
+          };
+          const eras = this.#options.erasOf && columns.flatMap(({ era }) => era ?? []);
+          const tags = { device, metric: field, site, unit };
+          meters.push({ tags, query: { ...query, eras }, changedMs: changedMs?.(device, field) });
+        }
       }
     }
     return meters;

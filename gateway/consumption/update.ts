@@ -8,9 +8,13 @@ import { getOrCreate } from '../../core/collections/index.ts';
 import {
   ALL_TIME,
   type ConsumptionQuery,
+  clipped,
   consumptionOf,
   daysOf,
+  type Era,
+  periodsOf,
   type Summary,
+  sourceWithin,
   type TimeRange,
   WINDOW,
   widened,
@@ -29,7 +33,7 @@ const UNVERIFIED = -1;
 export interface Meter {
   tags: Tags;
   /** Undefined for a stored series whose metric is no longer a counter under this name and unit. */
-  query?: Omit<ConsumptionQuery, keyof TimeRange>;
+  query?: Omit<ConsumptionQuery, keyof TimeRange> & { eras?: Era[] | undefined };
   /** When a user last changed the metric's settings. */
   changedMs?: number | undefined;
 }
@@ -99,6 +103,16 @@ function firstAfterMidnight(
   return source.firstMs({ ...ALL_TIME, device, fields: [field], fromMs: periods.at(day.timeMs - 1).toMs + 1 });
 }
 
+async function* daysIn(source: Target['source'], query: ConsumptionQuery, eras?: Era[]) {
+  if (eras === undefined) return yield* consumptionOf(source, query);
+  for (const era of eras) {
+    const periods = periodsOf('1d', era.timeZone);
+    const range = clipped(widened(query, periods), widened(era, periods));
+    const own = { ...query, ...era, ...era.facts, ...range, periods } as ConsumptionQuery;
+    if (range.fromMs < range.toMs) yield* consumptionOf(sourceWithin(source, era), own);
+  }
+}
+
 /** Splits each of the site's days into quarter hours. The pages cover the whole range, also where it has no consumption. */
 async function* pagesOf({ source }: Target, { query }: Meter, range: TimeRange): AsyncGenerator<[TimeRange, Slots]> {
   const { slotMs } = AMOUNTS;
@@ -114,8 +128,8 @@ async function* pagesOf({ source }: Target, { query }: Meter, range: TimeRange):
   let { fromMs } = range;
   let slots: Slots = new Map();
   const put = (ms: number, field: string, value: number): unknown =>
-    slots.set(ms, { ...slots.get(ms), [field]: value });
-  for await (const day of query ? consumptionOf(source, { ...query, ...range, onShare }) : []) {
+    ms >= fromMs && ms < range.toMs && slots.set(ms, { ...slots.get(ms), [field]: value });
+  for await (const day of query ? daysIn(source, { ...query, ...range, onShare }, query.eras) : []) {
     // Absurd readings can overflow, and no store takes an infinite value.
     const isKnown = day.amount !== null && Number.isFinite(day.amount + (day.exported ?? 0));
     if (!isKnown) put(day.fromMs, 'unknown', 1);
@@ -125,12 +139,14 @@ async function* pagesOf({ source }: Target, { query }: Meter, range: TimeRange):
       // Rounds the running total, so that the rounding errors of a day do not add up.
       let total = 0;
       for (const [ms, { [field]: value }] of quarters) {
-        put(ms, field, rounded(rounded(total + value) - rounded(total)));
+        put(ms, field, rounded((slots.get(ms)?.[field] ?? 0) + rounded(total + value) - rounded(total)));
         total += value;
       }
     }
     quarters.clear();
-    if (slots.size < PAGE_SLOTS) continue;
+    // The next era's first day may overlap this one.
+    const isShared = query?.eras?.some((era) => Math.abs(era.fromMs - day.toMs) < 2 * INPUTS.slotMs);
+    if (slots.size < PAGE_SLOTS || isShared || day.toMs > range.toMs) continue;
     yield [{ fromMs, toMs: day.toMs }, slots];
     [fromMs, slots] = [day.toMs, new Map()];
   }

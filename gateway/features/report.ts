@@ -1,6 +1,16 @@
 import type { Scope, Sees } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { counterOf, HEADER_FIELDS, nearNames, type Source, timeRangeOf } from '../../core/history/index.ts';
+import {
+  clipped,
+  counterOf,
+  HEADER_FIELDS,
+  hasReadings,
+  nearNames,
+  type Source,
+  sourceWithin,
+  type TimeRange,
+  timeRangeOf,
+} from '../../core/history/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
 import { REPORTS, type ReportRequest } from '../../core/operations/reports.ts';
 import { isRawField, rolesOf } from '../../core/protocol/index.ts';
@@ -40,23 +50,25 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
   if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The time zone is not known yet.');
   const view = await siteViewOf(site, request.site, scope, sees);
   const isOwn = view.site === config.site;
-  const [{ timeZone }, nowMs] = [view, Math.floor(clock.wallMs())];
-  const { device, month = addMonths(monthAt(nowMs, timeZone), -1) } = request;
+  const nowMs = Math.floor(clock.wallMs());
+  const { device, month = addMonths(monthAt(nowMs, view.timeZone), -1) } = request;
+  const then = { ...view, ...view.asOf?.(timeRangeOf({ from: month }, view.timeZone, nowMs).fromMs, device) };
+  const { timeZone } = then;
   const whole = timeRangeOf({ from: month, to: addMonths(month, 1) }, timeZone, nowMs);
   if (whole.fromMs >= nowMs) refuse(`The month ${month} has not begun.`);
   const range = { device, fromMs: whole.fromMs, toMs: Math.min(whole.toMs, nowMs) };
   await devices.labels.load();
-  const { label = device, location } = view.labelOf(device) ?? {};
+  const { label = device, location } = then.labelOf(device) ?? view.labelOf(device) ?? {};
   const isMoving = site.fleet.edits.unfinished.some((edit) => edit.kind !== 'delete' && edit.to === device);
   const { source, readers } = openSource(view);
   try {
-    const metrics = await metricsOf(view, source, { ...request, units: request.units ?? settings.current.units });
+    const metrics = await partsOf(then, source, { ...request, units: request.units ?? settings.current.units }, range);
     const rules = isOwn ? site.features.get(alerts)?.service : undefined;
     const sections: Report['sections'] = [];
     for (const metric of metrics) {
       const ofRules = await rules?.limitsOf({ device, metric: metric.field }, sees);
       const limits = limitsOf(request, metric.unit.store, ofRules);
-      sections.push(await sectionOf({ ...metric, ...range, limits }, { source, timeZone, nowMs }));
+      sections.push(await sectionOf({ ...range, ...metric, limits }, { source: metric.source, timeZone, nowMs }));
     }
     // A deletion may also have named a hidden device's metric.
     const otherMetric = request.metric ? undefined : (name: string) => `readings of ${sees ? 'another metric' : name}`;
@@ -83,6 +95,25 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
     for (const reader of readers) reader.close();
   }
 }
+
+/** Each metric, once for each of its eras with readings in the range, since a section has one unit. */
+async function partsOf(view: SiteView, source: Source, request: ReportRequest, range: TimeRange) {
+  const [{ device }, parts] = [request, [] as (Metric & Partial<TimeRange> & { source: Source })[]];
+  for (const metric of await metricsOf(view, source, request)) {
+    const [{ field }, eras] = [metric, [] as TimeRange[]];
+    for (const era of view.erasOf?.(device, field) ?? [])
+      if (await hasReadings(source, { ...clipped(range, era), device, field })) eras.push(era);
+    if (eras.length === 0) parts.push({ ...metric, source });
+    for (const [at, era] of eras.entries()) {
+      const then = { ...view, ...view.asOf?.(clipped(range, era).fromMs, device) };
+      const [own = metric] = await metricsOf(then, source, { ...request, metric: field });
+      const [fromMs, toMs] = [(at === 0 ? range : era).fromMs, eras[at + 1]?.fromMs ?? range.toMs];
+      parts.push({ ...own, fromMs, toMs, source: sourceWithin(source, era) });
+    }
+  }
+  return parts;
+}
+type Metric = Awaited<ReturnType<typeof metricsOf>>[number];
 
 /** The named metric, or else the device's measurements, temperatures first. A hidden device is refused like an unknown one. */
 async function metricsOf(view: SiteView, source: Source, { device, metric, min, max, units }: ReportRequest) {

@@ -13,14 +13,15 @@ export async function siteViewOf(site: Site, name = site.config.site, scope?: Sc
   const [directory, member] = [connectedSites(site), site.features.get(hub)?.current?.members.get(name)];
   if (!directory || !member || !seesSite(scope, name, site.config.site))
     throw new LatticeError('SITE_NOT_FOUND', `No connected site is named ${JSON.stringify(name)}.`);
-  const { describeDevices, shortfallsOf } = await import('../hub/site-view.ts');
+  const { describeHistory } = await import('../hub/eras.ts');
+  const { shortfallsOf } = await import('../hub/site-view.ts');
   const { site: summary, timeZone, problems } = directory.describe(member);
   if (timeZone === undefined || summary.health === 'unknown')
     throw new LatticeError('SETTINGS_NOT_LOADED', `${name} has not sent its time zone and units yet.`, {
       remedy: '`lattice hub sites` shows whether the site is in contact.',
     });
   const [{ clock, config }, warnings] = [site, shortfallsOf(summary, timeZone, problems)];
-  return { ...describeDevices(name, directory.allDevices(name)), timeZone, warnings, clock, store: config.store };
+  return { ...describeHistory(name, directory.descriptions(name)), timeZone, warnings, clock, store: config.store };
 }
 
 function ownView({ config: { site, store }, clock, decoding, devices, settings, state }: Site): SiteView {

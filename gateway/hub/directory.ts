@@ -1,20 +1,25 @@
 import { CHECK_HEARTBEATS, type Item } from '../../core/hub/state.ts';
+import { offsetText } from '../../core/hub/state-clock.ts';
 import type { HubMember } from '../../core/operations/hub.ts';
 import type { SiteDetail, SiteFigures, SiteSummary } from '../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../core/protocol/alert-selection.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
 import type { SiteContacts } from '../alerts/index.ts';
+import type { Descriptions } from './eras.ts';
 import type { NodeState, NodeStates } from './node-states.ts';
-import type { ReceiverContext } from './receiver.ts';
+import type { PastDescriptions } from './past-descriptions.ts';
+import type { Branch, ReceiverContext } from './receiver.ts';
 
 /** For a node that has not stated its own. */
 const HEARTBEAT_MS = 240_000;
 /** A node is silent after this many heartbeat intervals, which leaves time to retry a failed request. */
 const SILENT_HEARTBEATS = 1.5;
+const DROP_SHOWN_MS = 30 * 86_400_000;
 
 export interface DirectoryOptions {
   nodes: NodeStates;
+  past: PastDescriptions;
   members: ReceiverContext['members'];
   clock: Clock;
   /** The problems that the hub itself finds with a site. */
@@ -55,7 +60,27 @@ export class SiteDirectory {
   }
 
   timeZone(site: string): string | undefined {
-    return this.#options.nodes.of(site).findLast(({ about }) => about?.timeZone)?.about?.timeZone;
+    return this.#presentZone(site) ?? this.#options.past.lastTimeZone(site);
+  }
+
+  /** Undefined until the present branch has described itself in full. */
+  #presentZone(site: string): string | undefined {
+    const whole = this.#options.nodes.of(site).filter(({ wholeMs }) => wholeMs !== undefined);
+    return whole.findLast(({ about }) => about?.timeZone)?.about?.timeZone;
+  }
+
+  /** If this branch ends another, keeps that one's description and forgets its nodes. Throws STATE_FULL. */
+  enter(site: string, branch: Branch): void {
+    const { past, nodes, clock } = this.#options;
+    const last = () => (this.#presentZone(site) ? this.descriptions(site) : undefined);
+    if (past.enter(site, branch, clock.wallMs(), last)) nodes.forget(site);
+  }
+
+  /** The last branch stands in for one that has not described itself yet. */
+  descriptions(site: string): Descriptions {
+    const devices = this.#presentZone(site) ? this.allDevices(site) : undefined;
+    const past = this.#options.past.of(site, devices);
+    return { timeZone: this.timeZone(site) ?? 'UTC', devices: devices ?? past[0]?.devices ?? new Map(), past };
   }
 
   /** Changes when the site's devices may have. */
@@ -83,14 +108,37 @@ export class SiteDirectory {
     return devices;
   }
 
-  /** For `site silent`. */
+  /** For `site silent` and `site alert`. */
   contacts(): SiteContacts {
     const { members, clock } = this.#options;
     const listenedMs = clock.monotonicMs() - this.#startedMs;
     const connected = members
       .list()
       .filter(({ state, wasConnected }) => state === 'connected' || (state === 'invited' && wasConnected));
-    return new Map(connected.map((member) => [member.name, { ...this.#silence(member), listenedMs }]));
+    return new Map(
+      connected.map((member) => [
+        member.name,
+        { ...this.#silence(member), listenedMs, alerts: () => this.#alerts(member) },
+      ]),
+    );
+  }
+
+  /** A lost node's alerts count until another has reported after it. Those of a node that returns count once it has reported. */
+  #alerts(member: HubMember) {
+    const [{ nodes, past, clock }, { quietMs, limitMs }] = [this.#options, this.#silence(member)];
+    const reporting = this.#reporting(member.name);
+    const reportedMs = Math.max(...reporting.map(({ wholeMs = 0 }) => wholeMs));
+    const counts = (node: NodeState): boolean =>
+      (reporting.includes(node) && isCurrent(node)) || (node.wholeMs ?? node.contactMs) >= reportedMs;
+    const all = nodes
+      .of(member.name)
+      .filter(counts)
+      .sort((one, other) => one.revision - other.revision);
+    return {
+      firing: new Map(all.flatMap((node) => nodes.alertsOf(node))),
+      generation: past.head(member.name)?.generation ?? 0,
+      isCurrent: quietMs < Math.min(limitMs, clock.monotonicMs() - this.#startedMs) && reporting.some(isCurrent),
+    };
   }
 
   /** How long a site has been out of contact, and from when on that is a fault. */
@@ -115,7 +163,7 @@ export class SiteDirectory {
     const lost = all.filter((node) => !reporting.includes(node)).map(({ node }) => `${node} does not reach the hub.`);
     const isSendingHistory = reporting.some(({ about }) => about?.isSendingHistory) || undefined;
     const unsent = (figures.backlog ?? 0) + (figures.missing ?? 0);
-    const problems = [...(this.#options.problemsOf?.(name) ?? []), ...contents.problems, ...lost];
+    const problems = [...this.#problemsAtHub(name), ...contents.problems, ...lost];
     if (unsent > 0) problems.push(`${unsent} ${unsent === 1 ? 'reading has' : 'readings have'} yet to reach the hub.`);
     if (isSendingHistory) problems.push('Earlier readings or edits have yet to reach the hub.');
     const alerts = contents.alerts.map(({ texts, ...alert }) => ({
@@ -153,6 +201,16 @@ export class SiteDirectory {
     };
   }
 
+  #problemsAtHub(site: string): string[] {
+    const { problemsOf, past, clock } = this.#options;
+    const problems = [...(problemsOf?.(site) ?? [])];
+    const [aheadMs] = this.#reporting(site).flatMap(({ ahead }) => (ahead !== 'checked' && ahead) || []);
+    if (aheadMs) problems.push(`By its readings, the site's clock is ${offsetText(aheadMs)}.`);
+    if (clock.wallMs() - (past.head(site)?.droppedMs ?? Number.NEGATIVE_INFINITY) < DROP_SHOWN_MS)
+      problems.push('The hub had no room for the units and labels from before the last reinstallation or restore.');
+    return problems;
+  }
+
   /** The nodes that were not silent at the site's last contact. */
   #reporting(site: string): NodeState[] {
     const all = this.#options.nodes.of(site);
@@ -164,7 +222,7 @@ export class SiteDirectory {
     const [revisions, known] = [this.revision(site), this.#contents.get(site)];
     if (known?.revisions === revisions) return known;
     const [{ nodes }, reporting, devices] = [this.#options, this.#reporting(site), this.devices(site)];
-    const alerts = new Map(reporting.flatMap((node) => [...nodes.items(node, 'alert')]));
+    const alerts = new Map(reporting.flatMap((node) => nodes.alertsOf(node)));
     const offline = [...devices].flatMap(([name, { state, label }]) => (state === 'online' ? [] : (label ?? name)));
     const problems = [...new Set(reporting.flatMap(({ about }) => about?.problems ?? []))];
     const holders = reporting.filter(({ about }) => about?.holdsAddress).length;

@@ -1,3 +1,4 @@
+import type { ExportSite } from '../../core/history/index.ts';
 import type { Item } from '../../core/hub/state.ts';
 import type { SiteDevice } from '../../core/operations/sites.ts';
 import { MEASUREMENTS, textField } from '../../core/protocol/index.ts';
@@ -44,13 +45,16 @@ export function withValues(
   [device, item]: [string, Item<'device'>],
   latest: Latest,
   arrivedMs: number,
+  erasOf?: ExportSite['erasOf'],
 ): SiteDevice {
   const { removal: _removal, ownName: _ownName, merged: _merged, ...shown } = item;
   const { types, staleAfterMs, calibrations: _calibrations, guessed: _guessed, ...described } = shown;
   const found = Object.entries(types).map(([metric, type]) => {
     const { timeMs = 0, value = null } = latest.get(`${device}/${fieldOf(metric, type)}`) ?? {};
     const typed = type === 'boolean' && value !== null ? value === 1 : value;
-    return { metric, timeMs, value: type === 'unavailable' ? null : typed };
+    const eras = erasOf?.(device, metric).filter(({ toMs }) => timeMs < toMs) ?? [];
+    const hasOldUnit = eras[0]?.facts.unit !== eras.at(-1)?.facts.unit;
+    return { metric, timeMs, value: type === 'unavailable' || hasOldUnit ? null : typed };
   });
   const seenMs = Math.max(0, ...found.map(({ timeMs }) => timeMs));
   return {

@@ -3,13 +3,14 @@ import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { digestOf, hashOf, ITEMS, type Item, LAST_KEY, STATE_LIMITS, type StateSection } from '../../core/hub/state.ts';
 import type { SiteFigures } from '../../core/operations/sites.ts';
-import { isMeshName } from '../../core/protocol/index.ts';
+import { isMeshName, type Point } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
+import { ClockEstimate } from './clock-estimate.ts';
 
-/** A CRDT document for each `SITE/NODE`, with a leaf for each item and three more. */
+/** A CRDT document for each `SITE/NODE`, with a leaf for each item and four more. */
 const COLLECTION = 'hub-node';
-const [ITEM, CONTACT, FIGURES, WHOLE] = ['=i.', '=contact', '=figures', '=whole'];
+const [ITEM, CONTACT, FIGURES, WHOLE, AHEAD] = ['=i.', '=contact', '=figures', '=whole', '=ahead'];
 const NODES_MAX = 16;
 /** For all nodes of a site, with room for old items that a new range has yet to replace. */
 const SITE_BYTES_MAX = 6 * STATE_LIMITS.bytes;
@@ -30,6 +31,11 @@ export interface NodeState {
   figures?: SiteFigures | undefined;
   /** The time of its last section, once all of its items have arrived. */
   wholeMs: number | undefined;
+  /** How far its clock seems to be ahead, in ms, or `checked` if the node compares the clocks itself. */
+  ahead: number | 'checked';
+  estimate: ClockEstimate;
+  /** Its alerts, once they have been parsed. */
+  alerts?: [string, Item<'alert'>][] | undefined;
   /** Changes when an item does. */
   revision: number;
 }
@@ -63,6 +69,11 @@ export class NodeStates {
       if (json && key.startsWith(`${kind}/`)) yield [key.slice(kind.length + 1), JSON.parse(json)];
   }
 
+  alertsOf(node: NodeState): [string, Item<'alert'>][] {
+    node.alerts ??= [...this.items(node, 'alert')];
+    return node.alerts;
+  }
+
   hasInvalid({ site, node }: NodeState): boolean {
     return [...this.#saved(site, node).values()].some(([, json]) => json === '');
   }
@@ -74,8 +85,19 @@ export class NodeStates {
       this.#write(site, node, CONTACT, nowMs);
   }
 
+  noteLive(site: string, node: string, points: readonly Point[]): void {
+    const { about, ahead, estimate } = this.#sites.get(site)?.get(node) ?? {};
+    if (about === undefined || ahead === 'checked') return;
+    const found = estimate?.note(points, this.#clock.wallMs(), about.heartbeatMs) ?? ahead;
+    if (found !== ahead) this.#write(site, node, AHEAD, found);
+  }
+
+  forget(site: string): void {
+    for (const node of this.of(site)) this.#remove(node);
+  }
+
   /** Returns the digest of the node's items. Throws STATE_FULL before it changes any. */
-  apply(site: string, node: string, { set, range, figures }: StateSection): Uint8Array {
+  apply(site: string, node: string, { set, range, figures, time }: StateSection): Uint8Array {
     this.noteContact(site, node);
     const before = this.#saved(site, node);
     const after = new Map([...before].filter(([key]) => !range || key <= range[0] || key > range[1]));
@@ -95,7 +117,9 @@ export class NodeStates {
       about: { nodes = [] } = {},
       wholeMs,
       contactMs,
+      ahead,
     } = this.of(site).find((each) => each.node === node) as NodeState;
+    if (Boolean(time) !== (ahead === 'checked')) this.#write(site, node, AHEAD, time ? 'checked' : 0);
     if (wholeMs !== undefined || range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, contactMs);
     for (const other of nodes.includes(node) ? this.of(site) : []) if (!nodes.includes(other.node)) this.#remove(other);
     return digestOf([...after.values()].map(([hash]) => hash));
@@ -120,7 +144,7 @@ export class NodeStates {
 
   #remove({ site, node }: NodeState): void {
     const items = [...this.#saved(site, node).keys()].map((key) => ITEM + key);
-    for (const leaf of [...items, FIGURES, WHOLE, CONTACT]) this.#write(site, node, leaf, undefined);
+    for (const leaf of [...items, FIGURES, WHOLE, AHEAD, CONTACT]) this.#write(site, node, leaf, undefined);
   }
 
   #write(site: string, node: string, leaf: string, value: StateValue | undefined): void {
@@ -149,6 +173,9 @@ export class NodeStates {
       about,
       figures: read(FIGURES),
       wholeMs: read(WHOLE),
+      ahead: read(AHEAD) ?? 0,
+      estimate: known?.estimate ?? new ClockEstimate(),
+      alerts: changed.startsWith(ITEM) ? undefined : known?.alerts,
       revision: known && !changed.startsWith(ITEM) ? known.revision : ++this.#revision,
     });
   }

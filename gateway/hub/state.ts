@@ -1,14 +1,17 @@
 import { decodeJson } from '../../core/bytes/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { SECTION } from '../../core/hub/sections.ts';
-import { stateSectionSchema } from '../../core/hub/state.ts';
+import { stateSectionSchema, withTime } from '../../core/hub/state.ts';
 import type { HubMember } from '../../core/operations/hub.ts';
 import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../core/operations/sites.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
 import type { Site } from '../wiring/index.ts';
 import { SiteDirectory } from './directory.ts';
+import { describeHistory } from './eras.ts';
 import { latestValues, withValues } from './latest-values.ts';
 import { NodeStates } from './node-states.ts';
+import { PastDescriptions } from './past-descriptions.ts';
+import type { ReadingsReceiver } from './readings/receiver.ts';
 import type { Receiver, ReceiverContext, Sender } from './receiver.ts';
 import { TimeShare } from './time-share.ts';
 
@@ -30,11 +33,19 @@ export class StateReceiver implements Receiver {
     [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
     this.#share = new TimeShare(clock);
     const problemsOf = (name: string): string[] => context.parts.flatMap((part) => part.problemsOf?.(name) ?? []);
-    this.directory = new SiteDirectory({ nodes: this.#nodes, members, clock, problemsOf });
+    const past = new PastDescriptions(site.state.shared);
+    this.directory = new SiteDirectory({ nodes: this.#nodes, past, members, clock, problemsOf });
+    const writer = context.receiver<ReadingsReceiver>(SECTION.live)?.writer;
+    if (writer) writer.onLive = (from, points) => this.#knowsTime && this.#nodes.noteLive(from.site, from.node, points);
   }
 
-  async onContact({ site, node }: Sender): Promise<void> {
+  get #knowsTime(): boolean {
+    return this.#site.cluster.knowsTime && !this.#site.cluster.mayBeBehind;
+  }
+
+  async onContact({ site, node, branch }: Sender): Promise<void> {
     try {
+      if (branch) this.directory.enter(site, branch);
       this.#nodes.noteContact(site, node);
     } catch (error) {
       // This must not hold up the site's readings. Its state section fails with the same error, which is reported.
@@ -43,14 +54,16 @@ export class StateReceiver implements Receiver {
     await this.#share.run(site, () => this.directory.contentsOf(site));
   }
 
-  async receive({ site, node }: Sender, body: Uint8Array): Promise<Uint8Array> {
-    const digest = await this.#share.run(site, () => {
-      const applied = this.#nodes.apply(site, node, stateSectionSchema.parse(decodeJson(body)));
+  async receive({ site, node, branch }: Sender, body: Uint8Array): Promise<Uint8Array> {
+    if (branch) this.directory.enter(site, branch);
+    const ack = await this.#share.run(site, () => {
+      const section = stateSectionSchema.parse(decodeJson(body));
+      const digest = this.#nodes.apply(site, node, section);
       this.directory.contentsOf(site);
-      return applied;
+      return section.time && this.#knowsTime ? withTime(digest, this.#site.clock.wallMs()) : digest;
     });
     await this.#site.state.shared.flushed(SYNC_TIMEOUT_MS);
-    return digest;
+    return ack;
   }
 
   /** Worst first. */
@@ -69,8 +82,9 @@ export class StateReceiver implements Receiver {
       described.problems.push("The hub's store did not return the latest values.");
       return new Map();
     });
+    const { erasOf } = describeHistory(member.name, this.directory.descriptions(member.name));
     const arrivedMs = described.site.isStale ? Number.POSITIVE_INFINITY : this.#site.clock.wallMs() - TRANSIT_MS;
-    const devices = [...items].map((item) => withValues(member.name, item, latest, arrivedMs));
+    const devices = [...items].map((item) => withValues(member.name, item, latest, arrivedMs, erasOf));
     return { ...described, devices: devices.sort((one, other) => (one.device < other.device ? -1 : 1)) };
   }
 

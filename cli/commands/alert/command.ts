@@ -100,6 +100,7 @@ Conditions:
   'store unreachable'   a gateway cannot write to a store
   'automation fault'    an automation is locked out, has a stale input or is not obeyed; --device matches its name
   'site silent'         a site stops reporting to this hub; --device matches its name
+  'site alert'          a site has an alert of at least --severity; with --for, one that nobody there acknowledges
 
 A rule on devices also notifies when it has no data, as from a dead sensor.
 Firing and recovery each notify once, unless --repeat is given. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.

@@ -25,12 +25,13 @@ const PHRASES = [
   'store unreachable',
   'automation fault',
   'site silent',
+  'site alert',
 ] as const;
 const DISK_PERCENT = 90;
 
 const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
 const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
-const WRAPPED = /^"([^"]*)" == "needs (?:a newer Lattice|Lattice 0\.4)"$/;
+const WRAPPED = /^"([^"]*)" == "needs (?:a newer Lattice|Lattice 0\.[45])"$/;
 
 /** Parses a rule's condition, written or stored. Throws ALERT_RULE_INVALID, with a caret under the fault. */
 export function parseCondition(given: string): Condition {
@@ -56,6 +57,7 @@ export function parseCondition(given: string): Condition {
  */
 export function storedWhen(when: string): string {
   const condition = parseCondition(when);
+  if (condition.kind === 'site alert') return '"site alert" == "needs Lattice 0.5"';
   const isNew = isUnknownTo030(condition);
   if (!isNew && (condition.kind !== 'threshold' || condition.isSimple)) return when;
   return `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs ${isNew ? 'Lattice 0.4' : 'a newer Lattice'}"`;

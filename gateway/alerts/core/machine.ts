@@ -52,6 +52,8 @@ export interface Observation {
   /** Earlier readings were skipped, so it is unknown how long the condition held. */
   isLate?: boolean | undefined;
   noData?: NoData;
+  /** Replaces the rule's. */
+  severity?: AlertRule['severity'];
   /** With `noData`: the time of the last reading. */
   sinceMs?: number;
 }
@@ -65,6 +67,7 @@ export interface Alert {
   value?: number | undefined;
   detail?: string | undefined;
   noData?: NoData | undefined;
+  severity?: AlertRule['severity'];
   firedAtMs?: number;
   /** No firing notification was sent, because of a silence. */
   isMuted?: boolean;
@@ -229,6 +232,7 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
       value,
       detail,
       noData,
+      ...(seen.severity && { severity: seen.severity }),
       flap: swung(known?.flap, atMs, rule.flapWindowMs),
     };
   }
@@ -282,9 +286,11 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
   const fresh: Member[] = [];
   for (const [device, alert] of due) {
     const isMuted = isSilenced(rule, device, nowMs);
-    // A device without data never joins a group unnamed, since its failure may be unrelated.
+    // A device without data, or a site's alert, never joins a group unnamed, since it may be unrelated.
     const group =
-      isMuted || alert.noData ? undefined : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
+      isMuted || alert.noData || rule.condition.kind === 'site alert'
+        ? undefined
+        : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
     const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, device));
     const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
     // Swings that are not much longer than `forMs` are damped by that already.

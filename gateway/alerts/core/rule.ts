@@ -4,6 +4,7 @@ import { type Condition, parseCondition, storedWhen, writtenWhen } from './condi
 import { FLAP_WINDOW_MS } from './flapping.ts';
 import { takesHysteresis } from './hysteresis.ts';
 import { parseSelector, type Selector, selectorText } from './selector.ts';
+import { isAboutSites } from './silent-sites.ts';
 import { isBatteryLow, refuse, withAny } from './threshold.ts';
 import { checkThreshold, withUntil } from './until.ts';
 
@@ -72,7 +73,7 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
   if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
   if (condition.kind === 'silent' && forMs < SILENT_MS_MIN) refuse('`silent` needs a duration of at least 1 s.');
   if (condition.kind === 'store unreachable' && device !== '*') refuse('`store unreachable` takes no device pattern.');
-  if (given.locations?.length && condition.kind === 'site silent') refuse('Sites have no location.');
+  if (given.locations?.length && isAboutSites(when)) refuse('Sites have no location.');
   if (given.locations?.length && !isAboutDevices(condition))
     refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
   const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));

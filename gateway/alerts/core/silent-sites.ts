@@ -1,3 +1,4 @@
+import type { SiteAlert } from '../../../core/operations/sites.ts';
 import type { Alerts, Observation } from './machine.ts';
 import type { Rule } from './rule.ts';
 import { selects } from './selector.ts';
@@ -9,13 +10,15 @@ export interface SiteContact {
   limitMs: number;
   /** How long this node has accepted requests. */
   listenedMs: number;
+  /** `generation` counts reinstallations and restores. Unless `isCurrent`, an alert that is not listed may still fire. */
+  alerts(): { firing: ReadonlyMap<string, Omit<SiteAlert, 'state'>>; generation: number; isCurrent: boolean };
 }
 /** The sites that are expected to report; undefined if this is no hub, or it has not loaded them yet. */
 export type SiteContacts = ReadonlyMap<string, SiteContact> | undefined;
 
 const GATHER_MS_MAX = 60_000;
 
-export const isAboutSites = (when = ''): boolean => /^site\s+silent$/i.test(when);
+export const isAboutSites = (when = ''): boolean => /^site\s+(?:silent|alert)$/i.test(when);
 
 /**
  * Evaluates `site silent`. A breach has already lasted the rule's duration, and its `detail` says how long, in ms. After a start,

@@ -12,6 +12,7 @@ import { isAboutDevices, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
 import { isSilenced } from './silences.ts';
 import { type SiteContacts, silentSites } from './silent-sites.ts';
+import { siteAlerts } from './site-alerts.ts';
 import { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
@@ -108,6 +109,7 @@ export function siteLevels(
 ): Observation[] {
   if (!site.isWarm) return [];
   if (rule.condition.kind === 'site silent') return silentSites(rule, alerts, site.sites?.(), nowMs);
+  if (rule.condition.kind === 'site alert') return siteAlerts(rule, alerts, site.sites?.(), nowMs);
   const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
   const isNodeDown = rule.condition.kind === 'node down';
   if (isNodeDown) {

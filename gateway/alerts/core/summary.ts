@@ -1,7 +1,9 @@
 import { duration, oneLine } from '../../../core/command/output.ts';
+import { ALERT_SEVERITIES } from '../../../core/protocol/alert-selection.ts';
 import type { AlertNotification, DeviceLabel } from '../../../core/protocol/index.ts';
 import type { Alert, NoDataCause, Transition } from './machine.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
+import { isAboutSites } from './silent-sites.ts';
 import { subjectOf } from './subject.ts';
 import { type Check, isBatteryLow, type Threshold } from './threshold.ts';
 import { amount, causeText, type FieldTexts, metricLabel, unitOf } from './wording.ts';
@@ -77,6 +79,7 @@ export function notificationOf(
   const expired = transition.hasAckExpired ? `${asOf}. The acknowledgement has expired` : '';
   const waiting = followUp === undefined ? expired : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
   const outcome = ack ? `acknowledged by ${ack.by}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : reason;
+  const severity = ALERT_SEVERITIES.find((level) => members.some(([, each]) => each.severity === level));
   return {
     id,
     site,
@@ -94,6 +97,7 @@ export function notificationOf(
     ...(isUnwatched(condition, transition) && { isUnwatched: true }),
     ...(transition.hasAckExpired && { hasAckExpired: true }),
     ...(flapping?.isOver === false && { isFlapping: true }),
+    ...(severity && { severity }),
     ...(ack && { ack }),
     ...(followUp?.escalatedTo && { escalatedTo: followUp.escalatedTo }),
     ...(followUp?.reminder && { reminder: followUp.reminder }),
@@ -104,13 +108,14 @@ export function notificationOf(
 }
 
 function isUnwatched(condition: Rule['condition'], { state, members }: Transition): boolean {
+  if (condition.kind === 'site alert') return state === 'resolved' && members.every(([, { end }]) => end?.isGone);
   const hasLeft = ({ end }: Alert) =>
     end?.isGone && [undefined, 'was put away', 'is no longer watched'].includes(end.detail);
   return state === 'resolved' && isAboutDevices(condition) && members.every(([, alert]) => hasLeft(alert));
 }
 
 function nounOf(condition: Rule['condition']): string {
-  if (condition.kind === 'site silent') return 'site';
+  if (isAboutSites(condition.kind)) return 'site';
   return isAboutDevices(condition) ? 'device' : condition.kind === 'automation fault' ? 'automation' : 'component';
 }
 
@@ -149,7 +154,7 @@ function singleText(
   const { end, detail, value, sinceMs } = alert;
   // A machine's `node down` alert begins with the machine's name.
   const subject = (condition.kind === 'node down' && name !== 'site' && detail?.split(' ')[0]) || name;
-  if (end?.isGone && state === 'resolved')
+  if (end?.isGone && state === 'resolved' && condition.kind !== 'site alert')
     return `${subject}${field && end.detail && !alert.noData && end.detail !== 'was put away' ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
   const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
   if (alert.noData) return pick(...noDataTexts(alert.noData.cause, name, atMs - sinceMs));
@@ -162,6 +167,9 @@ function singleText(
       return pick(`${name} has been silent for ${duration(atMs - sinceMs)}`, `${name} is reporting again`);
     case 'site silent':
       return `The site ${name} ${pick(`has been silent for ${duration(atMs - sinceMs + Number(detail))}`, 'is reporting again')}`;
+    case 'site alert':
+      if (end?.isGone) return `The site ${name} ${end.detail}, so it is unknown whether this has ended: ${detail}`;
+      return `${pick('At', 'No longer firing at')} ${name}: ${detail}`;
     case 'node down':
       if (name === 'site' && /^\S+ acknowledges with one copy/.test(detail ?? ''))
         return pick(`${detail}`, 'Messages are no longer acknowledged with one copy');
@@ -201,13 +209,14 @@ function noDataTexts(cause: NoDataCause, name: string, silentMs: number): [firin
   ];
 }
 
-function groupText(
-  { condition, when }: Described,
-  transition: Transition,
-  devices: string[],
-  isMissing = false,
-): string {
-  const { state, remaining, members } = transition;
+function groupText(rule: Described, transition: Transition, devices: string[], isMissing = false): string {
+  const [{ condition, when }, { state, remaining, members }] = [rule, transition];
+  if (condition.kind === 'site alert') {
+    const named = members.slice(0, NAMED_MAX.summary);
+    const texts = named.map(([key, alert]) => singleText(rule, transition, subjectOf(key).device, alert, undefined));
+    if (members.length > named.length) texts.push(`and ${members.length - named.length} more`);
+    return [...texts, ...(remaining > 0 ? [`${remaining} still firing`] : [])].join('; ');
+  }
   const more = devices.length - NAMED_MAX.summary;
   const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
   const subject = `${devices.length} ${nounOf(condition)}${devices.length === 1 ? '' : 's'}`;

@@ -2,7 +2,7 @@ import { counterOf } from '../../../core/history/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { factsOf } from '../../api/index.ts';
 import { ConsumptionJob, type ConsumptionJobOptions, type Target } from '../../consumption/index.ts';
-import { describeDevices } from '../site-view.ts';
+import { describeHistory } from '../eras.ts';
 import { Budget } from './budget.ts';
 import type { DescribedSite, SiteTask } from './task.ts';
 
@@ -30,16 +30,17 @@ export class SiteConsumption implements SiteTask {
 
   /** Runs the job if it is due, and rejects if its latest run failed. A site without counters costs no query. */
   async update(described: DescribedSite, signal: AbortSignal): Promise<void> {
-    const [{ revision, timeZone, quota }, last, clock] = [described, this.#last, this.#clock];
+    const [{ revision, quota }, last, clock] = [described, this.#last, this.#clock];
     if (last.hasCounters ? clock.monotonicMs() < last.dueMs : revision === last.revision) return void (await this.#run);
-    const devices = described.devices();
-    const view = describeDevices(this.#site, devices);
+    const descriptions = described.descriptions();
+    const view = describeHistory(this.#site, descriptions);
+    const devices = [descriptions, ...(descriptions.past ?? [])].flatMap((each) => [...each.devices]);
     const describe = (device: string, metric: string) =>
       factsOf(metric, view.device(device), view.setting(device, metric));
-    const fields = [...devices].flatMap(([device, { types, settings }]) =>
-      Object.keys({ ...types, ...settings }).filter((field) => counterOf({ describe }, device, field)),
+    const fields = devices.flatMap(([device, { types, settings }]) =>
+      Object.keys({ ...types, ...settings }).filter((field) => counterOf({ ...view, describe }, device, field)),
     );
-    const counters = new Set(fields.slice(0, quota.seriesMax));
+    const counters = new Set([...new Set(fields)].slice(0, quota.seriesMax));
     const next = { revision, dueMs: clock.monotonicMs() + INTERVAL_MS, hasCounters: counters.size > 0 };
     // The first run also removes the figures of former counters.
     if (next.hasCounters || last.hasCounters || last.revision === '') {
@@ -49,7 +50,7 @@ export class SiteConsumption implements SiteTask {
         return { stores: stores.map(limited), copies: copies.map(limited) };
       };
       await Promise.all(this.#closing.splice(0));
-      const job = new ConsumptionJob({ ...view, timeZone, describe, clock, open, statedCounters: () => counters });
+      const job = new ConsumptionJob({ ...view, describe, clock, open, statedCounters: () => counters });
       const late = new AbortController();
       const timer = clock.setTimer(RUN_MS_MAX, () => late.abort(new Error('Its consumption takes long to compute.')));
       // A failed run is repeated.

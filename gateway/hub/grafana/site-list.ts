@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type SensorListOptions, sensorPoints, sensorsOf } from '../../sensor-list/index.ts';
+import { everyDevice } from '../eras.ts';
 import { type Devices, describeDevices } from '../site-view.ts';
 import { Budget } from './budget.ts';
 import type { DescribedSite, SiteTask } from './task.ts';
@@ -28,11 +29,11 @@ export class SiteList implements SiteTask {
   }
 
   /** Rejects if the store fails, or while a change must wait for the site's budget. */
-  async update({ revision, devices, quota: { seriesMax } }: DescribedSite, signal: AbortSignal): Promise<void> {
+  async update({ revision, descriptions, quota: { seriesMax } }: DescribedSite, signal: AbortSignal): Promise<void> {
     const [last, atMs, { store, descriptor }] = [this.#last, this.#clock.wallMs(), this.#output];
     const isRecent = atMs >= last.atMs && atMs < last.atMs + REWRITE_MS;
     if (isRecent && revision === last.revision) return;
-    const sensors = this.#sensorsIn(devices()).slice(0, seriesMax);
+    const sensors = this.#sensorsIn(everyDevice(descriptions())).slice(0, seriesMax);
     const rows = sensors.map((sensor) => hash('sha1', JSON.stringify(sensor), 'buffer').readUIntBE(0, 6));
     const known = new Set(last.rows);
     const changed = rows.filter((row) => !known.has(row)).length;

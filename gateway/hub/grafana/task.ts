@@ -1,10 +1,9 @@
-import type { Devices } from '../site-view.ts';
+import type { Descriptions } from '../eras.ts';
 
 export interface DescribedSite {
   /** Changes when the devices may have. */
   revision: string;
-  timeZone: string;
-  devices: () => Devices;
+  descriptions: () => Descriptions;
   quota: { seriesMax: number; valuesPerDayMax: number };
 }
 

@@ -86,5 +86,5 @@ function describe(directory: SiteDirectory, { name, quota }: HubMember): Describ
   const { seriesMax = QUOTA_DEFAULTS.seriesMax, valuesPerDayMax = QUOTA_DEFAULTS.valuesPerDayMax } = quota;
   const [timeZone, revision] = [directory.timeZone(name), `${seriesMax} ${directory.revision(name)}`];
   if (timeZone === undefined) return undefined;
-  return { revision, timeZone, quota: { seriesMax, valuesPerDayMax }, devices: () => directory.allDevices(name) };
+  return { revision, quota: { seriesMax, valuesPerDayMax }, descriptions: () => directory.descriptions(name) };
 }

@@ -1,5 +1,6 @@
 import { SECTION } from '../../../core/hub/sections.ts';
-import { CHECK_HEARTBEATS, ITEMS, STATE_LIMITS } from '../../../core/hub/state.ts';
+import { CHECK_HEARTBEATS, ITEMS, STATE_LIMITS, timeIn } from '../../../core/hub/state.ts';
+import { HubClock } from '../../../core/hub/state-clock.ts';
 import { StateSender } from '../../../core/hub/state-sender.ts';
 import type { SiteFigures } from '../../../core/operations/sites.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
@@ -28,6 +29,7 @@ export class StateSource implements Source {
   readonly #site: Site;
   readonly #context: SourceContext;
   readonly #sender = new StateSender();
+  readonly #hubClock: HubClock;
   readonly #timer: Timer;
   #watched = { version: '', alerts: '' };
   #devices = { atMs: Number.NEGATIVE_INFINITY, items: [] as Encoded[] };
@@ -36,6 +38,7 @@ export class StateSource implements Source {
 
   constructor(site: Site, context: SourceContext) {
     [this.#site, this.#context] = [site, context];
+    this.#hubClock = new HubClock(site.clock);
     this.#timer = repeat(site.clock, WATCH_MS, () => this.#watch());
   }
 
@@ -62,6 +65,9 @@ export class StateSource implements Source {
     items.set('about', JSON.stringify(ITEMS.about.parse({ ...about, holdsAddress: holdsFloatingAddress(site) })));
     const piece = this.#sender.next(items, bytesMax, isDue ? figures : undefined);
     const onAck = (ack: Uint8Array): void => {
+      const wasRight = !this.#hubClock.problem;
+      this.#hubClock.note(timeIn(ack), atMs);
+      if (wasRight && this.#hubClock.problem) this.#context.wake();
       if (isDue) this.#sent = { atMs, figures, problems };
       if (!piece?.onAck(ack)) this.#sent.atMs = Number.NEGATIVE_INFINITY;
     };
@@ -70,7 +76,11 @@ export class StateSource implements Source {
 
   findings(): Finding[] {
     const reason = `The hub does not list ${this.#omitted} devices or alerts, which exceed a size limit.`;
-    return this.#omitted === 0 ? [] : [{ code: 'HUB_OVER_QUOTA', reason }];
+    const { problem } = this.#hubClock;
+    return [
+      ...(problem ? [{ code: 'HUB_CLOCK_DIFFERS', reason: problem }] : []),
+      ...(this.#omitted > 0 ? [{ code: 'HUB_OVER_QUOTA', reason }] : []),
+    ];
   }
 
   status(): Partial<GatewayStatus> {

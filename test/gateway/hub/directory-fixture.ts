@@ -6,6 +6,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { State } from '../../../gateway/cluster/crdt/core/index.ts';
 import { SiteDirectory } from '../../../gateway/hub/directory.ts';
 import { NodeStates } from '../../../gateway/hub/node-states.ts';
+import { PastDescriptions } from '../../../gateway/hub/past-descriptions.ts';
 
 export const ABOUT = { version: '1', timeZone: 'Europe/Berlin', heartbeatMs: 20_000, nodes: [], problems: [] };
 
@@ -26,9 +27,13 @@ export class TestHub {
   restart(): void {
     const { state, clock } = this;
     this.nodes?.stop();
-    this.nodes = new NodeStates({ state, write: (place, value) => void state.write(place, value) }, clock);
+    const shared: ConstructorParameters<typeof NodeStates>[0] = {
+      state,
+      write: (place, value) => void state.write(place, value),
+    };
+    this.nodes = new NodeStates(shared, clock);
     const members = { get: (name: string) => this.members.get(name), list: () => [...this.members.values()] };
-    this.directory = new SiteDirectory({ nodes: this.nodes, members, clock });
+    this.directory = new SiteDirectory({ nodes: this.nodes, past: new PastDescriptions(shared), members, clock });
   }
 
   admit(name: string, state: HubMember['state'] = 'connected'): void {

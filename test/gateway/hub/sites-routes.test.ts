@@ -12,7 +12,8 @@ it('lists the worst site first, and hides the sites outside a scope', async () =
   hub.report('shop-1');
   hub.admit('barn', 'invited');
   const members = { get: (name: string) => hub.members.get(name), list: () => [...hub.members.values()] };
-  const current = { members, receiver: (): unknown => new StateReceiver(site, current as never) };
+  const context = { members, parts: [], receiver: () => undefined };
+  const current = { members, receiver: (): unknown => new StateReceiver(site, context) };
   const features = { get: () => ({ current }) };
   const site = { config: { site: 'home' }, clock: hub.clock, state: { shared: hub }, features } as never;
   const app = Fastify();

@@ -26,7 +26,7 @@ describe('parseCondition', () => {
 
   it('reads every example', () => {
     expect(ALERT_CONDITIONS.map(({ when }) => parseCondition(when).kind).join()).toBe(
-      'threshold,silent,anomaly,node down,disk,readings dropped,store unreachable,threshold,automation fault,site silent',
+      'threshold,silent,anomaly,node down,disk,readings dropped,store unreachable,threshold,automation fault,site silent,site alert',
     );
   });
 

@@ -16,8 +16,12 @@ const { signal } = new AbortController();
 
 function siteWith(count: number, label: string, metric = 'temperature'): DescribedSite {
   const item: Item<'device'> = { state: 'online', staleAfterMs: 1, label, types: { [metric]: 'number' } };
-  const devices = () => new Map(Array.from({ length: count }, (_, at) => [`d${at}`, item]));
-  return { revision: label, timeZone: 'UTC', quota: { seriesMax: 10, valuesPerDayMax: 1_000 }, devices };
+  const devices = new Map(Array.from({ length: count }, (_, at) => [`d${at}`, item]));
+  return {
+    revision: label,
+    quota: { seriesMax: 10, valuesPerDayMax: 1_000 },
+    descriptions: () => ({ timeZone: 'UTC', devices }),
+  };
 }
 
 it.each([

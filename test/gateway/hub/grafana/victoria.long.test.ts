@@ -47,7 +47,10 @@ describeWithPeers("a connected site's consumption on VictoriaMetrics", ['victori
       const [quota, flushed] = [{ seriesMax: 1, valuesPerDayMax: 1e6 }, new AbortController()];
       clock.advance(HOUR_MS);
       return task
-        .update({ revision: unit, timeZone: 'UTC', quota, devices: () => new Map([['a', item]]) }, flushed.signal)
+        .update(
+          { revision: unit, quota, descriptions: () => ({ timeZone: 'UTC', devices: new Map([['a', item]]) }) },
+          flushed.signal,
+        )
         .finally(() => flushed.abort());
     }
     await update('L');

@@ -27,6 +27,10 @@ export const KINDS: Record<Example, [label: string, hint: string]> = {
   ],
   silent: ['A device goes silent', 'No readings arrive for the duration below.'],
   'site silent': ['A site goes silent', 'Another site stops reporting to this hub.'],
+  'site alert': [
+    'A site has an alert',
+    "Of this rule's severity or higher. With a duration, only if nobody at the site acknowledges it in that time.",
+  ],
   anomaly: ['A value is anomalous', 'For one metric, write: anomaly co2'],
   'node down': ['A node is down', 'Its broker or gateway stops reporting.'],
   'disk filling': ['A disk is filling', 'For another limit, write: disk > 80%'],
@@ -35,6 +39,7 @@ export const KINDS: Record<Example, [label: string, hint: string]> = {
 };
 const MARGIN = 'Ends when back by';
 const THRESHOLD: Example = 'any temperature < 2';
+const isAboutSites = (example: string): boolean => example.startsWith('site ');
 
 type Form = ReturnType<typeof formOf>;
 
@@ -49,8 +54,8 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const policy = usePolicy(rule, kind === 'battery low');
   const [devices = [], hasSites] = [useDeviceRows(), useHasSites()];
   // A site's name must not be taken for a device's label.
-  const rows = kind === 'site silent' ? [] : devices;
-  const kinds = Object.entries(KINDS).filter(([example]) => example !== 'site silent' || hasSites || example === kind);
+  const rows = isAboutSites(kind) ? [] : devices;
+  const kinds = Object.entries(KINDS).filter(([example]) => !isAboutSites(example) || hasSites || example === kind);
   const others = useAlerts().data?.rules.filter(({ name }) => name !== rule?.name) ?? [];
   const chosen = idsOf(form.devices, rows);
   const covered = rowsFor(chosen, rows);
@@ -161,7 +166,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       </div>
       <div class="field-row">
         <TextField
-          label={kind === 'automation fault' ? 'Automations' : kind === 'site silent' ? 'Sites' : 'Devices'}
+          label={kind === 'automation fault' ? 'Automations' : isAboutSites(kind) ? 'Sites' : 'Devices'}
           placeholder="all"
           hint={
             covered === rows || rows.length === 0

@@ -43,7 +43,9 @@ const COLUMNS: Column<SiteSummary>[] = [
         {missing > 0 && <Badge tone="bad">{count(missing)} missing</Badge>}
         {headline && ` ${isStale ? 'At the last contact: ' : ''}${headline}`}
         {firing > 0 && <span class="hint"> ({firing === 1 ? '1 alert' : `${count(firing)} alerts`})</span>}
-        {isSendingHistory && <span class="hint"> Earlier readings are still to come.</span>}
+        {isSendingHistory && !headline?.startsWith('Earlier') && (
+          <span class="hint"> Earlier readings are still to come.</span>
+        )}
       </>
     ),
   },
