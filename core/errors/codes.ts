@@ -868,6 +868,15 @@ export const ERROR_CODES = {
     what: 'The hub has revoked this site.',
     remedy: 'Connect with a new token, or run `lattice hub disconnect`.',
   },
+  HUB_CHECKING: {
+    what: 'The hub is making sure that a restored or moved site is not a second copy. The site keeps its readings meanwhile.',
+    remedy: 'Wait up to 6 minutes.',
+  },
+  HUB_COPY: {
+    what: 'A copy of a connected site is running. The hub accepts only the original.',
+    remedy:
+      'To make the copy a site of its own, stop it and run `lattice site separate`. To let it replace the original, connect it with a token from `lattice hub invite NAME --replace`.',
+  },
   HUB_LACKS_READINGS: {
     what: "The hub lacks some of a site's readings. The site still has them.",
     remedy:
@@ -876,7 +885,7 @@ export const ERROR_CODES = {
   HUB_DIFFERS: {
     what: "The hub's copy of a site's history differs from the site's own.",
     remedy:
-      'On the site, `lattice hub backfill` tries again. If the hub rightly has more, as after restoring the site, add --accept.',
+      'On the site, `lattice hub backfill` tries again. If the hub rightly has more, as after an InfluxQL DELETE at the site, add --accept.',
   },
   HUB_CLOCK_DIFFERS: {
     what: 'The clocks of a site and its hub differ by over a minute.',

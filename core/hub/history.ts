@@ -29,7 +29,10 @@ const task = z.discriminatedUnion('type', [
   z.object({ type: z.literal('edit'), id: z.string(), edit, isRepeated: z.boolean() }),
   z.object({ type: z.literal('compare'), windows: z.array(z.tuple([span, z.number(), z.number()])).max(28) }),
   z.object({ type: z.literal('prune'), span, suspects: z.array(suspect).max(SUSPECTS_MAX) }),
-  z.object({ type: z.literal('write'), span }),
+  /** With `isOrdered`, it has all of the site's readings in each of its milliseconds. */
+  z.object({ type: z.literal('write'), span, isOrdered: z.boolean().optional() }),
+  /** The tokens of all renames and merges that the site has. */
+  z.object({ type: z.literal('align'), moves: z.array(z.number()).max(5_000) }),
 ]);
 export type Task = z.infer<typeof task>;
 
@@ -44,10 +47,28 @@ export const requestSchema = z.object({
 });
 export type HistoryRequest = z.infer<typeof requestSchema>;
 
-/** An acknowledgement's first byte. For a comparison, a byte for each window follows: 1 if it differs. */
+/**
+ * An acknowledgement's first byte. For a comparison, a WINDOW byte for each window follows. For an edit or a write, 1 follows if the
+ * hub left a part of it out.
+ */
 export const VERDICT = { done: 0, busy: 1, lost: 2, numeric: 3, unsupported: 4 } as const;
+/** A `shared` window differs too, but the hub may rightly have more in it. */
+export const WINDOW = { equal: 0, different: 1, shared: 2 } as const;
 
 export const hashOf = (text: string): number => Number.parseInt(hash('sha1', text).slice(0, 12), 16);
+
+/** VictoriaMetrics keeps 12 digits. */
+export const tokenOf = (editId: string): number => hashOf(editId) % 1e12;
+
+/** For each name in the moves, all names that they connect it with. */
+export function relatedNames(moves: readonly string[][]): Map<string, string[]> {
+  const related = new Map<string, string[]>();
+  for (const ends of moves) {
+    const names = [...new Set(ends.flatMap((name) => related.get(name) ?? name))];
+    for (const name of names) related.set(name, names);
+  }
+  return related;
+}
 
 export const keyOf = (point: Pick<Point, 'tags' | 'timeNs'>, isNumeric: boolean): string =>
   `${point.tags['device']} ${isNumeric ? msOf(point) : point.timeNs}`;

@@ -19,6 +19,14 @@ export const HUB_HISTORY = {
     scope: 'refuse',
     response: progress,
   }),
+  check: operation(
+    'POST /hub/uplink/check',
+    'Look for readings that were written directly to the store, and send them to the hub, if there is one.',
+    {
+      access: 'admin',
+      response: z.object({}),
+    },
+  ),
   backfill: operation('POST /hub/uplink/history', 'Send the stored readings that the hub lacks, in the background.', {
     access: 'admin',
     console: true,

@@ -43,7 +43,7 @@ export const hubMemberSchema = z.object({
 export type HubMember = z.infer<typeof hubMemberSchema>;
 
 const uplink = z.object({
-  state: z.enum(['none', 'connecting', 'connected', 'unreachable', 'revoked', 'over-quota']),
+  state: z.enum(['none', 'connecting', 'connected', 'unreachable', 'revoked', 'over-quota', 'copy']),
   name: z.string().optional().describe("This site's name at the hub."),
   urls: z.array(z.string()).optional(),
   connectedMs: z.number().optional(),

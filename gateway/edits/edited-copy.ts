@@ -30,7 +30,7 @@ export class EditedCopy {
       return { ...work, device, fromMs, toMs: Math.min(toMs, limitMsOf(device)) };
     };
     if (edit.kind !== 'delete')
-      return editor.move(spanOf(edit.from, ALL_TIME.fromMs, edit.untilMs ?? ALL_TIME.toMs), edit.to);
+      return editor.move(spanOf(edit.from, edit.fromMs ?? ALL_TIME.fromMs, edit.untilMs ?? ALL_TIME.toMs), edit.to);
     for (const device of await editor.devices())
       if (edit.devices.some((pattern) => matchesPattern(pattern, device)))
         for (const { fromMs, toMs } of await unkeptRanges(this.#primary, ofDevice(work.site, device), edit))

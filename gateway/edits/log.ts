@@ -34,6 +34,8 @@ export interface Move extends Common {
   to: string;
   /** Set if `from` is a replaced device, whose later readings stay under its name. */
   untilMs?: number;
+  /** Set at a hub if earlier readings are another installation's. */
+  fromMs?: number;
   /** When the moved history starts. */
   firstMs: number;
   /** The devices, by their own names, whose messages get another name from `atMs` on. */

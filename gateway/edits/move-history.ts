@@ -29,7 +29,8 @@ export type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress' | 'onStale
  */
 export async function moveHistory(move: Move, options: MoveOptions): Promise<void> {
   const { site, store, signal } = options;
-  const where = ofDevice(site, move.from) + (move.untilMs === undefined ? '' : ` AND time < ${move.untilMs}ms`);
+  const since = move.fromMs === undefined ? '' : ` AND time >= ${move.fromMs}ms`;
+  const where = ofDevice(site, move.from) + since + (move.untilMs === undefined ? '' : ` AND time < ${move.untilMs}ms`);
   const countReadings = () => store.query(`SELECT count(*) FROM ${sourceOf()} WHERE ${where}`, signal);
   const before = await countReadings();
   for (const policy of [undefined, ...(await levelsIn(store, signal))]) await copy(move, where, policy, options);

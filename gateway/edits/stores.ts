@@ -85,8 +85,7 @@ export class EditedStore {
         const [page] = await client.readExact(`SELECT *::field ${readings}${after} LIMIT ${PAGE_POINTS}`, signal);
         if (page === undefined) break;
         const points = pointsOf(place, { ...page, tags: { device, site } });
-        const counted = points.filter(({ fields }) => 'tq' in fields);
-        const marks = counted.map((point) => markOf(point, edit, deletedFields(point.fields)));
+        const marks = points.map((point) => markOf(point, edit, deletedFields(point.fields)));
         const refusal = (await client.write(marks, signal)).rejected.find(({ reason }) => !/retention/.test(reason));
         if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
         after = ` AND time > ${points.at(-1)?.timeNs}`;

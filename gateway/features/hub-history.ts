@@ -10,9 +10,14 @@ import { uplink } from './uplink.ts';
 export const hubHistory: Feature = {
   name: 'hub-history',
   start: (site) => ({
+    onImported: () => check(site),
     routes(app) {
       const route = router(app, adminAccess(site.config));
       route(HUB_HISTORY.get, async () => (await historyOf(site)).progress);
+      route(HUB_HISTORY.check, () => {
+        check(site);
+        return {};
+      });
       route(HUB_HISTORY.backfill, async ({ body: { from, accept = false } }, request) => {
         const { fromMs } = timeRangeOf({ from }, site.decoding.timeZone, site.clock.wallMs());
         const history = await historyOf(site);
@@ -24,10 +29,14 @@ export const hubHistory: Feature = {
   }),
 };
 
+function check({ features }: Site): void {
+  features.get(uplink)?.current?.history?.noteChanged();
+}
+
 async function historyOf({ features }: Site): Promise<HistorySource> {
   const link = features.get(uplink)?.current ?? (await features.get(uplink)?.refresh());
   if (link === undefined) throw new LatticeError('USAGE', 'This site is not connected to a hub.');
-  const history = link.source<HistorySource>((await import('../../core/hub/sections.ts')).SECTION.digests);
+  const { history } = link;
   if (history === undefined)
     throw new LatticeError('USAGE', "This site's store is write-only, so it has no history to send.");
   return history;

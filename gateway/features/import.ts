@@ -13,7 +13,16 @@ const IMPORT_MS_MAX = 240_000;
 /** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
 export const dataImport: Feature = { name: 'import', start };
 
-function start({ config: { site, store, buffer }, admin, clock, cluster, decoding, devices, fleet }: Site): Running {
+function start({
+  config: { site, store, buffer },
+  admin,
+  clock,
+  cluster,
+  decoding,
+  devices,
+  features,
+  fleet,
+}: Site): Running {
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
     const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import('../imports/store-remote.ts');
@@ -24,6 +33,7 @@ function start({ config: { site, store, buffer }, admin, clock, cluster, decodin
       return remote.write(lines, { db: store.database });
     };
     const result = await importUpload(upload, write, signal);
+    if (!upload.dryRun) for (const feature of features.with('onImported')) feature.onImported();
     try {
       if (!upload.dryRun) cluster.leaderTasks?.runNow('consumption');
     } catch {

@@ -3,9 +3,10 @@ import { allSiteKeys } from '../../core/auth/index.ts';
 import type { Quotas } from '../../core/collections/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { hubKeyOf } from '../../core/hub/cipher.ts';
-import type { Section } from '../../core/hub/sections.ts';
+import { SECTION, type Section } from '../../core/hub/sections.ts';
 import type { Site } from '../wiring/index.ts';
 import { serveRequest } from './endpoint.ts';
+import { Lineage } from './lineage/lineage.ts';
 import { Members } from './members.ts';
 import { openNoisePins } from './noise-pins.ts';
 import type { Receiver, ReceiverContext, ReceiverFactory, Sender } from './receiver.ts';
@@ -22,18 +23,21 @@ export class Hub implements ReceiverContext {
   readonly #site: Site;
   readonly #factories: readonly ReceiverFactory[];
   readonly #sessions: Sessions;
+  readonly #lineage: Lineage;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(site: Site, factories = RECEIVERS) {
     this.#site = site;
     this.#factories = factories;
     this.members = new Members(site);
+    this.#lineage = new Lineage(site, this.members);
+    this.parts.push(this.#lineage);
     this.#sessions = new Sessions({
       keys: allSiteKeys(site.config).map(hubKeyOf),
       members: this.members,
       pins: openNoisePins(site),
       clock: site.clock,
-      deliver: (from, sections) => this.#deliver(from, sections),
+      deliver: (from, sections) => this.#admit(from, sections),
     });
   }
 
@@ -51,6 +55,16 @@ export class Hub implements ReceiverContext {
   async serve(request: IncomingMessage, response: ServerResponse, quotas: Quotas): Promise<void> {
     const bodies = quotas.of('requests of sites', BODIES_BYTES_MAX);
     await serveRequest(request, response, { sessions: this.#sessions, clock: this.#site.clock, bodies });
+  }
+
+  /** A refused sender reaches no receiver, and does not count as contact. */
+  #admit(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]> {
+    const claim = sections[0]?.kind === SECTION.claim ? sections[0] : undefined;
+    const rest = sections.slice(claim ? 1 : 0);
+    return this.#lineage.admit(from, claim?.body).then(
+      async ({ branch, ack }) => [...(ack ? [ack] : []), ...(await this.#deliver({ ...from, branch }, rest))],
+      (error: Error) => sections.map(() => error),
+    );
   }
 
   async #deliver(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]> {

@@ -7,6 +7,7 @@ import type { UplinkStatus } from '../../core/operations/hub.ts';
 import type { Random } from '../../core/random/index.ts';
 import { backoffMs, type Clock, delay, waitAtMost } from '../../core/time/index.ts';
 import type { Finding } from '../wiring/index.ts';
+import type { Claimant } from './identity/claimant.ts';
 import { BATCH_BYTES, Pace } from './pace.ts';
 import type { Outgoing, Source } from './source.ts';
 
@@ -17,9 +18,15 @@ const PROBE_TIMEOUT_MS = 40_000;
 const STOP_TIMEOUT_MS = 1_000;
 /** Fewer failures in a row are normal on a mobile link. */
 const FAILURES_REPORTED = 3;
+const STATES: Record<string, UplinkStatus['state']> = {
+  HUB_REVOKED: 'revoked',
+  HUB_OVER_QUOTA: 'over-quota',
+  HUB_CHECKING: 'connecting',
+  HUB_COPY: 'copy',
+};
 
 interface Options {
-  client: Pick<HubClient, 'send' | 'failOver' | 'close'>;
+  client: Pick<HubClient, 'send' | 'failOver' | 'close'> & Partial<Pick<Claimant, 'isReady'>>;
   intervalMs: number;
   backlogBytesPerS: number;
   clock: Clock;
@@ -70,8 +77,7 @@ export class SendLoop {
 
   describe(): Pick<UplinkStatus, 'state' | 'reason' | 'lastContactMs'> {
     const [finding] = this.findings();
-    const states: Record<string, UplinkStatus['state']> = { HUB_REVOKED: 'revoked', HUB_OVER_QUOTA: 'over-quota' };
-    const state = finding ? (states[finding.code] ?? 'unreachable') : this.#contact ? 'connected' : 'connecting';
+    const state = finding ? (STATES[finding.code] ?? 'unreachable') : this.#contact ? 'connected' : 'connecting';
     return { state, reason: finding?.reason, lastContactMs: this.#contact?.wallMs };
   }
 
@@ -82,10 +88,11 @@ export class SendLoop {
       this.#woken = new AbortController();
       const startMs = clock.monotonicMs();
       // While the link is down, an empty request probes it: that costs less data, and no work of the sources.
-      const isProbe = !this.#wasProbed && (this.#failures.get('link')?.count ?? 0) >= FAILURES_REPORTED;
+      const isDown = !this.#wasProbed && (this.#failures.get('link')?.count ?? 0) >= FAILURES_REPORTED;
+      const isProbe = isDown || this.#options.client.isReady === false;
       const batch = await this.#collect(isProbe ? [] : sources);
       const isDue = !this.#contact || startMs - this.#contact.monotonicMs > (INTERVALS.heartbeat - 0.5) * intervalMs;
-      if (batch.items.length > 0 || isDue || this.#failures.has('link')) await this.#send(batch, isProbe);
+      if (batch.items.length > 0 || isDue || isProbe || this.#failures.has('link')) await this.#send(batch, isProbe);
       if (isProbe) this.wake();
       const nowMs = clock.monotonicMs();
       // The pause leaves a third of a slow link to its other users.

@@ -4,6 +4,10 @@ import type { Credential } from '../../core/hub/token.ts';
 import type { UplinkStatus } from '../../core/operations/hub.ts';
 import { openNoisePins } from '../hub/noise-pins.ts';
 import type { Site } from '../wiring/index.ts';
+import { historyDocOf, PLAN } from './history/doc.ts';
+import type { HistorySource } from './history/source.ts';
+import { Claimant } from './identity/claimant.ts';
+import { placeOf } from './identity/place.ts';
 import type { ReadingsSource } from './readings/source.ts';
 import { SendLoop } from './send-loop.ts';
 import type { Source, SourceContext, SourceFactory } from './source.ts';
@@ -19,6 +23,7 @@ export class Uplink implements SourceContext {
   readonly #factories: readonly SourceFactory[];
   readonly #sources: Source[] = [];
   readonly #loop: SendLoop;
+  readonly #claimant: Claimant;
 
   constructor(site: Site, saved: Credential & { connectedMs: number }, factories = SOURCES) {
     const { config, clock, log, deps } = site;
@@ -29,7 +34,34 @@ export class Uplink implements SourceContext {
     this.#urls = saved.urls;
     this.#factories = factories;
     const client = new HubClient(saved, { node: config.id, clock, pins: openNoisePins(site) });
-    this.#loop = new SendLoop({ ...config.uplink, client, clock, log, random: deps.random.fork('uplink') });
+    const doc = historyDocOf(site);
+    this.#claimant = new Claimant({
+      client,
+      doc,
+      shared: site.state.shared,
+      node: config.id,
+      firstEnrolment: () => doc.read<{ id: string }>(PLAN)?.id ?? saved.id,
+      place: (installation) => placeOf(config.dataDir, installation),
+      intervalMs: config.uplink.intervalMs,
+      clock,
+      onAdmitted: (isHubBehind) => this.history?.onAdmitted(isHubBehind),
+    });
+    this.#loop = new SendLoop({
+      ...config.uplink,
+      client: this.#claimant,
+      clock,
+      log,
+      random: deps.random.fork('uplink'),
+    });
+  }
+
+  get branch(): SourceContext['branch'] {
+    return this.#claimant.branch;
+  }
+
+  /** Undefined if the site's store is write-only. */
+  get history(): HistorySource | undefined {
+    return this.source(SECTION.digests);
   }
 
   get parts(): (Source | SendLoop)[] {

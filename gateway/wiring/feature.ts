@@ -54,6 +54,8 @@ export interface Running {
   onDeleted?(entry: DeviceEntry, isDeleted: IsDeleted): void;
   /** Called on every gateway after an edit was applied to the stores, with the names or patterns of its devices. */
   onHistoryEdited?(devices: readonly string[]): void;
+  /** Called on the gateway that has imported a file. */
+  onImported?(): void;
   /** Whether a `site` tag belongs to a connected site, so that local devices may not use it. */
   isRemoteSite?(name: string): boolean;
   /** Work that the site's leader runs on a schedule. */

@@ -218,7 +218,7 @@ function keptIn(database: Database, table: Table, request: EraseRequest): Map<bi
   return kept;
 }
 
-/** Marks the step's deleted readings, by which `lattice status` distinguishes them from a loss. */
+/** Marks the step's deleted readings, by which `lattice status` and a hub distinguish them from a loss. */
 function markLines(table: Table, request: EraseRequest): string[] {
   const key = markKey(table, request);
   return table.before.flatMap((row, at) => {
@@ -226,8 +226,6 @@ function markLines(table: Table, request: EraseRequest): string[] {
     const had = table.fields.map(({ name }, column) => [name, row[column + 1]]).filter(([, value]) => value !== null);
     const isWhole = table.after[at]?.every((value, column) => column === 0 || value === null);
     const fields = Object.entries(deletedFields(Object.fromEntries(had) as Point['fields'], isWhole));
-    return fields.every(([, value]) => value === 0n)
-      ? []
-      : `${key} ${fields.map(([name, value]) => `${name}=${value}i`)} ${row[0]}`;
+    return fields.length === 0 ? [] : `${key} ${fields.map(([name, value]) => `${name}=${value}i`)} ${row[0]}`;
   });
 }

@@ -3,6 +3,7 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
+import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 
@@ -10,14 +11,15 @@ const ATTEMPTS = 10;
 const RETRY_MS = 1_000;
 
 /**
- * After a write that bypassed the gateways, starts to update the stored consumption, and the rollups of InfluxDB, which does not
- * track changes. A failure is at most a warning.
+ * After a write that bypassed the gateways, starts to update the stored consumption, a hub's copy, and the rollups of InfluxDB,
+ * which does not track changes. A failure is at most a warning.
  */
 export async function startRecomputing(dataDir: string): Promise<void> {
   const endpoints = loadEndpoints(dataDir);
   if (!outputOf(endpoints.store).isEmbedded && !(await startJob(endpoints, 'rollups', ATTEMPTS)))
     printWarning('the rollups do not include these points yet; run `lattice jobs run rollups`');
-  // Its scheduled runs find the new points too, only later.
+  // The scheduled runs of both find the new points too, only later.
+  await callGateways(endpoints, HUB_HISTORY.check).catch(() => {});
   await startJob(endpoints, 'consumption', 2);
 }
 

@@ -1,4 +1,5 @@
 export type { Place, StateValue } from './core/index.ts';
+export { JsonDoc } from './json-doc.ts';
 export type { SharedStateOptions } from './options.ts';
 export { SharedState } from './shared-state.ts';
 export { checkStateFormat, StateStore } from './storage/index.ts';

@@ -8,10 +8,12 @@ import type { WriteResult } from '../../outputs/index.ts';
 export const STAGED = 'lattice_staged';
 export const ALWAYS: Span = [0, ALL_TIME.toMs];
 
+/** A deletion has devices' names instead of patterns. A move takes the readings from `fromMs` up to its time. */
+export type HubEdit = PointEdit & { fromMs?: number };
+
 /** Changes a site's readings in one store. Each method is idempotent, and rejects with the store's errors. */
 export interface Editor {
-  /** A deletion has devices' names instead of patterns. A move takes the readings up to its time. */
-  apply(site: string, edit: PointEdit, signal: AbortSignal): Promise<void>;
+  apply(site: string, edit: HubEdit, signal: AbortSignal): Promise<void>;
   remove(site: string, points: readonly Point[], signal: AbortSignal): Promise<void>;
   /** Writes back the staged readings of an interrupted change. Call it before the next one. */
   recover(site: string, signal: AbortSignal): Promise<void>;

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import { BoundedSemaphore } from '../../../core/auth/index.ts';
 import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { msOf } from '../../../core/history/index.ts';
 import { requestSchema, VERDICT } from '../../../core/hub/history.ts';
 import { decodePoints } from '../../../core/hub/points.ts';
 import { printable } from '../../../core/hub/readings.ts';
@@ -11,6 +12,7 @@ import { outputOf } from '../../../core/store-client/index.ts';
 import { bucketStart, waitAtMost } from '../../../core/time/index.ts';
 import { Lock, Session } from '../../cluster/coordination/index.ts';
 import type { Site } from '../../wiring/index.ts';
+import type { Lineage } from '../lineage/lineage.ts';
 import type { ReadingsReceiver } from '../readings/receiver.ts';
 import type { Receiver, ReceiverContext, Sender } from '../receiver.ts';
 import type { Rewrite } from './editor.ts';
@@ -34,11 +36,14 @@ export function historyReceivers(site: Site, context: ReceiverContext): [EditsRe
   const [reads, changes] = [4, 8].map((atOnceMax) => new BoundedSemaphore({ atOnceMax, waitingMax: 32 }));
   const jobs = new Map<string, { key: string; isOver: boolean; ack: Promise<number[]> }>();
   const faults = new Map<string, string>();
+  const lineage = context.receiver(SECTION.claim) as Lineage;
+  writer.onStored((from, points) => lineage.noteStored(from.site, points.map(msOf)));
 
   const charge = (from: Sender, values: number): void => usage.chargeWork(from, values, clock.wallMs());
   const callerOf = (from: Sender): Caller => ({
     ...writer.guardOf?.(from),
     site: from.site,
+    ownership: lineage.ownershipOf(from.site),
     // The request's token is written later, so a store that loses these readings loses it too.
     write: (points) => writer.write(from, points, { mustFlush: false }),
     charge: (values) => charge(from, values * COST.valueRead),

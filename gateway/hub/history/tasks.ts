@@ -1,23 +1,25 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { matchesPattern, type PointEdit } from '../../../core/history/index.ts';
+import { ALL_TIME, matchesPattern, type PointEdit } from '../../../core/history/index.ts';
 import {
   byKey,
   DAY_MS,
   digestOf,
   fingerprintOf,
   type HistoryRequest,
-  hashOf,
   type Task,
+  tokenOf,
   VERDICT,
   valuesOf,
+  WINDOW,
 } from '../../../core/hub/history.ts';
-import { isMeshName, type Point } from '../../../core/protocol/index.ts';
+import { isMeshName, type Point, READING_LIMITS } from '../../../core/protocol/index.ts';
 import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts';
-import { type Clock, delay, type Span } from '../../../core/time/index.ts';
+import { type Clock, delay, minus, type Span } from '../../../core/time/index.ts';
 import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { Guard } from '../deletions/guard.ts';
-import { ALWAYS, type Editor, type Rewrite, STAGED } from './editor.ts';
+import type { Ownership } from '../lineage/lineage.ts';
+import { ALWAYS, type Editor, type HubEdit, type Rewrite, STAGED } from './editor.ts';
 import { editorsOf } from './editors.ts';
 
 /** Holds the tokens of requests and applied edits. They are in the store, so that they are restored or lost with its readings. */
@@ -29,7 +31,9 @@ const POLL_MS = 1_000;
 /** The hub's services for one site's request. */
 export interface Caller extends Partial<Guard> {
   site: string;
-  write(points: Point[]): Promise<unknown>;
+  /** Without it, all of the site's readings are the caller's. */
+  ownership?: Ownership | undefined;
+  write(points: Point[]): Promise<{ rejected?: number }>;
   /** Charges the site for values that the hub reads. */
   charge(values: number): void;
   /** Runs work while no other node edits this site. */
@@ -68,9 +72,11 @@ export class HistoryTasks {
     if (task.type === 'compare') {
       if ((await this.#archive.count({ tags: { site: [caller.site] }, measurement: STAGED }, ALWAYS)) > 0)
         await this.#change(caller, async () => {});
+      const shared = [...(caller.ownership?.shared ?? []), ...(caller.shared?.() ?? [])];
       for (const [span, hash, sum] of task.windows) {
         const own = span[0] < floorMs ? [hash, sum] : digestOf((await this.#read(caller, span)) ?? [], isNumeric);
-        ack.push(Number(own[0] !== hash || Math.abs((own[1] as number) - sum) > ROUNDING));
+        if (own[0] === hash && Math.abs((own[1] as number) - sum) <= ROUNDING) ack.push(WINDOW.equal);
+        else ack.push(shared.some(([from, to]) => from < span[1] && to > span[0]) ? WINDOW.shared : WINDOW.different);
       }
     } else if (task.type === 'prune') {
       const held = byKey((await this.#read(caller, task.span)) ?? [], isNumeric);
@@ -83,10 +89,18 @@ export class HistoryTasks {
         task.span,
         [...new Set(stale.map(([key]) => key))].flatMap((key) => held.get(key) ?? []),
       );
-    } else if (task.type === 'write')
-      await caller.write(isNumeric ? await this.#missing(caller, task.span, points) : points);
+    } else if (task.type === 'write') {
+      const { rejected } = await caller.write(isNumeric ? await this.#missing(caller, task.span, points) : points);
+      const moves = task.isOrdered && this.#canDelete && !rejected ? caller.ownership?.moves : undefined;
+      const duplicates = await moves?.duplicatesOf(points, () => this.#read(caller, task.span), isNumeric);
+      await this.#remove(caller, task.span, duplicates ?? []);
+      if (rejected) ack.push(1);
+    } else if (task.type === 'align') await this.#align(caller, task.moves);
     // The token of an edit that old may have expired.
-    else if (!task.isRepeated || task.edit.atMs >= floorMs) await this.#edit(caller, task);
+    else if (!task.isRepeated || task.edit.atMs >= floorMs) {
+      await this.#edit(caller, task);
+      if (caller.ownership?.shared.length) ack.push(1);
+    }
     await this.#putToken(caller, 'request', token);
     return ack;
   }
@@ -101,30 +115,61 @@ export class HistoryTasks {
     await Promise.all([this.#archive, ...this.#editors].map((each) => each.close()));
   }
 
-  #edit(caller: Caller, { id, edit: given }: Extract<Task, { type: 'edit' }>): Promise<void> {
-    const { site } = caller;
-    // VictoriaMetrics keeps 12 digits.
-    const token = hashOf(id) % 1e12;
+  #edit(caller: Caller, { id, edit }: Extract<Task, { type: 'edit' }>): Promise<void> {
+    const [token, moves] = [tokenOf(id), caller.ownership?.moves];
     return this.#change(caller, async (signal) => {
-      if (await this.#hasToken(caller, 'edit', token)) return;
-      const known = await this.#archive.devices(site);
-      // A site's patterns do not select the devices that it has from bridges.
-      const selects = (name: string) => (one: string) => !name.includes('..') && matchesPattern(one, name);
-      const patterns = given.kind === 'delete' ? given.devices : [given.from];
-      const devices = [
-        ...new Set([...patterns.filter(isMeshName), ...known.filter((name) => patterns.some(selects(name)))]),
-      ];
-      const edit: PointEdit = given.kind === 'delete' ? { ...given, devices } : given;
-      if (devices.length > 0 && (await caller.beforeEdit?.(id, edit, signal)) !== false) {
-        const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
-        for (const count of days.values()) caller.charge(count);
-        await this.#inEach((editor) => editor.apply(site, edit, signal), caller.drained?.());
-        const [fromMs, toMs] = edit.kind === 'delete' ? [edit.fromMs, edit.toMs] : [0, edit.atMs + 1];
-        for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
-      }
-      if (edit.kind !== 'delete') await caller.onMoved?.(edit.from, edit.to);
+      // A move that one restore lost can come back with another.
+      const lostMs = moves?.lostMsOf(token);
+      if (lostMs === undefined && (await this.#hasToken(caller, 'edit', token))) return;
+      if (edit.kind !== 'delete') await moves?.save({ ...edit, token, lostMs });
+      await this.#apply(caller, id, edit.kind === 'rename' ? { ...edit, atMs: lostMs ?? edit.atMs } : edit, signal);
+      if (edit.kind !== 'delete') await moves?.save({ ...edit, token });
       await this.#putToken(caller, 'edit', token);
     });
+  }
+
+  /** Takes back the renames that a restored site does not have. A merge comes apart as the site sends its readings again. */
+  async #align(caller: Caller, tokens: number[]): Promise<void> {
+    const moves = caller.ownership?.moves;
+    if (!moves?.missingFrom(tokens).length) return;
+    await this.#change(caller, async (signal) => {
+      const atMs = Math.round(this.#clock.wallMs()) + READING_LIMITS.futureMsMax;
+      for (const move of moves.missingFrom(tokens)) {
+        const { kind, from: to, to: from, token } = move;
+        if (kind === 'rename') await this.#apply(caller, `lost ${token}`, { kind, from, to, atMs }, signal);
+        await moves.save({ ...move, lostMs: atMs });
+      }
+    });
+  }
+
+  /**
+   * A deletion skips the times at which another branch has readings. There, the site lists its own readings instead. A move skips only
+   * those of other installations, since a meter that is split between two names would be counted twice.
+   */
+  async #apply(caller: Caller, id: string, given: PointEdit, signal: AbortSignal): Promise<void> {
+    const { site, ownership } = caller;
+    const known = await this.#archive.devices(site);
+    // A site's patterns do not select the devices that it has from bridges.
+    const selects = (name: string) => (one: string) => !name.includes('..') && matchesPattern(one, name);
+    const patterns = given.kind === 'delete' ? given.devices : [given.from];
+    const devices = [
+      ...new Set([...patterns.filter(isMeshName), ...known.filter((name) => patterns.some(selects(name)))]),
+    ];
+    const spans =
+      given.kind === 'delete'
+        ? minus([[given.fromMs, given.toMs]], ownership?.shared ?? [])
+        : minus([[ALL_TIME.fromMs, given.atMs + 1]], ownership?.foreign ?? []);
+    if (devices.length === 0) return;
+    const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
+    for (const count of days.values()) caller.charge(count);
+    for (const [fromMs, toMs] of spans) {
+      const edit: HubEdit =
+        given.kind === 'delete' ? { ...given, devices, fromMs, toMs } : { ...given, fromMs, atMs: toMs - 1 };
+      if ((await caller.beforeEdit?.(id, edit, signal)) === false) continue;
+      await this.#inEach((editor) => editor.apply(site, edit, signal), caller.drained?.());
+      for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
+    }
+    if (given.kind !== 'delete') await caller.onMoved?.(given.from, given.to);
   }
 
   /** Skips stored readings, which would be doubled, and deletes those whose values are all replaced. */

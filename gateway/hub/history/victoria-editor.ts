@@ -63,7 +63,9 @@ export function victoriaEditor(config: StoreConfig, deps: StoreDeps): Editor {
     recover,
     apply: (site, edit, signal) =>
       rewrite(site, edit.kind === 'delete' ? edit.devices : [edit.from], signal, (point) =>
-        edit.kind !== 'delete' && msOf(point) > edit.atMs ? point : applyEdits(point, [edit]),
+        edit.kind !== 'delete' && (msOf(point) > edit.atMs || msOf(point) < (edit.fromMs ?? 0))
+          ? point
+          : applyEdits(point, [edit]),
       ),
     remove(site, points, signal) {
       const [gone, devices] = [byKey(points, true), new Set(points.map(({ tags }) => tags['device'] as string))];

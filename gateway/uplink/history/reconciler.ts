@@ -1,11 +1,22 @@
-import { ALL_TIME } from '../../../core/history/index.ts';
+import { ALL_TIME, msOf } from '../../../core/history/index.ts';
 import { deviceAtHub } from '../../../core/hub/device-name.ts';
-import { byKey, DAY_MS, digestOf, HOUR_MS, SUSPECTS_MAX, type Task, VERDICT } from '../../../core/hub/history.ts';
+import {
+  byKey,
+  DAY_MS,
+  digestOf,
+  HOUR_MS,
+  SUSPECTS_MAX,
+  type Task,
+  tokenOf,
+  VERDICT,
+  WINDOW,
+} from '../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { bucketStart, minus, type Span, union } from '../../../core/time/index.ts';
 import type { Archive } from '../../archive/archive.ts';
 import type { Edit, EditLog } from '../../edits/index.ts';
+import { BATCH_BYTES } from '../pace.ts';
 import type { Outbox } from './outbox.ts';
 import { type Evidence, overlap, type Retiming, readingsIn, suspectsIn } from './window.ts';
 
@@ -16,7 +27,7 @@ const SWEEP_MS = 2 * HOUR_MS;
 const DAYS_WATCHED = 2_000;
 /** A round sums the recent days, and then older ones in steps until it has read this many values. */
 const SUMMED = { recentMs: DAY_MS, stepMs: 7 * DAY_MS, values: 5_000_000 };
-const BYTES = { value: 4, suspect: 56 };
+const BYTES = { value: 4, reading: 56, suspect: 56 };
 
 /** The leader's progress. An older copy only repeats work. */
 export interface Plan {
@@ -32,11 +43,17 @@ export interface Plan {
   /** Sent edits that were still waiting for a node. */
   unfinished: string[];
   token?: number | undefined;
+  /** The hub may have applied moves that the site no longer has. */
+  mustAlign?: boolean;
+  /** The hub may differ in readings that are newer than `comparedMs`, so they need a round soon. */
+  isInDoubt?: boolean;
   /** The ranges to compare now, and in the next round. */
   due: Span[];
   again: Span[];
   differing: Span[];
   accepted: Span[];
+  /** Where the hub has all of the site's readings, and rightly more. */
+  shared?: Span[];
   /** A checksum for each day before `comparedMs`, which shows direct writes to the store. */
   days: [day: number, checksum: number][];
   tags: string[];
@@ -70,6 +87,8 @@ export interface ReconcilerOptions {
   nowMs(): number;
   retimings(): Retiming[];
   send: Outbox['send'];
+  /** False at a hub of 0.4.0. */
+  canAlign?(): boolean;
   /** Waits until a write at the hub shows in its queries. */
   settle(): Promise<void>;
   onProgress(): void;
@@ -94,6 +113,12 @@ export class Reconciler {
   recheck(spans: Span[]): void {
     this.plan.due = union(this.plan.due, spans);
     this.plan.again = union(this.plan.again, spans);
+  }
+
+  /** Sends all edits and compares all history again, after either end was restored. */
+  startOver(): void {
+    const edits = { ...this.plan.edits, sent: this.plan.edits.before };
+    Object.assign(this.plan, { token: undefined, due: [[0, ALL_TIME.toMs]], edits, mustAlign: true, isInDoubt: true });
   }
 
   /** Reports the part of a gap that has expired at the site, which no comparison can fill. */
@@ -127,7 +152,7 @@ export class Reconciler {
     const days = [...checksums].sort(([a], [b]) => a - b);
     const older = days.findLast(([day]) => Math.max(startMs, day * DAY_MS) < plan.sweptMs)?.[0];
     const sweptMs = older === undefined ? toMs : Math.min(plan.sweptMs, (older + 1) * DAY_MS);
-    const swept = minus([[sweptMs - SWEEP_MS, sweptMs]], [...plan.differing, ...plan.accepted]);
+    const swept = minus([[sweptMs - SWEEP_MS, sweptMs]], [...plan.differing, ...plan.accepted, ...(plan.shared ?? [])]);
     plan.due = union(plan.due, [added, ...changed, ...swept, ...plan.again]);
     plan.again = union(
       plan.again.map((span) => overlap(span, added)),
@@ -138,6 +163,10 @@ export class Reconciler {
 
   /** Sends one edit, or compares a day. Resolves with false if nothing can be done now. */
   async step(): Promise<boolean> {
+    if (this.plan.mustAlign && this.#options.canAlign?.())
+      return this.#align()
+        .catch(ignoreOutdated)
+        .then(() => true);
     const edit = this.#nextEdit;
     const status = edit && this.#options.log.statusOf(edit.id);
     // An edit that waits for a lost node has been applied to the other stores.
@@ -146,6 +175,10 @@ export class Reconciler {
       : this.plan.due.length > 0;
     if (isReady) await (edit ? this.#sendEdit(edit) : this.#compareNewest()).catch(ignoreOutdated);
     return isReady;
+  }
+
+  get hasEdits(): boolean {
+    return this.#nextEdit !== undefined;
   }
 
   get #nextEdit(): Edit | undefined {
@@ -194,6 +227,12 @@ export class Reconciler {
     return counts.reduce((sum, [, count]) => sum + count, 0);
   }
 
+  async #align(): Promise<void> {
+    const moves = this.#options.log.edits.flatMap(({ kind, id }) => (kind === 'delete' ? [] : tokenOf(id)));
+    await this.#ask(() => [{ type: 'align', moves }]);
+    this.plan.mustAlign = false;
+  }
+
   async #sendEdit(given: Edit): Promise<void> {
     const [{ plan }, { site }] = [this, this.#options];
     const named = (name: string): string => (name.includes('*') ? name : deviceAtHub(site, site, name));
@@ -209,7 +248,8 @@ export class Reconciler {
           };
     const wasDone = this.#options.log.statusOf(id).state === 'done';
     const isRepeated = id <= plan.edits.everSent;
-    const [verdict] = await this.#ask(() => [{ type: 'edit', id, edit, isRepeated }]);
+    const [verdict, isPartial] = await this.#ask(() => [{ type: 'edit', id, edit, isRepeated }]);
+    if (isPartial) plan.isInDoubt = true;
     if (verdict === VERDICT.unsupported)
       plan.differing = union(plan.differing, [overlap(spanOf(given), [plan.fromMs, given.atMs])]);
     else this.recheck([spanOf(given)]);
@@ -244,6 +284,7 @@ export class Reconciler {
 
   /** Resolves with the windows that still differ. One that is not wanted is only pruned. */
   async #repair(all: Span[], isWanted: (span: Span) => boolean): Promise<Span[]> {
+    const rejected = new Set<Span>();
     for (let spans = all, attempt = 0; ; attempt++) {
       const evidence = this.#evidence;
       const read: { span: Span; points: Point[] }[] = [];
@@ -257,37 +298,61 @@ export class Reconciler {
         ...digestOf(points, evidence.isNumeric),
       ]);
       const ack = await this.#ask(() => [{ type: 'compare', windows }]);
-      const differing = read.filter((_, at) => ack[at + 1] !== 0);
-      spans = differing.map(({ span }) => span).filter(isWanted);
-      if (attempt === ATTEMPTS) return spans;
+      const differing = read.filter((_, at) => ack[at + 1] !== WINDOW.equal);
+      // Digests cannot show that the hub has a superset, so such a window is done once it has been sent and pruned.
+      const shared = read.filter((_, at) => ack[at + 1] === WINDOW.shared).map(({ span }) => span);
+      const isLast = (span: Span): boolean => attempt > 0 && shared.includes(span) && !rejected.has(span);
+      if (attempt === ATTEMPTS) return differing.map(({ span }) => span).filter(isWanted);
       for (const { span, points } of differing) {
-        const suspects = attempt > 0 || !isWanted(span) ? await suspectsIn(evidence, span) : [];
+        // If the hub rejected a reading under its new name, it must keep the one under its old name.
+        const mayPrune = !isWanted(span) || (attempt > 0 && !(shared.includes(span) && rejected.has(span)));
+        const suspects = mayPrune ? await suspectsIn(evidence, span) : [];
         await this.#inParts(
           suspects,
           () => BYTES.suspect,
           (part) => [{ type: 'prune', span, suspects: part }],
         );
-        if (!isWanted(span)) continue;
-        await this.#inParts([...byKey(points, evidence.isNumeric).values()], bytesOf, (part) => [
-          { type: 'write', span },
-          part.flat(),
-        ]);
+        if (!isWanted(span) || (isLast(span) && suspects.length === 0)) continue;
+        const isStored = await this.#write(span, points, evidence);
+        if (!isStored) rejected.add(span);
         this.plan.resent += points.length;
         this.#options.onProgress();
       }
+      this.plan.shared = union(this.plan.shared ?? [], shared.filter(isLast));
+      spans = differing.map(({ span }) => span).filter((span) => isWanted(span) && !isLast(span));
       if (spans.length > 0 && evidence.isNumeric) await this.#options.settle();
     }
   }
 
-  async #inParts<T>(items: T[], sizeOf: (item: T) => number, taskOf: (part: T[]) => [Task, Point[]?]): Promise<void> {
+  /** Keeps the readings of one millisecond in one request if they fit, so that the hub can tell which it holds under a wrong name. */
+  #write(span: Span, points: Point[], { isNumeric }: Evidence): Promise<boolean> {
+    const byTime = [...Map.groupBy(points, msOf).values()];
+    const isOrdered = byTime.every((same) => same.length <= SUSPECTS_MAX && bytesOf(same) <= BATCH_BYTES.first);
+    // A reading counts as at least this large, so that no request has more than the hub takes.
+    const sizeOf = (same: Point[]): number => Math.max(bytesOf(same), (same.length - 1) * BYTES.reading);
+    return this.#inParts(isOrdered ? byTime : [...byKey(points, isNumeric).values()], sizeOf, (part) => [
+      { type: 'write', span, isOrdered },
+      part.flat(),
+    ]);
+  }
+
+  /** Resolves with whether the hub took all items. */
+  async #inParts<T>(
+    items: T[],
+    sizeOf: (item: T) => number,
+    taskOf: (part: T[]) => [Task, Point[]?],
+  ): Promise<boolean> {
+    let isWhole = true;
     for (let from = 0, to = 0; from < items.length; from = to) {
-      await this.#ask((bytesMax) => {
+      const [, isPartial] = await this.#ask((bytesMax) => {
         let room = bytesMax - sizeOf(items[from] as T);
         for (to = from + 1; to < Math.min(items.length, from + SUSPECTS_MAX) && room > 0; to++)
           room -= sizeOf(items[to] as T);
         return taskOf(items.slice(from, to));
       });
+      if (isPartial) isWhole = false;
     }
+    return isWhole;
   }
 
   async #ask(build: (bytesMax: number) => [Task, Point[]?]): Promise<Uint8Array> {
@@ -295,22 +360,16 @@ export class Reconciler {
     const token = random.below(2 ** 32);
     const [first] = build(0);
     const isProbe = first.type === 'compare' && first.windows.length === 0;
-    const ack = await send(
-      (bytesMax) => {
-        const [task, points = []] = build(bytesMax);
-        if (task.type !== 'edit' && !isProbe && this.#nextEdit) throw new Outdated();
-        return [{ task, token, after: plan.token, isNumeric: this.#isNumeric }, points];
-      },
-      isProbe || first.type === 'edit',
-    );
+    const isUrgent = isProbe || first.type === 'edit' || first.type === 'align';
+    const ack = await send((bytesMax) => {
+      const [task, points = []] = build(bytesMax);
+      if (!isUrgent && this.#nextEdit) throw new Outdated();
+      return [{ task, token, after: plan.token, isNumeric: this.#isNumeric }, points];
+    }, isUrgent);
     if (ack[0] === VERDICT.done) plan.token = token;
     else if (ack[0] === VERDICT.unsupported && 'span' in first) plan.differing = union(plan.differing, [first.span]);
     else if (ack[0] === VERDICT.lost) {
-      Object.assign(plan, {
-        token: undefined,
-        due: [[0, ALL_TIME.toMs]],
-        edits: { ...plan.edits, sent: plan.edits.before },
-      });
+      this.startOver();
       throw new Outdated();
     } else if (ack[0] === VERDICT.numeric) {
       this.#isNumeric = true;

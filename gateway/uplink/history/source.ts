@@ -5,17 +5,18 @@ import type { ReadingCounts } from '../../../core/hub/readings.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import type { HistoryProgress } from '../../../core/operations/hub-history.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import { delay, minus, type Span, union } from '../../../core/time/index.ts';
+import { aborted, delay, minus, type Span, union } from '../../../core/time/index.ts';
 import { Archive } from '../../archive/archive.ts';
+import type { JsonDoc } from '../../cluster/crdt/index.ts';
 import type { Edit } from '../../edits/index.ts';
 import type { Finding, Site } from '../../wiring/index.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
+import { COLLECTION, historyDocOf, PLAN } from './doc.ts';
 import { Outbox } from './outbox.ts';
 import { newPlan, type Plan, Reconciler, spanOf, wrongSpanOf } from './reconciler.ts';
 import type { Retiming } from './window.ts';
 
-const COLLECTION = 'hub-history';
-const [PLAN, NOTES] = ['=plan', '=n.'];
+const NOTES = '=n.';
 /** In send intervals: between rounds, before a round after a change, and the age up to which readings may be in flight. */
 const INTERVALS = { round: 60, soon: 3, inFlight: 2 };
 const RETIMINGS_KEPT = 64;
@@ -29,8 +30,20 @@ interface Notes {
   missed?: Span[];
   fromMs?: number;
   accepted?: Span[];
+  /** A store has changed at an unknown time. */
+  isChanged?: boolean;
 }
-type Saved = Plan & { seen?: Record<string, number>; fault?: string | undefined; isSending?: boolean };
+
+interface Saved extends Plan {
+  /** The site's name at the hub. */
+  name?: string;
+  branch?: number;
+  seen?: Record<string, number>;
+  fault?: string | undefined;
+  isSending?: boolean;
+}
+
+const asksForRound = ([, { fromMs, isChanged }]: [string, Notes]): boolean => fromMs !== undefined || !!isChanged;
 
 export async function historySources(site: Site, context: SourceContext): Promise<Source[]> {
   if (outputOf(site.config.store).language === undefined) return [];
@@ -46,6 +59,7 @@ export class HistorySource implements Source {
   readonly #site: Site;
   readonly #context: SourceContext;
   readonly #archive: Archive;
+  readonly #doc: JsonDoc;
   readonly #stops: (() => void)[] = [];
   /** The edits that this node knew at its last request. */
   #edits: readonly Edit[];
@@ -56,6 +70,7 @@ export class HistorySource implements Source {
   constructor(site: Site, context: SourceContext) {
     this.#site = site;
     this.#context = context;
+    this.#doc = historyDocOf(site);
     this.#edits = site.fleet.edits.edits;
     this.#archive = new Archive(site.config.store, site.deps);
     this.outbox = new Outbox(() => context.wake());
@@ -65,7 +80,7 @@ export class HistorySource implements Source {
     const { cluster, readings, state } = this.#site;
     readings.retimer.onMoved = (span, shiftsMs) => this.#onRetimed(span, shiftsMs);
     for (const moved of readings.retimer.unreported.splice(0))
-      if (this.#read(PLAN)) await this.#onRetimed(...moved).catch(() => {});
+      if (this.#doc.read(PLAN)) await this.#onRetimed(...moved).catch(() => {});
     this.#stops.push(
       state.shared.state.onChange(({ collection, leaf }) => {
         if (collection === 'edit' || (collection === COLLECTION && leaf !== PLAN)) this.#woken.abort();
@@ -104,6 +119,16 @@ export class HistorySource implements Source {
     await this.#site.state.shared.flushed(FLUSH_TIMEOUT_MS);
   }
 
+  /** Starts a round that looks for changes in all days, as after an import. */
+  noteChanged(): void {
+    this.#note(() => ({ isChanged: true }));
+  }
+
+  onAdmitted(isHubBehind: boolean): void {
+    if (isHubBehind) this.noteChanged();
+    this.#woken.abort();
+  }
+
   acceptDifferences(): void {
     this.#note(({ accepted = [] }) => ({ accepted: union(accepted, this.progress.differing) }));
   }
@@ -120,7 +145,7 @@ export class HistorySource implements Source {
     return {
       fromMs,
       comparedMs,
-      isBusy: editsLeft + due.length + unseen.length > 0,
+      isBusy: editsLeft + due.length + unseen.length > 0 || this.#isOutdated(plan),
       daysLeft,
       editsLeft,
       resent,
@@ -132,7 +157,7 @@ export class HistorySource implements Source {
   /** Whether the hub waits for a backfill, a repair or an edit. A routine comparison does not count. */
   get isSending(): boolean {
     const plan = this.#plan;
-    const isAsked = this.#unseen(plan).some(([, { fromMs }]) => fromMs !== undefined);
+    const isAsked = this.#unseen(plan).some(asksForRound) || this.#isOutdated(plan);
     return isAsked || plan.isSending === true || this.progress.editsLeft > 0;
   }
 
@@ -180,7 +205,7 @@ export class HistorySource implements Source {
     const save = (isForced = false): void => {
       if (signal.aborted || (!isForced && clock.monotonicMs() - savedMs < SAVE_MS)) return;
       savedMs = clock.monotonicMs();
-      this.#write(PLAN, plan);
+      this.#doc.write(PLAN, plan);
     };
     const reconciler = new Reconciler(plan, {
       site: config.site,
@@ -190,6 +215,7 @@ export class HistorySource implements Source {
       nowMs: () => clock.wallMs(),
       retimings: () => this.#notes.flatMap(([, { retimings }]) => retimings),
       send: (build, isEdit) => (signal.aborted ? Promise.reject(signal.reason) : this.outbox.send(build, isEdit)),
+      canAlign: () => typeof this.#context.branch === 'number',
       settle: () => delay(clock, SETTLE_MS, signal),
       onProgress: () => {
         plan.isSending = true;
@@ -199,16 +225,23 @@ export class HistorySource implements Source {
     while (!signal.aborted) {
       this.#woken = new AbortController();
       try {
-        // A new enrolment continues the plan only at a hub that knows it under this name.
-        if (plan.id !== this.#context.id)
-          Object.assign(
-            plan,
-            plan.token !== undefined && (await reconciler.probe()) ? { id: this.#context.id } : this.#newPlan,
-          );
+        // Until the hub has responded, the site does not know whether it was restored.
+        if (this.#context.branch === undefined) {
+          save();
+          await aborted(this.#woken.signal);
+          continue;
+        }
+        await this.#adopt(reconciler);
         if (await this.#absorb(reconciler)) [roundMs, plan.isSending] = [0, true];
         save();
-        if (clock.monotonicMs() >= roundMs) {
+        if (plan.isInDoubt) plan.isSending = true;
+        if (clock.monotonicMs() >= roundMs || (plan.isInDoubt && !reconciler.hasEdits)) {
           await reconciler.probe();
+          const doubtedMs = plan.isInDoubt ? clock.wallMs() + 1 : 0;
+          if (plan.isInDoubt) {
+            await delay(clock, Math.min(SETTLE_MS, intervalMs), signal);
+            reconciler.recheck([[plan.comparedMs, Math.floor(doubtedMs)]]);
+          }
           plan.tags = [...new Set([...plan.tags, ...this.#site.devices.ofAllSites().map(({ site }) => site)])].slice(
             0,
             200,
@@ -216,10 +249,11 @@ export class HistorySource implements Source {
           // Readings from before the connection are not in flight.
           const settledMs = Math.max(
             this.#context.connectedMs,
+            doubtedMs,
             clock.wallMs() - INTERVALS.inFlight * intervalMs - 1_000,
           );
           await reconciler.beginRound(Math.floor(Math.min(settledMs, clock.wallMs())), roundMs === 0);
-          roundMs = clock.monotonicMs() + INTERVALS.round * intervalMs;
+          [roundMs, plan.isInDoubt] = [clock.monotonicMs() + INTERVALS.round * intervalMs, false];
         }
         const hasWorked = await reconciler.step();
         [failures, plan.fault] = [0, undefined];
@@ -239,7 +273,27 @@ export class HistorySource implements Source {
     }
   }
 
-  /** Takes the nodes' requests into the plan. Returns whether one is a backfill. */
+  #isOutdated({ id, branch = 0, isInDoubt = false }: Saved): boolean {
+    return isInDoubt || id !== this.#context.id || branch < (this.#context.branch ?? 0);
+  }
+
+  /** Adapts the plan to a new enrolment, or to a restore of the site. */
+  async #adopt(reconciler: Reconciler): Promise<void> {
+    const [plan, { id, name, branch }]: [Saved, SourceContext] = [reconciler.plan, this.#context];
+    if (plan.id !== id) {
+      // Under the same name, a new or restored hub gets all that the last one had.
+      if ((plan.name ?? name) !== name) Object.assign(plan, this.#newPlan);
+      else if (plan.token === undefined) reconciler.startOver();
+      else plan.isInDoubt = true;
+    }
+    if (branch && branch > (plan.branch ?? 0)) {
+      reconciler.startOver();
+      plan.branch = branch;
+    }
+    Object.assign(plan, { id, name });
+  }
+
+  /** Takes the nodes' requests into the plan. Returns whether one asks for a round over all days. */
   async #absorb(reconciler: Reconciler): Promise<boolean> {
     const plan: Saved = reconciler.plan;
     const { edits } = this.#site.fleet;
@@ -256,7 +310,8 @@ export class HistorySource implements Source {
     const waited = edits.edits.filter(({ id }) => plan.unfinished.includes(id) && edits.statusOf(id).state === 'done');
     reconciler.recheck(waited.map(spanOf));
     plan.unfinished = plan.unfinished.filter((id) => edits.statusOf(id).state !== 'done').slice(-100);
-    return unseen.some(([, { fromMs }]) => fromMs !== undefined);
+    if (unseen.some(([, { isChanged }]) => isChanged)) plan.isInDoubt = true;
+    return unseen.some(asksForRound);
   }
 
   async #onRetimed([fromMs, toMs]: Span, shiftsMs: number[]): Promise<void> {
@@ -276,10 +331,10 @@ export class HistorySource implements Source {
 
   #note(change: (notes: Notes) => Partial<Notes>): void {
     const leaf = NOTES + this.#site.config.id;
-    const known = this.#read<Notes>(leaf) ?? { version: 0, retimings: [] };
+    const known = this.#doc.read<Notes>(leaf) ?? { version: 0, retimings: [] };
     const { version, retimings } = known;
     const notes = this.#plan.seen?.[leaf] === version ? { version, retimings } : known;
-    this.#write(leaf, { ...notes, ...change(notes), version: version + 1 });
+    this.#doc.write(leaf, { ...notes, ...change(notes), version: version + 1 });
   }
 
   #unseen({ seen }: Saved): [string, Notes][] {
@@ -287,28 +342,14 @@ export class HistorySource implements Source {
   }
 
   get #notes(): [leaf: string, notes: Notes][] {
-    const leaves = this.#site.state.shared.state.doc(COLLECTION, this.#site.config.site)?.leaves() ?? [];
-    return [...leaves].flatMap(({ leaf, value }) =>
-      leaf.startsWith(NOTES) && value ? [[leaf, value as unknown as Notes]] : [],
-    );
+    return this.#doc.entries(NOTES);
   }
 
   get #plan(): Saved {
-    return this.#read<Saved>(PLAN) ?? this.#newPlan;
+    return this.#doc.read<Saved>(PLAN) ?? this.#newPlan;
   }
 
   get #newPlan(): Plan {
     return newPlan(this.#context.id, this.#context.connectedMs, this.#site.config.site, this.#site.fleet.edits);
-  }
-
-  #read<T>(leaf: string): T | undefined {
-    return this.#site.state.shared.state.leaf({ collection: COLLECTION, key: this.#site.config.site, leaf })
-      ?.value as T;
-  }
-
-  #write(leaf: string, value: object): void {
-    const text = JSON.stringify(value);
-    if (text === JSON.stringify(this.#read(leaf))) return;
-    this.#site.state.shared.write({ collection: COLLECTION, key: this.#site.config.site, leaf }, JSON.parse(text));
   }
 }

@@ -1,6 +1,6 @@
 import { covers, msOf } from '../../../core/history/index.ts';
 import { deviceAtHub, pointForHub } from '../../../core/hub/device-name.ts';
-import { byKey, fingerprintOf, keyOf, type Suspect } from '../../../core/hub/history.ts';
+import { byKey, fingerprintOf, keyOf, relatedNames, type Suspect } from '../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Archive } from '../../archive/archive.ts';
@@ -36,12 +36,11 @@ export async function readingsIn({ archive, site, tags }: Evidence, span: Span):
  */
 export async function suspectsIn(evidence: Evidence, span: Span): Promise<Suspect[]> {
   const { archive, site, edits, retimings, isNumeric } = evidence;
-  const related = new Map<string, string[]>();
-  for (const edit of edits) {
-    const ends = edit.kind === 'delete' ? [] : [edit.from, edit.to].map((name) => deviceAtHub(site, site, name));
-    const names = [...new Set(ends.flatMap((name) => related.get(name) ?? name))];
-    for (const name of names) related.set(name, names);
-  }
+  const related = relatedNames(
+    edits.map((edit) =>
+      edit.kind === 'delete' ? [] : [edit.from, edit.to].map((name) => deviceAtHub(site, site, name)),
+    ),
+  );
   const suspects = new Map<string, Suspect>();
   let present: Map<string, Point[]> | undefined;
   for (const [fromMs, toMs, shiftMs] of [[...span, 0] as Retiming, ...retimings]) {
@@ -51,7 +50,7 @@ export async function suspectsIn(evidence: Evidence, span: Span): Promise<Suspec
     present ??= readings;
     const marks = await archive.read({ tags: { site: [site] }, measurement: MEASUREMENTS.deletion }, source);
     const deleted = marks
-      .filter(({ fields }) => fields['readings'])
+      .filter(({ fields }) => 'readings' in fields)
       .map((mark) => [pointForHub(site, { ...mark, fields: {} })]);
     for (const same of [...readings.values(), ...deleted]) {
       const point = same[0] as Point;

@@ -28,6 +28,7 @@ const STATES: Record<UplinkStatus['state'], [Tone, string]> = {
   unreachable: ['warn', 'Hub unreachable'],
   revoked: ['bad', 'Revoked'],
   'over-quota': ['bad', 'Over its quota'],
+  copy: ['bad', 'Refused as a copy'],
 };
 type Node = UplinkStatus & { id: string };
 const figure = (label: string, key: 'backlog' | 'sent' | 'stored'): Column<Node> => ({

@@ -1,0 +1,88 @@
+import { z } from 'zod';
+import { asBuffer, decodeJson } from '../bytes/index.ts';
+
+/*
+ * The claim section, by which a node shows that it continues the history that the hub has. Each response has a new position, which the
+ * node saves and presents with its next request. A backup or a copy of the node therefore has an outdated one. See docs/design/hub.md.
+ *
+ *     body   a claim as JSON; once that is admitted, only the run (6 bytes) and the position (6)
+ *     ack    flags (1), the next position (6) and, for a whole claim, the gaps as JSON
+ */
+
+export const GAPS_MAX = 64;
+export const RUN_BYTES = 6;
+const POSITION_BYTES = 6;
+const FLAG = { isBehind: 1, isContested: 2 };
+
+/** The hub's time in milliseconds, except that it always rises. */
+const position = z.int().min(0).max(9e12);
+const id = z.string().regex(/^[\w.-]{1,64}$/);
+const gaps = z.array(z.tuple([position, position])).max(GAPS_MAX);
+
+const claimSchema = z.object({
+  installation: id,
+  /** The ranges of positions that this site has lost by restoring backups. */
+  gaps,
+  /** Random for each process. */
+  run: id,
+  position,
+  /** The highest position of any node of the site, as far as this one knows. */
+  sitePosition: position,
+  /** A hash of the machine and the data folder. */
+  place: id,
+  /** Two processes with the same value cannot run at once, since they need the same folder's lock. */
+  lock: id,
+  intervalMs: z.number().positive(),
+});
+export type Claim = z.infer<typeof claimSchema>;
+export type Renewal = Pick<Claim, 'run' | 'position'>;
+
+export interface Admission {
+  position: number;
+  /** The hub has lost its record of earlier requests, and so perhaps their readings. */
+  isBehind: boolean;
+  /** Another process claims the site. The node settles that by presenting this position at once. */
+  isContested: boolean;
+  gaps?: Claim['gaps'] | undefined;
+}
+
+function bytesOf(value: number): Buffer {
+  const bytes = Buffer.alloc(POSITION_BYTES);
+  bytes.writeUIntBE(value, 0, POSITION_BYTES);
+  return bytes;
+}
+
+export function encodeClaim(claim: Claim | Renewal): Uint8Array {
+  if ('installation' in claim) return Buffer.from(JSON.stringify(claim));
+  return Buffer.concat([Buffer.from(claim.run, 'hex'), bytesOf(claim.position)]);
+}
+
+/** Throws if it is malformed. */
+export function decodeClaim(body: Uint8Array): Claim | Renewal {
+  if (body.length !== RUN_BYTES + POSITION_BYTES) return claimSchema.parse(decodeJson(body));
+  const bytes = asBuffer(body);
+  return {
+    run: bytes.toString('hex', 0, RUN_BYTES),
+    position: position.parse(bytes.readUIntBE(RUN_BYTES, POSITION_BYTES)),
+  };
+}
+
+export function encodeAdmission(admission: Admission): Uint8Array {
+  const flags = (admission.isBehind ? FLAG.isBehind : 0) | (admission.isContested ? FLAG.isContested : 0);
+  return Buffer.concat([
+    Buffer.of(flags),
+    bytesOf(admission.position),
+    Buffer.from(JSON.stringify(admission.gaps) ?? ''),
+  ]);
+}
+
+/** Throws if it is malformed. */
+export function decodeAdmission(ack: Uint8Array): Admission {
+  const [bytes, rest] = [asBuffer(ack), ack.subarray(1 + POSITION_BYTES)];
+  return {
+    position: position.parse(bytes.readUIntBE(1, POSITION_BYTES)),
+    isBehind: (bytes.readUInt8() & FLAG.isBehind) > 0,
+    isContested: (bytes.readUInt8() & FLAG.isContested) > 0,
+    gaps: rest.length > 0 ? gaps.parse(decodeJson(rest)) : undefined,
+  };
+}
