@@ -54,7 +54,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     : '';
   const hub =
     summary.hasHub && !options.disconnectHub
-      ? 'Once started, it sends its readings and deletions to its hub. For a trial copy, restore with --disconnect-hub instead.\n'
+      ? 'Once started, it sends its readings and deletions to its hub, unless the original still runs. For a trial copy, restore with --disconnect-hub instead.\n'
       : '';
   const text = `Restored ${contents}.\n${expiry}${hub}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
   return printResult(options.json, { ...summary, dataDir }, text);
