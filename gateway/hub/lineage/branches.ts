@@ -5,7 +5,7 @@ import { bucketStart, inBuckets, minus, type Span, union } from '../../../core/t
 import type { JsonDoc } from '../../cluster/crdt/index.ts';
 import type { Branch } from '../receiver.ts';
 
-const [BRANCH, LATE] = ['=branch', '=late.'];
+const [BRANCH, LATE, AHEAD] = ['=branch', '=late.', '=ahead'];
 /** A reading is on time if its timestamp is this close to the position at which it arrives. */
 const ON_TIME_MS = 600_000;
 const KEPT = { tenures: 32, lateHours: 64, spansPerHour: 8 };
@@ -34,6 +34,11 @@ export class Branches {
 
   get current(): SavedBranch | undefined {
     return this.#doc.read(BRANCH);
+  }
+
+  /** Follows the newest timestamp that was ahead of its position, as from a clock that is slightly fast. */
+  get aheadMs(): number {
+    return this.#doc.read(AHEAD) ?? 0;
   }
 
   /** `endMs` is the last position of the previous sender, if there was one. */
@@ -72,7 +77,12 @@ export class Branches {
   /** Notes the timestamps of a backlog or an import. Each hub node has its own list. Returns whether that has changed. */
   noteArrival(hubNode: string, position: number, timestampsMs: readonly number[]): boolean {
     const hours = new Set<number>();
-    for (const atMs of timestampsMs) if (Math.abs(atMs - position) > ON_TIME_MS) hours.add(bucketStart(atMs, HOUR_MS));
+    let newestMs = 0;
+    for (const atMs of timestampsMs) {
+      if (Math.abs(atMs - position) > ON_TIME_MS) hours.add(bucketStart(atMs, HOUR_MS));
+      else newestMs = Math.max(newestMs, atMs);
+    }
+    if (newestMs >= Math.max(position, this.aheadMs)) this.#doc.write(AHEAD, newestMs + 1);
     if (hours.size === 0) return false;
     const hourFrom = (ms: number): Span => [ms, ms + HOUR_MS];
     const list = [...(this.#doc.read<Late[]>(LATE + hubNode) ?? [])];

@@ -45,6 +45,11 @@ export class Claims {
     return Math.max(Math.round(this.#clock.wallMs()), this.#highest('issued') + 1);
   }
 
+  /** The position of the latest request. */
+  get last(): number {
+    return this.#highest('issued') || this.now;
+  }
+
   /** The site has spoken since a rival first did, and that rival is still calling. */
   get hasCopy(): boolean {
     return this.#rivals.some(
@@ -117,7 +122,7 @@ export class Claims {
     const [old, { installation, sitePosition }] = [this.branches.current, claim];
     // A hub of 0.4.0 recorded only that the name was invited again.
     const replacedMs = member.replaces && installation === member.id ? member.connectedMs : undefined;
-    const endMs = old ? this.#highest('issued') || this.now : replacedMs;
+    const endMs = old ? Math.max(this.last, this.branches.aheadMs) : replacedMs;
     const isSame = old?.installation === installation;
     const hasLost = isSame
       ? sitePosition < this.#highest('position')

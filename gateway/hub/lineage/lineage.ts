@@ -54,8 +54,8 @@ export class Lineage implements Receiver {
 
   /** Call it before readings are acknowledged. */
   async noteStored(site: string, timestampsMs: readonly number[]): Promise<void> {
-    const { branches, now } = this.#claimsOf(site);
-    if (branches.noteArrival(this.#site.config.id, now, timestampsMs)) await this.#flush();
+    const { branches, last } = this.#claimsOf(site);
+    if (branches.noteArrival(this.#site.config.id, last, timestampsMs)) await this.#flush();
   }
 
   ownershipOf(site: string): Ownership | undefined {
