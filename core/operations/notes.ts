@@ -20,7 +20,12 @@ export const NOTES = {
   list: operation('GET /notes', "List a device's notes, oldest first.", {
     console: true,
     scope: 'filter',
-    query: z.strictObject({ device, fromMs: timeMs, toMs: timeMs.describe('Not included.') }),
+    query: z.strictObject({
+      site: device.optional().describe('A site that is connected to this hub. Default: this site.'),
+      device,
+      fromMs: timeMs,
+      toMs: timeMs.describe('Not included.'),
+    }),
     response: z.array(noteSchema),
   }),
   add: operation('POST /notes', "Add a note to a device's charts and reports.", {

@@ -42,8 +42,8 @@ const counted = (count: number, noun: string, totalMs: number, isEstimated = fal
   count === 0
     ? `no ${noun}s found`
     : `${count} ${noun}${count === 1 ? '' : 's'}, ${isEstimated ? 'up to ' : ''}${durationText(totalMs)} in all`;
-const limitText = ({ operator, value }: CheckedLimit, unit: string): string =>
-  `${SIDES[operator]} ${value} ${unit}`.trim();
+const limitText = ({ operator, value, during }: CheckedLimit, unit: string): string =>
+  `${SIDES[operator]} ${value} ${unit}`.trim() + (during ? ' (part of the month)' : '');
 
 /** A page that needs no other file and no script. `toolbar` is HTML. */
 export function reportHtml(report: Report, toolbar = ''): string {
@@ -104,8 +104,10 @@ function sectionHtml(section: Section, report: Report): string {
     gapMs > 0 ? durationText(gapMs) : '',
   ]);
   const excursions = limits.map((limit) => {
+    const parts = limit.during?.map((ends) => `from ${ends.map((ms) => timeText(ms, timeZone)).join(' until ')}`);
+    const ofRule = parts ? `was checked ${parts.join(' and ')}, as that` : 'is the present one';
     const origin =
-      limit.rule === undefined ? 'was given for this record' : `is the present one of the alert rule “${limit.rule}”`;
+      limit.rule === undefined ? 'was given for this record' : `${ofRule} of the alert rule “${limit.rule}”`;
     const rows = limit.excursions.map((each) => [
       ...span(each, each.isEstimated ? 'up to ' : '', gapNote(each)),
       `${number(each.peak)} ${unit}`,

@@ -99,7 +99,13 @@ function limitCheck(limit: Limit, unit: Conversion): { result: CheckedLimit; add
     open.peak = Math[isUpper ? 'max' : 'min'](open.peak, unit.show(worst));
     open.isEstimated ||= !isBeyond(best);
   };
-  return { result, add };
+  const addDuring = (stretch: Band): void => {
+    for (const [from, to] of limit.during ?? []) {
+      const [fromMs, toMs] = [Math.max(from, stretch.fromMs), Math.min(to, stretch.toMs)];
+      if (fromMs < toMs) add({ ...stretch, fromMs, toMs });
+    }
+  };
+  return { result, add: limit.during ? addDuring : add };
 }
 
 async function caveatsOf(series: Series, { source, timeZone }: History, summarizedUntilMs: Map<number, number>) {

@@ -8,6 +8,8 @@ export interface Limit {
   value: number;
   /** Absent for a limit that was given with the request. */
   rule?: string;
+  /** At a hub, after the site was reinstalled or restored: the parts of the month in which it applies. */
+  during?: [fromMs: number, toMs: number][];
 }
 
 /** `isEstimated`: it includes summaries that were only partly beyond the limit, so it may have been shorter. */

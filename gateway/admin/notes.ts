@@ -33,6 +33,10 @@ export class Notes {
     return notes.filter(({ atMs }) => atMs >= fromMs && atMs < toMs).sort((a, b) => a.atMs - b.atMs);
   }
 
+  all(): Promise<Note[]> {
+    return this.#load(PREFIX);
+  }
+
   /** Throws USAGE at the limit. */
   async add(given: Omit<Note, 'id' | 'by'>, actor: Actor): Promise<Note> {
     const note = { id: randomBytes(6).toString('hex'), ...given, by: actor['by'] ?? '' };

@@ -1,9 +1,12 @@
 export { listBatteries } from './batteries.ts';
 export { SITE_PROBLEM, sendMail } from './channels/index.ts';
 export type { SiteContacts } from './core/index.ts';
+export { deviceLog } from './device-log.ts';
 export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { clockFindings, noDataFindings } from './findings.ts';
+export { metricAlerts } from './metric-alerts.ts';
 export { fillAlertMetrics } from './metrics.ts';
+export { movedEvents } from './moves.ts';
 export { deviceLabel } from './plain-words.ts';
 export { HEARTBEAT_KEY, ruleKey as alertRuleKey, withoutAcks } from './records.ts';
 export { notifySaved } from './saved-destinations.ts';

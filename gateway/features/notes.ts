@@ -5,6 +5,7 @@ import { Notes } from '../admin/index.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../api/index.ts';
 import { devicesIn } from '../edits/index.ts';
 import type { Feature, Site } from '../wiring/index.ts';
+import { siteViewOf } from './site-view.ts';
 
 /** Allows for a browser's clock that is ahead. */
 const AHEAD_MS_MAX = 300_000;
@@ -29,7 +30,10 @@ function serve(route: Route, site: Site): void {
   const all = () => adminAccess(config).required(notesOf(site), 'agreement');
   const exists = async (device: string) =>
     devices.has(device) || (await devicesIn(store, config.site).catch((): string[] => [])).includes(device);
-  route(NOTES.list, ({ query, sees }) => (sees?.(query.device) === false ? [] : (notesOf(site)?.list(query) ?? [])));
+  route(NOTES.list, async ({ query, sees }, { identity }) => {
+    const { records } = await siteViewOf(site, query.site, identity?.scope);
+    return records?.notes(query) ?? (sees?.(query.device) === false ? [] : (notesOf(site)?.list(query) ?? []));
+  });
   route(NOTES.add, async ({ body: { device, text, at = 'now' }, sees }, request) => {
     if (sees?.(device) === false || !(await exists(device)))
       throw new LatticeError('USAGE', (!sees && devices.warning([device])) || 'None of your devices has that name.');

@@ -15,11 +15,11 @@ import { quotasOf } from '../../core/net/http/index.ts';
 import { REPORTS, type ReportRequest } from '../../core/operations/reports.ts';
 import { isRawField, rolesOf } from '../../core/protocol/index.ts';
 import { metricLabel } from '../../core/protocol/words.ts';
-import { addMonths, type Limit, type Log, minuteAt, monthAt, type Report, sectionOf } from '../../core/report/index.ts';
+import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../core/report/index.ts';
 import { displayUnit, markedUnit } from '../../core/units/index.ts';
 import { factsOf, openSource, router, type SiteView } from '../api/index.ts';
 import { auditLogLines } from '../cluster/audit-log/index.ts';
-import { changesOf, type Subject } from '../reports/index.ts';
+import { changesOf, logsOf, namingOf, type Records } from '../reports/index.ts';
 import type { Feature, Site } from '../wiring/index.ts';
 import { alerts } from './alerts.ts';
 import { notesOf } from './notes.ts';
@@ -28,12 +28,17 @@ import { siteViewOf } from './site-view.ts';
 /** As for exports, each holds one page of readings. */
 const RUNNING_MAX = 32;
 const SECTIONS_MAX = 12;
-const AT_SITE: Log = { entries: [], caveat: 'Unknown at the hub. They are in the record that the site itself makes.' };
+const SYNC_TIMEOUT_MS = 10_000;
 
 /** A device's record of one month. */
 export const report: Feature = {
   name: 'report',
   start: (site) => ({
+    async onSiteMove(name, from, to) {
+      const { RecordStore } = await import('../hub/records/store.ts');
+      new RecordStore(site.state.shared, name).noteMoved(from, to);
+      await site.state.shared.flushed(SYNC_TIMEOUT_MS);
+    },
     routes(app) {
       const running = quotasOf(app).of('reports', RUNNING_MAX);
       router(app)(REPORTS.get, ({ query, user, sees }, { identity }) => {
@@ -63,19 +68,20 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
   const { source, readers } = openSource(view);
   try {
     const metrics = await partsOf(then, source, { ...request, units: request.units ?? settings.current.units }, range);
-    const rules = isOwn ? site.features.get(alerts)?.service : undefined;
+    const records = view.records ?? ownRecords(site, sees);
     const sections: Report['sections'] = [];
     for (const metric of metrics) {
-      const ofRules = await rules?.limitsOf({ device, metric: metric.field }, sees);
+      const ofRules = await records.limits({ ...range, ...metric, metric: metric.field });
       const limits = limitsOf(request, metric.unit.store, ofRules);
       sections.push(await sectionOf({ ...range, ...metric, limits }, { source: metric.source, timeZone, nowMs }));
     }
     // A deletion may also have named a hidden device's metric.
-    const otherMetric = request.metric ? undefined : (name: string) => `readings of ${sees ? 'another metric' : name}`;
-    const logs = isOwn
-      ? await logsOf(site, { ...range, timeZone, metrics, otherMetric }, sees)
-      : { alerts: AT_SITE, changes: AT_SITE, notes: AT_SITE };
+    const otherMetric = request.metric
+      ? undefined
+      : (name: string) => `readings of ${view.sees ? 'another metric' : name}`;
+    const { caveat, ...logs } = await logsOf(records, { ...range, timeZone, metrics, otherMetric });
     const warnings = [view, ...readers].flatMap(({ warnings = [] }) => [...warnings]);
+    if (caveat) warnings.push(caveat);
     if (isOwn && isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
     if (nowMs < whole.toMs) warnings.push('The month is not over yet.');
     return {
@@ -149,32 +155,24 @@ function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number,
   );
 }
 
-async function logsOf(
-  site: Site,
-  subject: Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string },
-  sees?: Sees,
-) {
-  const [{ device, fromMs, toMs, timeZone }, { names, edits }] = [subject, site.fleet];
-  const everNamed = [device, ...edits.edits.flatMap((edit) => (edit.kind === 'delete' ? [] : edit.from))];
-  const namesAt = (atMs: number) => everNamed.filter((name) => (names.moveSince(name, atMs)?.to ?? name) === device);
-  const group = site.cluster.agreement?.coordinator;
-  const own = { site: site.config.site, ownName: names.ownName(device), namesAt };
-  const changes = await changesOf(group ? auditLogLines(group) : [], { ...subject, ...own });
-  const events = await site.features.get(alerts)?.service?.ofDevice(subject, sees);
-  const notes = await notesOf(site)?.list({ device, fromMs, toMs });
-  // The audit log outlasts the alert history, but does not say whether a rule read a hidden device.
-  const older = changes.acks.filter(({ atMs }) => !sees && atMs < (events?.sinceMs ?? 0));
-  const log = (name: string, sinceMs: number, entries: Log['entries'] = []): Log => {
-    if (sinceMs <= fromMs) return { entries };
-    const reach = Number.isFinite(sinceMs) ? `reaches back only to ${minuteAt(sinceMs, timeZone)}` : 'cannot be read';
-    return { entries, caveat: `The ${name} ${reach}, so this list may be incomplete.` };
-  };
-  const ofMonth = notes?.map(({ atMs, text, by }) => ({ atMs, text, by }));
+function ownRecords(site: Site, sees?: Sees): Records {
+  const [service, group] = [site.features.get(alerts)?.service, site.cluster.agreement?.coordinator];
   return {
-    // The audit log begins with the site, before which there were no alerts either.
-    alerts: log('alert history', Math.max(changes.sinceMs, events?.sinceMs ?? 0), older.concat(events?.entries ?? [])),
-    changes: log('audit log', changes.sinceMs, changes.entries),
-    notes: { entries: ofMonth ?? [] },
+    limits: async ({ device, metric }) => service?.limitsOf({ device, metric }, sees) ?? [],
+    notes: async (query) => notesOf(site)?.list(query) ?? [],
+    async history(subject) {
+      const naming = namingOf(subject.device, site.fleet.names, site.fleet.edits.edits);
+      const changes = await changesOf(group ? auditLogLines(group) : [], {
+        ...subject,
+        ...naming,
+        site: site.config.site,
+      });
+      const { entries: events = [], sinceMs = 0 } = (await service?.ofDevice(subject, sees)) ?? {};
+      // The audit log does not say whether a rule read a hidden device.
+      const acks = changes.acks.filter(({ atMs }) => !sees && atMs < sinceMs);
+      // The audit log begins with the site, before which there were no alerts either.
+      return { ...changes, acks, events, gaps: [[0, Math.max(changes.sinceMs, sinceMs)]] };
+    },
   };
 }
 

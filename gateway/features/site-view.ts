@@ -2,13 +2,19 @@ import { type Scope, type Sees, seesSite } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { deviceKey } from '../../core/protocol/index.ts';
 import type { SiteView } from '../api/index.ts';
+import type { Records } from '../reports/index.ts';
 import { readPrices } from '../settings/index.ts';
 import type { Site } from '../wiring/index.ts';
 import { hub } from './hub.ts';
 import { connectedSites } from './sites.ts';
 
 /** The own site, or a site that is connected to this hub. Throws SITE_NOT_FOUND, alike for an unknown site and a hidden one. */
-export async function siteViewOf(site: Site, name = site.config.site, scope?: Scope, sees?: Sees): Promise<SiteView> {
+export async function siteViewOf(
+  site: Site,
+  name = site.config.site,
+  scope?: Scope,
+  sees?: Sees,
+): Promise<SiteView & { records?: Records }> {
   if (name === site.config.site) return { ...ownView(site), sees };
   const [directory, member] = [connectedSites(site), site.features.get(hub)?.current?.members.get(name)];
   if (!directory || !member || !seesSite(scope, name, site.config.site))
@@ -21,7 +27,16 @@ export async function siteViewOf(site: Site, name = site.config.site, scope?: Sc
       remedy: '`lattice hub sites` shows whether the site is in contact.',
     });
   const [{ clock, config }, warnings] = [site, shortfallsOf(summary, timeZone, problems)];
-  return { ...describeHistory(name, directory.descriptions(name)), timeZone, warnings, clock, store: config.store };
+  const view = {
+    ...describeHistory(name, directory.descriptions(name)),
+    timeZone,
+    warnings,
+    clock,
+    store: config.store,
+  };
+  const { RecordStore } = await import('../hub/records/store.ts');
+  const records = (await import('../hub/records/view.ts')).recordsOf(new RecordStore(site.state.shared, name), view);
+  return { ...view, records, prices: records.prices };
 }
 
 function ownView({ config: { site, store }, clock, decoding, devices, settings, state }: Site): SiteView {

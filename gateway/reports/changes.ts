@@ -76,13 +76,18 @@ function settingText(name: string, value: number | null | undefined, unit: Pick<
   return [value === null ? `no ${name}` : `${name} ${unit.field(value)} ${unit.symbol}`.trim()];
 }
 
-function deletionText({ details, atMs }: AuditEntry, subject: Subject): string | false {
+export function deletedRange({ details, atMs }: Pick<AuditEntry, 'details' | 'atMs'>, timeZone: string): TimeRange {
   const request = details as Partial<DeleteRequest> & { range?: TimeRange };
+  // An entry of 0.3.0 has only the times as they were typed.
+  const typed = (end: 'from' | 'to'): TimeRange => timeRangeOf({ [end]: request[end] }, timeZone, atMs);
+  return request.range ?? { fromMs: typed('from').fromMs, toMs: Math.min(typed('to').toMs, atMs) };
+}
+
+function deletionText({ details, atMs }: AuditEntry, subject: Subject): string | false {
+  const request = details as Partial<DeleteRequest>;
   const selects = (name: string, patterns = ['*']): boolean => patterns.some((each) => matchesPattern(each, name));
   if (!subject.namesAt(atMs).some((name) => selects(name, request.device))) return false;
-  // An entry of 0.3.0 has only the times as they were typed.
-  const typed = (end: 'from' | 'to'): TimeRange => timeRangeOf({ [end]: request[end] }, subject.timeZone, atMs);
-  const { fromMs, toMs } = request.range ?? { fromMs: typed('from').fromMs, toMs: Math.min(typed('to').toMs, atMs) };
+  const { fromMs, toMs } = deletedRange({ details, atMs }, subject.timeZone);
   const what = subject.metrics
     .filter(({ field }) => selects(field, request.metric))
     .map(({ label, unit }) => {

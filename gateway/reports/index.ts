@@ -1,2 +1,3 @@
-export { changesOf, type Subject } from './changes.ts';
+export { changesOf, deletedRange, type Subject } from './changes.ts';
+export { logsOf, namingOf, type Records } from './logs.ts';
 export { MAILS_KEY, mailsIn, ReportMails } from './mails.ts';

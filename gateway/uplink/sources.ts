@@ -1,5 +1,6 @@
 import { historySources } from './history/source.ts';
 import { readingsSources } from './readings/source.ts';
+import { recordsSource } from './records/source.ts';
 import type { SourceFactory } from './source.ts';
 import { StateSource } from './state/source.ts';
 
@@ -8,4 +9,5 @@ export const SOURCES: readonly SourceFactory[] = [
   (site, context) => new StateSource(site, context),
   readingsSources,
   historySources,
+  recordsSource,
 ];

@@ -19,6 +19,7 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
     factor: unitFactor(unit, price.per),
     rates: price.rates.map(({ from, to, amount }) => ({ from: msOfDay(from), to: msOfDay(to), amount })),
   }));
+  const handoversMs = [...new Set(prices.flatMap(({ during = [] }) => during.flat()))].sort((a, b) => a - b);
   const currencies = new Set<string | undefined>();
   const applied = new Set<string>();
   /** NaN once a share had no price. */
@@ -27,18 +28,27 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
 
   /** The price of one of the counter's units, and a time up to which it holds. */
   const rateAt = (timeMs: number) => {
-    const { amount, factor, currency, quantity, rates = [] } = tariffs.find(({ fromMs }) => fromMs <= timeMs) ?? {};
+    const {
+      amount,
+      factor,
+      currency,
+      quantity,
+      rates = [],
+    } = tariffs.find(
+      ({ fromMs, during }) => fromMs <= timeMs && during?.some(([from, to]) => from <= timeMs && timeMs < to) !== false,
+    ) ?? {};
     const offsetMs = utcOffsetMs(timeZone, timeMs);
     const midnightMs = bucketStart(timeMs + offsetMs, DAY_MS) - offsetMs;
     const clockMs = timeMs - midnightMs;
     const edgeMs =
       midnightMs + Math.min(DAY_MS, ...rates.flatMap(({ from, to }) => [from, to]).filter((ms) => ms > clockMs));
+    const handoverMs = handoversMs.find((ms) => ms > timeMs) ?? edgeMs;
     const isSteady = utcOffsetMs(timeZone, edgeMs) === offsetMs;
     return {
       currency,
       quantity,
       rate: Number(rates.find((rate) => isDuring(clockMs, rate))?.amount ?? amount) * Number(factor),
-      untilMs: isSteady ? edgeMs : Math.min(edgeMs, bucketStart(timeMs, QUARTER_MS) + QUARTER_MS),
+      untilMs: Math.min(edgeMs, handoverMs, isSteady ? edgeMs : bucketStart(timeMs, QUARTER_MS) + QUARTER_MS),
     };
   };
 

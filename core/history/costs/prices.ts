@@ -23,6 +23,8 @@ export interface Price {
   currency: string;
   per: string;
   rates: Rate[];
+  /** At a hub: the only periods in which it applies. */
+  during?: [fromMs: number, toMs: number][];
 }
 export type PriceKey = Pick<Price, 'quantity' | 'device' | 'metric' | 'from'>;
 

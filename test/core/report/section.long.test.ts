@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { exportEvents } from '../../../core/history/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { type Report, reportHtml, sectionOf } from '../../../core/report/index.ts';
+import { type Limit, type Report, reportHtml, sectionOf } from '../../../core/report/index.ts';
 import { displayUnit, type UnitSystem } from '../../../core/units/index.ts';
 import { sweep } from '../../support/tier.ts';
 import { collect } from '../history/collect.ts';
@@ -28,9 +28,9 @@ const LIMITS = [
 
 function section(
   readings: Reading[],
-  { range = OCTOBER, units = 'metric' as UnitSystem, storage = {} as Storage } = {},
+  { range = OCTOBER, units = 'metric' as UnitSystem, storage = {} as Storage, limits = LIMITS as Limit[] } = {},
 ) {
-  const series = { ...range, device: 'room', field: 'temperature', label: 'Air', limits: LIMITS };
+  const series = { ...range, device: 'room', field: 'temperature', label: 'Air', limits };
   return sectionOf(
     { ...series, unit: displayUnit(units, 'temperature') },
     { ...range, source: memorySeries(readings, storage), nowMs: NOW_MS },
@@ -51,6 +51,15 @@ async function page(readings: Reading[], more: Partial<Report> = {}, storage: St
     ...more,
   });
 }
+
+test('checks a limit only in its part of the month, and says so', async () => {
+  const limits: Limit[] = [
+    { operator: '>', value: 8, rule: 'warm', during: [[OCTOBER.fromMs, OCTOBER.fromMs + DAY_MS]] },
+  ];
+  const part = await section(steady(OCTOBER.fromMs, 3 * DAY_MS, STEP_MS, 9), { limits });
+  expect(part.limits).toMatchObject([{ count: 1, totalMs: DAY_MS }]);
+  expect(await page([], { sections: [part] })).toContain('checked from 2026-10-01 00:00 until 2026-10-02 00:00');
+});
 
 /** The model: a slot of ten minutes has a value, or NaN. */
 function runs(slots: Reading[], holds: (value: number) => boolean) {

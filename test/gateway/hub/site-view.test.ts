@@ -82,6 +82,7 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
   expect(own).toMatchObject({ label: 'room', sections: [{ limits: [{ rule: 'warm', count: 0 }] }] });
   expect(remote).toMatchObject({ label: ROOM.label, sections: [{ limits: [], bands: [{ min: 3 }, { min: 3 }] }] });
   expect(reportHtml(remote)).not.toMatch(/None recorded|<b>Dairy/);
+  expect(remote.warnings).toContainEqual(expect.stringContaining('shop has not sent its alert events'));
   expect(reportFileName(remote)).toBe(`shop-room-${request.month}.html`);
 
   const view = (sites: string[]) => siteViewOf(hub.site, 'shop', { devices: ['*'], locations: [], sites }, () => false);

@@ -53,7 +53,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
   const shiftMs = Math.round(Math.max(1, Math.round(spanMs / widthMs)) * widthMs);
   const site = useSite();
   const read = (query: Record<string, string | number>, signal: AbortSignal): Promise<Consumption> =>
-    api(`/api/history/consumption${queryString({ site, device, metric, ...query, cost: !site })}`, { signal });
+    api(`/api/history/consumption${queryString({ site, device, metric, ...query, cost: true })}`, { signal });
   const { data, error } = useChartData(
     [device, metric, range, isCompared],
     'spanMs' in range ? REFRESH_MS : undefined,

@@ -17,16 +17,15 @@ type Devices = readonly (readonly [id: string, label: string])[];
 
 /** Marks the devices' notes on the charts among its children, and lists them below. */
 export function WithNotes(props: { devices: Devices; range: TimeRange; children: ComponentChildren }) {
-  const { range } = props;
-  // A connected site's notes stay at that site.
-  const devices = useSite() ? [] : props.devices;
+  const { range, devices } = props;
+  const site = useSite();
   const { username, role } = useSession() ?? {};
   const mayWrite = useMayOperate();
   const [addingAtMs, onAdd] = useState<number>();
   const [removing, setRemoving] = useState<Note>();
   const { data, error, reload } = useChartData([devices, range], REFRESH_MS, (signal) => {
     const bounds = 'spanMs' in range ? { fromMs: boundsOf(range).fromMs } : range;
-    return Promise.all(devices.map(([device]) => gateway(NOTES.list, { query: { device, ...bounds }, signal })));
+    return Promise.all(devices.map(([device]) => gateway(NOTES.list, { query: { site, device, ...bounds }, signal })));
   });
   const notes = data?.flat().sort((a, b) => a.atMs - b.atMs) ?? [];
   const remove = () => gateway(NOTES.remove, { params: { id: removing?.id ?? '' } }).finally(reload);

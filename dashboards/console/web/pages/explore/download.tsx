@@ -41,8 +41,6 @@ export function requestOf({ devices, metrics, range }: DownloadProps['view']) {
 }
 
 export function DownloadCard(props: DownloadProps) {
-  // A connected site's prices stay at that site.
-  const hasPrices = useSite() === undefined;
   const [every, setEvery] = useState<(typeof ROWS)[number][0]>('');
   return (
     <Card title="Download">
@@ -50,7 +48,7 @@ export function DownloadCard(props: DownloadProps) {
         <SelectField label="Rows" value={every} options={ROWS} onChange={setEvery} />
         <div class="actions">
           <DownloadButton {...props} every={every} />
-          {every && hasPrices && <DownloadButton {...props} every={every} cost />}
+          {every && <DownloadButton {...props} every={every} cost />}
         </div>
       </div>
     </Card>

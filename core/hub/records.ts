@@ -1,0 +1,104 @@
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import { priceSchema } from '../operations/prices.ts';
+import { stateSectionSchema } from './state.ts';
+
+/*
+ * The records section: what a monthly record and a cost need besides readings. Items travel as in the state section, under
+ * `KIND/ID`. The audit log grows without limit, so its entries follow a cursor instead. The acknowledgement is the digest of the
+ * items, followed by the hub's cursor as JSON.
+ */
+
+const text = z
+  .string()
+  .overwrite((given) => given.slice(0, 500).replace(/[\p{Cc}\p{Cs}\u202a-\u202e\u2066-\u2069]/gu, ' '));
+const [texts, timeMs] = [z.array(text), z.number().min(-9e12).max(9e12)];
+const [label, flag, number] = [text.optional(), z.boolean().optional(), z.number().nullish()];
+const input = z.object({ metric: text, device: label, isQuantity: flag });
+const entry = <Act extends z.ZodType, Details extends z.ZodRawShape>(act: Act, details: Details) =>
+  z.object({ sequence: z.int(), atMs: timeMs, author: text, act, details: z.object({ by: label, ...details }) });
+const desired = z.object({
+  site: text,
+  device: text,
+  settings: z
+    .record(text, z.json())
+    .catch({})
+    .overwrite((all) => Object.fromEntries(Object.entries(all).filter(([name]) => /^calibration\b/i.test(name)))),
+});
+
+/** Parsing drops every field that is not named here, such as a rule's destinations. The site parses before it sends. */
+export const RECORDS = {
+  event: z.object({
+    sequence: z.int(),
+    isSilenced: flag,
+    isReminder: flag,
+    notification: z.object({
+      rule: text,
+      state: text,
+      devices: texts.max(100),
+      count: z.int(),
+      sinceMs: timeMs,
+      atMs: timeMs,
+      isMissing: flag,
+      ack: z.object({ by: label, comment: label }).optional(),
+    }),
+  }),
+  act: z.union([
+    entry(z.string().regex(/^(?:metric\.\w+|device\.merge|data\.delete|fleet\.desired\.set)\.failed$/), {
+      sequence: number,
+    }),
+    entry(z.enum(['alert.ack', 'device.merge']), { device: label, to: label, name: label, comment: label }),
+    entry(z.string().regex(/^metric\.\w+$/), {
+      device: text,
+      metric: text,
+      scale: number,
+      offset: number,
+      min: number,
+      max: number,
+    }),
+    entry(z.literal('data.delete'), {
+      device: texts.optional(),
+      metric: texts.optional(),
+      value: number,
+      above: number,
+      below: number,
+      range: z.object({ fromMs: timeMs, toMs: timeMs }),
+    }),
+    entry(z.literal('fleet.desired.set'), {
+      changes: z
+        .array(desired)
+        .overwrite((all) => all.filter(({ settings }) => Object.keys(settings).length > 0))
+        .min(1),
+    }),
+  ]),
+  move: z.object({ from: text, to: text, atMs: timeMs, names: z.array(z.tuple([text, text])) }),
+  rule: z.object({
+    name: text,
+    label,
+    /** Of two rules with the same limit, a record names the later. */
+    rank: z.int(),
+    selector: z.object({ devices: texts, exclude: texts, locations: texts }),
+    /** Only those that make the rule fire by themselves. */
+    checks: z.array(z.object({ inputs: z.array(input), operator: z.enum(['<', '<=', '>', '>=']), limit: z.number() })),
+  }),
+  place: z.object({ device: text, location: text }),
+  note: z.object({ id: text, device: text, atMs: timeMs, text, by: text, createdAtMs: timeMs }),
+  price: priceSchema,
+  about: z.object({ site: text, checkMs: z.number().max(86_400_000) }),
+};
+export type Kind = keyof typeof RECORDS;
+export type Recorded<K extends Kind> = z.output<(typeof RECORDS)[K]>;
+
+export const keyOf = (kind: string, id: string): string => `${kind}/${hash('sha256', id, 'base64url').slice(0, 12)}`;
+
+/** An audit entry's sequence number, the start of its hash, and the time since which the log is unbroken. */
+export const cursorSchema = z.tuple([z.int().min(0), z.string().max(8), timeMs]);
+export type Cursor = z.output<typeof cursorSchema>;
+export const START: Cursor = [0, '', 0];
+
+export const recordsSectionSchema = stateSectionSchema.pick({ set: true, range: true }).extend({
+  audit: z.object({ after: z.int(), to: cursorSchema, acts: z.array(z.unknown()).max(10_000) }).optional(),
+  /** Present if nothing is left to send. The alert history is unbroken from `sinceMs` up to its event `sequence`. */
+  end: z.object({ digest: z.int(), cursor: z.int(), sequence: z.int(), sinceMs: timeMs }).optional(),
+});
+export type RecordsSection = z.output<typeof recordsSectionSchema>;
