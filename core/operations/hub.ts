@@ -53,6 +53,28 @@ const uplink = z.object({
 });
 export type UplinkStatus = z.infer<typeof uplink>;
 
+export const hubDeletionSchema = z.object({
+  id: z.string(),
+  site: name,
+  kind: z
+    .enum(['delete', 'rename', 'merge', 'correction'])
+    .describe('A correction removed or replaced single readings.'),
+  state: z.enum(['kept', 'undoing', 'undone']),
+  atMs: z.number(),
+  expiresMs: z.number(),
+  devices: z.array(z.string()).describe('`*` stands for more than 100.'),
+  to: z.string().optional(),
+  spans: z.array(z.tuple([z.number(), z.number()])).describe('The time ranges of the readings.'),
+  readings: z.number(),
+  rollups: z.number().describe('Only those that the readings cannot reproduce.'),
+  bytes: z.number(),
+});
+export type HubDeletion = z.infer<typeof hubDeletionSchema>;
+const deletionFilter = {
+  site: name.optional(),
+  since: z.string().max(64).optional().describe('A date, or an age such as 2d.'),
+};
+
 const change = { access: 'admin', console: true, isSelfAudited: true } as const;
 
 export const HUB = {
@@ -89,6 +111,19 @@ export const HUB = {
     audit: 'hub.quota',
     body: quota,
     response: hubMemberSchema,
+  }),
+  deletions: operation('GET /hub/deletions', 'The deletions, renames and merges by sites in the last 30 days.', {
+    access: 'admin',
+    query: z.object(deletionFilter),
+    response: z.object({ deletions: z.array(hubDeletionSchema) }),
+  }),
+  undo: operation('POST /hub/deletions/undo', "Undo one deletion at this hub, or all of a site's since a time.", {
+    access: 'admin',
+    isSelfAudited: true,
+    audit: 'hub.undo',
+    body: z.strictObject({ id: z.string().max(64).optional(), ...deletionFilter }),
+    response: z.object({ undone: z.array(hubDeletionSchema.extend({ restored: z.number() })) }),
+    timeoutMs: DAY_MS,
   }),
   connect: operation('POST /hub/uplink', 'Connect this site to a hub.', {
     ...change,

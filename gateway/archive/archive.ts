@@ -118,6 +118,11 @@ export class Archive {
     return (await this.#any(({ client }) => client.query(statement))).length > 0;
   }
 
+  /** Writes to a retention policy, through any member of a group. */
+  writeTo(...write: Parameters<EmbeddedStoreClient['writeTo']>) {
+    return this.#any(({ client }) => client.writeTo(...write));
+  }
+
   selector({ tags, measurement = MEASUREMENTS.reading }: Series): string {
     return (this.victoria as MetricsQlReader).selector([`${measurement}_`], tags, '.+');
   }

@@ -9,6 +9,7 @@ import { edits } from './edits.ts';
 import { eviction } from './eviction.ts';
 import { dataExport } from './export.ts';
 import { hub } from './hub.ts';
+import { hubDeletions } from './hub-deletions.ts';
 import { hubGrafana } from './hub-grafana.ts';
 import { hubHistory } from './hub-history.ts';
 import { dataImport } from './import.ts';
@@ -61,6 +62,7 @@ export const FEATURES: readonly Feature[] = [
   hub,
   uplink,
   hubHistory,
+  hubDeletions,
   problems,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.

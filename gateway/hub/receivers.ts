@@ -1,3 +1,4 @@
+import { deletionsReceiver } from './deletions/deletions.ts';
 import { historyReceivers } from './history/receiver.ts';
 import { readingsReceivers } from './readings/receiver.ts';
 import type { ReceiverFactory } from './receiver.ts';
@@ -10,4 +11,5 @@ export const RECEIVERS: readonly ReceiverFactory[] = [
   (site, context) => new StateReceiver(site, context),
   historyReceivers,
   recordsReceiver,
+  deletionsReceiver,
 ];

@@ -148,6 +148,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['hub invite shop', /lattice hub connect hub1\./],
   ['hub quota shop --series-max 50', /series 50, values a day 20000000/],
   ['hub sites', /shop +invited/i],
+  ['hub deletions shop', /No deletions/],
+  ['hub undo --site shop --since 2d', /Nothing to undo/],
   ['hub revoke shop', /Revoked shop/],
   ['hub connect no-token', /not a hub's token/, 2],
   ['hub backfill', /not connected to a hub/, 2],

@@ -9,7 +9,7 @@ export interface Guard {
   /** Resolves with the readings that may be removed. */
   beforeRemove(points: Point[]): Promise<Point[]>;
   /** Resolves with the readings that may be written. */
-  beforeWrite(points: Point[]): Promise<Point[]>;
+  beforeWrite(points: Point[], onRead: (readings: number) => void): Promise<Point[]>;
   /** The times in which the hub rightly holds more than the site. */
   shared(): Span[];
 }

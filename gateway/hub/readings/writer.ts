@@ -5,6 +5,7 @@ import { printable, type Receipt } from '../../../core/hub/readings.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Guard } from '../deletions/guard.ts';
+import { assertStored } from '../history/editor.ts';
 import type { Sender } from '../receiver.ts';
 import type { HubOutputs } from './outputs.ts';
 import { OPERATION_VALUES, type Usage } from './usage.ts';
@@ -32,6 +33,8 @@ export type StoredListener = (from: Sender, points: readonly Point[]) => unknown
 
 /** Only small, recent batches share a write. A store may reject old points, and finding those must not delay other sites. */
 const GROUPED = { pointsMax: 1_000, ageMsMax: 3_600_000 };
+/** The charge, in values, for a stored reading that is compared with late ones. */
+const READ_COST = 0.1;
 
 /** The one way by which a site's readings reach the hub's stores. */
 export class HubWriter {
@@ -53,6 +56,25 @@ export class HubWriter {
   /** The listener sees the points that the store accepted, in any order and perhaps repeatedly. The write awaits it, and fails with it. */
   onStored(listener: StoredListener): void {
     this.#listeners.push(listener);
+  }
+
+  /** Durably writes back readings that the hub had, whatever the site's quota. Rejects with the store's errors. */
+  async restore(from: Sender, points: readonly Point[]): Promise<void> {
+    const { outputs, checkSpace, signal } = this.#options;
+    const flushes: Receipt['flush'][] = [];
+    for (let at = 0; at < points.length; at += GROUPED.pointsMax) {
+      // Restores the types that VictoriaMetrics has dropped.
+      const part = points.slice(at, at + GROUPED.pointsMax).map((point) => {
+        const typed = validated(from.site, point, Number.POSITIVE_INFINITY);
+        return typeof typed === 'string' ? point : typed;
+      });
+      await checkSpace?.(false);
+      const written = await outputs.write(part);
+      assertStored(written);
+      flushes.push(written.flush);
+      for (const listener of this.#listeners) await listener(from, part);
+    }
+    for (const flush of flushes) if (flush) await outputs.flushed(flush, signal);
   }
 
   /** Stores readings under the sender's name. Rejects with HUB_OVER_QUOTA or STORE_UNREACHABLE if the site must send them again. */
@@ -78,20 +100,24 @@ export class HubWriter {
     this.queue.add(from.site, points.length);
     try {
       if (checkSpace && valid.length > 0) await checkSpace(isLive);
+const charge = (read: number): void => usage.chargeWork(from, read * READ_COST, nowMs);
+      // An omitted reading would revert an undo. It counts as stored, so that the site does not report it.
+      const allowed = this.guardOf ? await this.guardOf(from).beforeWrite(valid, charge) : valid;
       const isGrouped = valid.length <= GROUPED.pointsMax && valid.every((one) => msOf(one) > nowMs - GROUPED.ageMsMax);
-      const { rejected, flush } = await (isGrouped ? outputs.writeGrouped(valid) : outputs.write(valid));
+      const { rejected, flush } = await (isGrouped ? outputs.writeGrouped(allowed) : outputs.write(allowed));
       const refused = new Set(rejected.map(({ index }) => index));
-      const stored = valid.filter((_, at) => !refused.has(at));
+      const stored = allowed.filter((_, at) => !refused.has(at));
+      const accepted = valid.length - refused.size;
       for (const listener of this.#listeners) await listener(from, stored);
       if (flush !== undefined && mustFlush) await outputs.flushed(flush, signal);
       if (valid.length > 0) this.fault = undefined;
       reason ??= rejected[0]?.reason;
       today.values += OPERATION_VALUES * rejected.length;
-      today.rejected += points.length - stored.length;
+      today.rejected += points.length - accepted;
       if (reason !== undefined) today.reason = printable(reason);
       return {
-        stored: stored.length,
-        rejected: points.length - stored.length,
+        stored: accepted,
+        rejected: points.length - accepted,
         reason,
         flush: mustFlush ? undefined : flush,
       };

@@ -44,6 +44,8 @@ POST /uplink public
 POST /hub/invitations admin console hub.invite
 POST /hub/sites/:name/revoke admin console hub.revoke
 POST /hub/sites/:name/quota admin console hub.quota
+GET /hub/deletions admin
+POST /hub/deletions/undo admin hub.undo
 POST /hub/uplink admin console hub.connect
 DELETE /hub/uplink admin console hub.disconnect
 GET /hub/uplink reader console
