@@ -96,7 +96,9 @@ export class Deletions implements Receiver {
 
   findings(): Finding[] {
     // A site that no longer retries here was revoked, or has turned to another node.
-const waiting = [...this.#keeper.faults.values()].filter(({ atMs }) => atMs > this.#site.clock.monotonicMs() - HOUR_MS / 4);
+    const waiting = [...this.#keeper.faults.values()].filter(
+      ({ atMs }) => atMs > this.#site.clock.monotonicMs() - HOUR_MS / 4,
+    );
     const unfinished = this.list()
       .filter(({ state }) => state === 'undoing')
       .map(({ id }) => ({

@@ -11,8 +11,8 @@ import { delay, inBuckets, union } from '../../../core/time/index.ts';
 import { auditLogOf } from '../../api/index.ts';
 import { auditedTransaction } from '../../cluster/audit-log/index.ts';
 import type { Finding, Site } from '../../wiring/index.ts';
+import type { Guard } from '../readings/guard.ts';
 import type { Sender } from '../receiver.ts';
-import type { Guard } from './guard.ts';
 import {
   conflicts,
   type Edit,

@@ -3,7 +3,7 @@ import { byKey, DAY_MS, HOUR_MS, keyOf, valuesOf } from '../../../core/hub/histo
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { bucketStart, inBuckets, type Span } from '../../../core/time/index.ts';
 import type { Archive } from '../../archive/archive.ts';
-import type { Guard } from './guard.ts';
+import type { Guard } from '../readings/guard.ts';
 import { deviceOf, fewNames } from './records.ts';
 import type { Page, Vault } from './vault.ts';
 
@@ -37,7 +37,11 @@ export function conflicts(points: Point[], others: Point[], isNumeric: boolean):
 export async function storedAt(
   archive: Archive,
   points: Point[],
-{ spanOf = instantOf, policy, onRead }: { spanOf?: typeof hourOf; policy?: string; onRead?(points: number): void } = {},
+  {
+    spanOf = instantOf,
+    policy,
+    onRead,
+  }: { spanOf?: typeof hourOf; policy?: string; onRead?(points: number): void } = {},
 ): Promise<Point[]> {
   const placeOf = (point: Point): string => `${deviceOf(point)} ${spanOf(point)[0]}`;
   const [wanted, found] = [new Set(points.map(placeOf)), [] as Point[][]];
@@ -45,12 +49,11 @@ export async function storedAt(
     const [site, device, spans] = [[day[0]?.tags['site'] as string], fewNames(day.map(deviceOf)), day.map(spanOf)];
     const series = { tags: device[0] === '*' ? { site } : { site, device }, policy };
     for await (const page of archive.pages(series, extentOf(spans))) {
-      if (!spans.some(([fromMs, toMs]) => fromMs < page[1] && toMs > page[0]))
-continue;
-const read = await archive.read(series, page);
-onRead?.(read.length);
-found.push(read.filter((point) => wanted.has(placeOf(point))));
-}
+      if (!spans.some(([fromMs, toMs]) => fromMs < page[1] && toMs > page[0])) continue;
+      const read = await archive.read(series, page);
+      onRead?.(read.length);
+      found.push(read.filter((point) => wanted.has(placeOf(point))));
+    }
   }
   return found.flat();
 }

@@ -17,8 +17,8 @@ import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts'
 import { type Clock, delay, minus, type Span } from '../../../core/time/index.ts';
 import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
-import type { Guard } from '../deletions/guard.ts';
 import type { Ownership } from '../lineage/lineage.ts';
+import type { Guard } from '../readings/guard.ts';
 import { ALWAYS, type Editor, type HubEdit, type Rewrite, STAGED } from './editor.ts';
 import { editorsOf } from './editors.ts';
 

@@ -4,9 +4,8 @@ import { msOf } from '../../../core/history/index.ts';
 import { printable, type Receipt } from '../../../core/hub/readings.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { Guard } from '../deletions/guard.ts';
-import { assertStored } from '../history/editor.ts';
 import type { Sender } from '../receiver.ts';
+import type { Guard } from './guard.ts';
 import type { HubOutputs } from './outputs.ts';
 import { OPERATION_VALUES, type Usage } from './usage.ts';
 import { validated } from './validate.ts';
@@ -70,7 +69,8 @@ export class HubWriter {
       });
       await checkSpace?.(false);
       const written = await outputs.write(part);
-      assertStored(written);
+      const refusal = written.rejected.find(({ reason }) => !reason.includes('retention'));
+      if (refusal) throw new LatticeError('STORE_REJECTED', refusal.reason);
       flushes.push(written.flush);
       for (const listener of this.#listeners) await listener(from, part);
     }
@@ -100,7 +100,7 @@ export class HubWriter {
     this.queue.add(from.site, points.length);
     try {
       if (checkSpace && valid.length > 0) await checkSpace(isLive);
-const charge = (read: number): void => usage.chargeWork(from, read * READ_COST, nowMs);
+      const charge = (read: number): void => usage.chargeWork(from, read * READ_COST, nowMs);
       // An omitted reading would revert an undo. It counts as stored, so that the site does not report it.
       const allowed = this.guardOf ? await this.guardOf(from).beforeWrite(valid, charge) : valid;
       const isGrouped = valid.length <= GROUPED.pointsMax && valid.every((one) => msOf(one) > nowMs - GROUPED.ageMsMax);

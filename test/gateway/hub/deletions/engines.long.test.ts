@@ -6,19 +6,20 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { Archive } from '../../../../gateway/archive/archive.ts';
 import { hub as feature } from '../../../../gateway/features/hub.ts';
 import { Deletions } from '../../../../gateway/hub/deletions/deletions.ts';
-import type { Guard } from '../../../../gateway/hub/deletions/guard.ts';
 import type { Edit } from '../../../../gateway/hub/deletions/pages.ts';
 import type { EditsReceiver } from '../../../../gateway/hub/history/receiver.ts';
 import type { Hub } from '../../../../gateway/hub/hub.ts';
+import type { Guard } from '../../../../gateway/hub/readings/guard.ts';
 import type { ReadingsReceiver } from '../../../../gateway/hub/readings/receiver.ts';
 import type { Sender } from '../../../../gateway/hub/receiver.ts';
 import { Monitor } from '../../../../gateway/outputs/victoria/monitor.ts';
 import { cleanup } from '../../../broker/support/harness.ts';
 import { startGroup } from '../../../store/group/stores.ts';
 import { PASSWORD, startEmbedded, startInfluxd, startVictoriaMetrics, USERNAME } from '../../../store/servers.ts';
+import { eventually } from '../../../support/eventually.ts';
 import { startHub } from '../../../support/hub.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
-import { sweep } from '../../../support/tier.ts';
+import { IS_FULL } from '../../../support/tier.ts';
 import { linesOf, reading, START_MS } from '../history/pair.ts';
 
 const POINTS = [
@@ -32,9 +33,12 @@ async function hubOn(server: { url: string; stop(): Promise<unknown> }, more: ob
   cleanup(() => server.stop());
   const store = { url: server.url, database: 'hub', username: USERNAME, password: PASSWORD, ...more };
   const { site, invite, call } = await startHub({ config: { store } });
-  await Promise.all([invite('shop'), site.store.ensureDatabase()]);
-  const { receiver, parts } = site.features.get(feature)?.current as Hub;
-  const [{ writer }, { rewrite }] = [receiver(SECTION.live) as ReadingsReceiver, receiver(SECTION.edits) as EditsReceiver];
+  await Promise.all([eventually(() => invite('shop')), site.store.ensureDatabase()]);
+  const { receiver, parts } = site.features.get(feature)!.current as Hub;
+  const [{ writer }, { rewrite }] = [
+    receiver(SECTION.live) as ReadingsReceiver,
+    receiver(SECTION.edits) as EditsReceiver,
+  ];
   const from: Sender = { site: 'shop', node: 'n', id: '', quota: {} };
   const [guard, archive] = [writer.guardOf?.(from) as Guard, new Archive(site.config.store, site)];
   cleanup(() => archive.close());
@@ -42,7 +46,12 @@ async function hubOn(server: { url: string; stop(): Promise<unknown> }, more: ob
   const [isNumeric, atMs] = [Boolean(archive.victoria), Date.now()];
   await writer.write(from, POINTS);
   return {
-    ...{ site, from, guard, archive, read, call },
+    site,
+    from,
+    guard,
+    archive,
+    read,
+    call,
     deletions: parts.find((part) => part instanceof Deletions) as Deletions,
     write: (...points: Point[]) => writer.write(from, points),
     edit: (id: string, given: Partial<Edit>) =>
@@ -67,6 +76,7 @@ async function undoesEverything(hub: TestHub): Promise<void> {
   await hub.edit('1', { ...ALL, value: 1 });
   await hub.write(POINTS[0] as Point);
   await hub.edit('2', { kind: 'merge', from: 'a', to: 'b' });
+  expect(await hub.read()).toHaveLength(4);
   await hub.edit('3', ALL);
   await hub.holds([]);
   await expect(hub.call(HUB.undo, { id: hub.deletions.list()[1]?.id })).rejects.toThrow(/Undo \w+ first/);
@@ -103,16 +113,30 @@ async function undoesRollups(hub: TestHub): Promise<void> {
     await hub.site.store.query(`CREATE RETENTION POLICY "${policy}" ON hub DURATION INF REPLICATION 1`).catch(() => {});
     await hub.archive.writeTo(rollups, { policy, signal });
   }
+  // Late readings outnumber the expired ones, and are rolled up in their place.
+  const floor = vi.spyOn(Archive.prototype, 'floorMs').mockResolvedValue(START_MS - 60 * DAY_MS);
+  onTestFinished(() => floor.mockRestore());
+  await hub.write(...[1, 2, 3].map((ms) => reading('x', START_MS - 91 * DAY_MS + ms, { t: 0 })));
+  for (const policy of ['1m', '1h'])
+    await hub.archive.writeTo([rollup('x', 91, { t_sum: 0, t_count: 3n })], { policy, signal });
   await hub.edit('4', { kind: 'merge', from: 'x', to: 'y' });
   await hub.edit('5', { ...ALL, devices: ['y'] });
-  const lines = async (policy: string) => linesOf(await hub.read({ policy, tags: { site: ['shop'], device: ['x', 'y'] } }));
+  const lines = async (policy: string) =>
+    linesOf(await hub.read({ policy, tags: { site: ['shop'], device: ['x', 'y'] } }));
   expect(await lines('1h')).toEqual([]);
   await hub.undoAll();
   for (const policy of ['1m', '1h']) expect(await lines(policy)).toEqual(linesOf(rollups));
+  await hub.holds(POINTS);
 }
 
 describe('on the embedded store', () => {
-  it('undoes every kind of removal in a group, and keeps the result', async () => {
+  it('undoes every kind of removal, and keeps the result', async () => {
+    const hub = await hubOn(await startEmbedded());
+    await undoesEverything(hub);
+    await undoesRollups(hub);
+  });
+
+  it.runIf(IS_FULL)('does so in a group', async () => {
     const { urls, stop } = await startGroup(3);
     const group = { members: urls.map((url, at) => ({ name: `s${at + 1}`, url })), copies: 2 };
     const hub = await hubOn({ url: urls[0] as string, stop }, { group });
@@ -151,13 +175,15 @@ describe('on the embedded store', () => {
 describeWithPeers('on InfluxDB', ['influxd'], () => {
   it('undoes every kind of removal, and keeps the result', async () => {
     const hub = await hubOn(await startInfluxd(), { driver: 'influx' });
+    // Without a series that stays, InfluxDB 1.6 hides the merged readings until their next write.
+    await hub.site.store.write([reading('own', START_MS, { t: 1 })]);
     await undoesEverything(hub);
     await undoesRollups(hub);
   });
 });
 
 describeWithPeers('on VictoriaMetrics', ['victoria-metrics'], () => {
-  it.runIf(sweep(0, 1))('undoes every kind of removal, and keeps the result', { timeout: 240_000 }, async () => {
+  it.runIf(IS_FULL)('undoes every kind of removal, and keeps the result', { timeout: 240_000 }, async () => {
     const server = await startVictoriaMetrics();
     // Flushes often, instead of waiting 15 s for each step.
     const timer = setInterval(() => fetch(`${server.url}/internal/force_flush`).catch(() => {}), 300);
