@@ -75,7 +75,10 @@ export class Keeper {
     const [records, vault, { site }] = [this.#records, this.#vault, from];
     if (records.undone(site).some((one) => one.edit === editHash)) return false;
     const about = edit.kind === 'delete' ? { devices: fewNames(edit.devices) } : { devices: [edit.from], to: edit.to };
-    const deletion = this.#open(from, [editHash, edit], { kind: edit.kind, edit: editHash, ...about });
+    // A retry continues its deletion, also that of a move whose end follows the clock.
+    const previous = records.of(site).findLast((one) => one.edit !== undefined && one.edit !== editHash);
+    const identity = [previous?.id, editHash, edit.atMs > this.#site.clock.wallMs() ? { ...edit, atMs: 'now' } : edit];
+    const deletion = this.#open(from, identity, { kind: edit.kind, edit: editHash, ...about });
     // An earlier attempt may have changed the rollups.
     const isRetry = deletion.isKept && (await vault.list(deletion)).length > 0;
     const expiringMs = isRetry ? undefined : await vault.archive.floorMs(this.#site.clock.wallMs() + KEEP_MS);
