@@ -231,6 +231,11 @@ export const ERROR_CODES = {
     what: 'A broker command was malformed or unauthorized.',
     remedy: 'Publish it directly to that broker with an operator account, or use `lattice drain`.',
   },
+  DRAIN_INCOMPLETE: {
+    what: 'A draining broker still has persistent sessions of offline clients. It keeps trying to move them.',
+    remedy:
+      'A restart keeps them. Before you remove the node, fix the cause and run `lattice drain BROKER --wait` again.',
+  },
   SESSIONS_LOST: {
     what: 'Persistent sessions, with their subscriptions and queued messages, were lost with a removed or wiped node.',
     remedy:
@@ -455,6 +460,10 @@ export const ERROR_CODES = {
   },
 
   // coordination
+  COORDINATION_MEMBER_DOWN: {
+    what: 'A member of etcd or ZooKeeper has not served a gateway for a minute. Another failure may cost the quorum.',
+    remedy: "Start or replace the member, or check its network. If it is retired, remove it from the site's endpoints.",
+  },
   COORDINATION_UNAVAILABLE: {
     what: 'The gateway cluster has no reachable quorum; nothing was changed.',
     remedy:
@@ -747,7 +756,8 @@ export const ERROR_CODES = {
   },
   TRANSACTION_IN_DOUBT: {
     what: 'The multi-site transaction is prepared, but its outcome is not yet known here.',
-    remedy: 'No action is needed; it resolves once the deciding cluster has a quorum.',
+    remedy:
+      'It resolves once the deciding cluster is reachable and has a quorum; `lattice fleet status` shows the sites.',
   },
   AUTHOR_REVOKED: {
     what: 'This audit log signing key was revoked.',

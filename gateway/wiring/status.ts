@@ -27,6 +27,8 @@ export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<Ga
       ...readings.retimer.problems(),
       ...features.with('findings').flatMap((each) => each.findings()),
       ...damageProblems(config.dataDir),
+      ...(cluster.agreement?.problems ?? []),
+      ...(cluster.sites?.problems() ?? []),
       ...(cluster.leaderTasks?.problems ?? []),
     ],
   };

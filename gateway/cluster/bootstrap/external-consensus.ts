@@ -6,6 +6,7 @@ import type { TcpTransport } from '../transport/index.ts';
 import { AdvertisedAddresses } from './advertised-addresses.ts';
 import type { ExternalConsensusConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
+import { watchMembers } from './engine-members.ts';
 import { Leadership } from './leadership.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
 
@@ -18,6 +19,8 @@ export class ExternalConsensus implements Consensus {
   readonly driver: ExternalConsensusConfig['driver'];
   readonly coordinator: Coordinator;
   readonly transport: TcpTransport;
+  problems: NonNullable<Consensus['problems']> = [];
+  readonly #config: ExternalConsensusConfig;
   readonly #addresses: AdvertisedAddresses;
   readonly #options: ConsensusOptions;
   readonly #leadership = new Leadership();
@@ -35,6 +38,7 @@ export class ExternalConsensus implements Consensus {
       transport: this.transport,
       advertise: config.advertise,
     });
+    this.#config = config;
     this.#options = options;
   }
 
@@ -42,6 +46,9 @@ export class ExternalConsensus implements Consensus {
   async start(): Promise<void> {
     await this.transport.start();
     void this.#addresses.run(this.#stopped.signal);
+    void watchMembers(this.#config, { ...this.#options, signal: this.#stopped.signal }, (problems) => {
+      this.problems = problems;
+    });
     this.#campaigning = this.#campaign();
   }
 

@@ -30,6 +30,8 @@ export interface Consensus {
   readonly listen: { host: string; port: number };
   /** The error that keeps this gateway out of the group, if any. */
   readonly failure?: unknown;
+  /** The members of an external engine that are down. */
+  readonly problems?: { code: string; reason: string }[];
   status(): Promise<ConsensusStatus>;
   /**
    * Calls the listener with a fencing token (the term, which grows with each leader) when this gateway becomes leader, and with

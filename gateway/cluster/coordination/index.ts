@@ -1,5 +1,10 @@
 export { etcdDriverSchema, openEtcdCoordinator } from './drivers/etcd/index.ts';
-export { checkZooKeeper, openZooKeeperCoordinator, zooKeeperDriverSchema } from './drivers/zookeeper/index.ts';
+export {
+  checkZooKeeper,
+  openZooKeeperCoordinator,
+  pingZooKeeper,
+  zooKeeperDriverSchema,
+} from './drivers/zookeeper/index.ts';
 export {
   claimFence,
   Election,

@@ -42,6 +42,8 @@ const SWEPT_PREFIXES = [preparedKey(''), decisionKey(''), doneKey(''), registerK
 /** Maximum keys read per prefix in one recovery sweep. Later sweeps reach the rest once these are deleted. */
 const KEYS_PER_SWEEP_MAX = 1_000;
 const AT_ONCE_MAX = 16;
+/** A transaction is reported once it has been prepared for this long, which outlasts an election or a restart. */
+const IN_DOUBT_MS = 120_000;
 
 /** Completes abandoned transactions at one site and deletes old records. Every site's leader runs it; concurrent instances are safe. */
 export class Recovery {
@@ -53,6 +55,8 @@ export class Recovery {
   #timer: Timer | undefined;
   #sweeping: Promise<void> | undefined;
   readonly counters = { committed: 0, aborted: 0, inDoubt: 0, forgotten: 0 };
+  /** The transactions that stay prepared here, as of the last sweep. `sites` is empty for a damaged record. */
+  overdue: { id: string; sites: string[] }[] = [];
 
   constructor(options: RecoveryOptions) {
     this.#options = { ...DEFAULTS, ...options };
@@ -84,6 +88,11 @@ export class Recovery {
     try {
       const work = sweep(this.#seen, await this.#records(), clock.monotonicMs(), retainMs);
       this.#seen = work.seen;
+      this.overdue = [...work.seen].flatMap(([key, seenMs]) => {
+        if (!key.startsWith(preparedKey('')) || clock.monotonicMs() - seenMs < IN_DOUBT_MS) return [];
+        const id = key.slice(preparedKey('').length);
+        return { id, sites: work.recover.find((each) => each.id === id)?.prepared.participants ?? [] };
+      });
       for (const key of work.damaged) {
         onTrouble(new LatticeError('TRANSACTION_IN_DOUBT', `${key} does not contain a valid transaction record.`));
       }

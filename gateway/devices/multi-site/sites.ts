@@ -49,6 +49,7 @@ export interface FleetStatus extends SitesStatus {
 }
 
 const STATUS_TIMEOUT_MS = 2_000;
+const PROBLEMS_MAX = 10;
 
 /** Coordinates and serves multi-site transactions. On the leader, it also recovers abandoned ones. */
 export class Sites {
@@ -124,6 +125,14 @@ export class Sites {
     if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);
     const [found] = await readCommitted(group, [desiredKey(site, device)], { signal: this.#stopped.signal });
     return desiredIn(found);
+  }
+
+  /** Only the leader has any. */
+  problems(): { code: string; reason: string }[] {
+    return (this.#recovery?.overdue ?? []).slice(0, PROBLEMS_MAX).map(({ id, sites }) => ({
+      code: 'TRANSACTION_IN_DOUBT',
+      reason: `Transaction ${id} across ${sites.join(', ') || 'sites'} is still in doubt, so its devices' settings are locked.`,
+    }));
   }
 
   async status(): Promise<FleetStatus> {

@@ -1,9 +1,11 @@
 import { expect, vi } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
+import { openSite } from '../../../cli/clients/site.ts';
 import { fullStatus } from '../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import type { TestSite } from '../../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';
 
 export const DEVICES = 12;
@@ -21,6 +23,16 @@ export async function command(node: TestMesh, line: string, exit = 0): Promise<s
   const { code, stdout, stderr } = await lattice(...words.split(' '), '--data', node.dataDir, ...tail);
   expect(code, `${line}: ${stdout}${stderr}`).toBe(exit);
   return exit === 0 ? stdout : stdout + stderr;
+}
+
+/** Advances the test clock, which does not wait for etcd or ZooKeeper, with a read from them after each second. */
+export async function passWithEngine({ node, clock }: TestSite, seconds: number): Promise<void> {
+  const { coordinator } = openSite({ data: node.dataDir, json: false });
+  for (const endMs = clock.monotonicMs() + seconds * 1_000; clock.monotonicMs() < endMs; ) {
+    await clock.advance(1_000, { stepMs: 1_000 });
+    await coordinator.get('any', { timeoutMs: 60_000 });
+  }
+  await coordinator.close();
 }
 
 /** Publishes rounds of readings, a second apart in timestamp, and knows what the site must hold. */

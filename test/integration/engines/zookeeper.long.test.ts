@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { openSite } from '../../../cli/clients/site.ts';
 import { coordinatorContract } from '../../contract/coordinator.ts';
 import { recipesContract } from '../../contract/recipes.ts';
@@ -11,11 +11,11 @@ import {
   zooKeeperDriverTests,
 } from '../../gateway/cluster/coordination/zookeeper-driver.ts';
 import { Ensemble } from '../../gateway/cluster/coordination/zookeeper-server.ts';
-import { TestNode } from '../../support/in-process/index.ts';
+import { startSite, TestNode } from '../../support/in-process/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers, ZOOKEEPER_JAR } from '../../support/peers.ts';
-import { command, Readings, upWithEnv } from './site.ts';
+import { command, passWithEngine, Readings, upWithEnv } from './site.ts';
 
 // The driver's suites are here so that they share the ensemble.
 describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
@@ -29,6 +29,18 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
   recipesContract('ZooKeeper', () => zooKeeperCluster(ensemble));
   zooKeeperDriverTests(() => ensemble);
   rollbackContract('ZooKeeper', () => restorableZooKeeper(ensemble));
+
+  it('names a member in `status` once it has been dead for a minute', async () => {
+    await ensemble.heal();
+    onTestFinished(() => ensemble.heal());
+    const site = await startSite({ args: ['--zookeeper', `${ensemble.endpoints.join()}/watched`] });
+    const dead = await ensemble.killLeader();
+    await passWithEngine(site, 30);
+    await patiently(() => command(site.node, 'status'));
+    await passWithEngine(site, 100);
+    const status = await command(site.node, 'status', 1);
+    expect(status.match(/ZooKeeper member \S+/g)).toEqual([`ZooKeeper member ${dead}`]);
+  });
 
   describe('a site', () => {
     const readings = new Readings();
@@ -73,6 +85,7 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
       await client.close();
       await readings.balanced(first);
       await readings.charted(second);
+      await ensemble.heal();
       expect(await patiently(() => command(second, 'status'))).toMatch(
         /Cluster \(zookeeper\) +gateway-\d is the leader/,
       );

@@ -49,8 +49,11 @@ export class Ensemble {
     await this.#leader();
   }
 
-  async killLeader(): Promise<void> {
-    await this.#kill(await this.#leader());
+  /** Resolves with its endpoint. */
+  async killLeader(): Promise<string | undefined> {
+    const at = await this.#leader();
+    await this.#kill(at);
+    return this.endpoints[at];
   }
 
   /** Stops every member with its connections open. Resolves with a function that resumes them. */

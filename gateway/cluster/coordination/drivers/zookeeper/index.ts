@@ -16,3 +16,7 @@ export async function openZooKeeperCoordinator(
 export async function checkZooKeeper(config: ZooKeeperDriverConfig, clock: Clock): Promise<void> {
   await (await import('./probes.ts')).checkAccess(config, clock);
 }
+
+export async function pingZooKeeper(address: string, config: ZooKeeperDriverConfig, clock: Clock): Promise<void> {
+  await (await import('./probes.ts')).ping(address, config, clock);
+}

@@ -27,6 +27,12 @@ export async function checkAccess(config: ZooKeeperDriverConfig, clock: Clock): 
   throw new LatticeError('COORDINATION_UNAVAILABLE', reasons.join('; '));
 }
 
+/** Rejects unless the member serves a read, which it does only as part of a quorum. */
+export async function ping(address: string, config: ZooKeeperDriverConfig, clock: Clock): Promise<void> {
+  const znodes = new Znodes(address, config, clock);
+  await znodes.read('ping').finally(() => znodes.connection.close());
+}
+
 /** The member that says it leads, by the `srvr` command, which an ensemble may disable. Never rejects. */
 export function findLeader(endpoints: readonly string[], clock: Clock): Promise<string | undefined> {
   const ask = async (address: string): Promise<string> => {

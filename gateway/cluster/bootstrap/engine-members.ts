@@ -1,0 +1,39 @@
+import { delay } from '../../../core/time/index.ts';
+import { openEtcdCoordinator, pingZooKeeper } from '../coordination/index.ts';
+import type { ExternalConsensusConfig } from './config.ts';
+import type { ConsensusOptions } from './types.ts';
+
+const PROBE_INTERVAL_MS = 30_000;
+/** Failed probes in a row. They span a minute, so that a member's restart is not reported. */
+const FAILURES_MIN = 3;
+
+/** Probes each endpoint of etcd or ZooKeeper, because the drivers hide a dead member until the quorum is lost. */
+export async function watchMembers(
+  config: ExternalConsensusConfig,
+  options: Pick<ConsensusOptions, 'clock' | 'random'> & { signal: AbortSignal },
+  report: (problems: { code: string; reason: string }[]) => void,
+): Promise<void> {
+  const { clock, signal } = options;
+  const probe = async (endpoint: string): Promise<unknown> => {
+    if (config.driver === 'zookeeper') return pingZooKeeper(endpoint, config, clock);
+    const member = await openEtcdCoordinator({ ...config, endpoints: [endpoint] }, options);
+    return member.get(' ', { signal }).finally(() => member.close());
+  };
+  let failures: number[] = [];
+  while (config.endpoints.length > 1) {
+    await delay(clock, PROBE_INTERVAL_MS, signal);
+    if (signal.aborted) return;
+    const hasFailed = (await Promise.allSettled(config.endpoints.map(probe))).map(
+      ({ status }) => status === 'rejected',
+    );
+    // That is reported as an outage of the engine, and says nothing about any one member.
+    if (hasFailed.every(Boolean)) continue;
+    failures = hasFailed.map((isFailure, at) => (isFailure ? (failures[at] ?? 0) + 1 : 0));
+    const down = config.endpoints.filter((_, at) => (failures[at] as number) >= FAILURES_MIN);
+    const nameOf = (endpoint: string): string =>
+      config.driver === 'etcd' ? `etcd member ${new URL(endpoint).host}` : `ZooKeeper member ${endpoint}`;
+    report(
+      down.map((each) => ({ code: 'COORDINATION_MEMBER_DOWN', reason: `The ${nameOf(each)} is down or cut off.` })),
+    );
+  }
+}
