@@ -117,6 +117,8 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
     ingress,
     reports: () => parts.flatMap((part) => part.health?.() ?? []),
     drainableClients: () => server.drainableClients(),
+    moveSessions: () => sessions.moveSessions(),
+    sessionsLeft: () => sessions.sessionsLeft(),
   });
   const { balancer } = monitoring;
   const sessions: Sessions = createSessions(context, {
@@ -199,7 +201,7 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
     hasAlternative() {
       // A link can still appear to be up after a network failure, so skip the peers whose heartbeats have stopped.
       const silent = replication?.silentPeers() ?? [];
-      return balancer.isAnyAvailable(federation.reachable().filter((peer) => !silent.includes(peer)));
+      return balancer.available(federation.reachable()).some((peer) => !silent.includes(peer));
     },
     hasDiskFault: () => store.fault !== undefined,
     isWatchingAlone: () => feed.held.isActive && !balancer.isDraining && federation.reachable().length === 0,

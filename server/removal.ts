@@ -32,7 +32,7 @@ export function checkRemoval(
   const online = leaving.filter((node) => node.online);
   if (online.length > 0) {
     refuse(
-      `${list(online)}: still online, and may hold readings that are not stored yet. Stop it first, or add --force.`,
+      `${list(online)}: still online, and may hold readings that are not stored yet, or persistent sessions. Drain and stop it first, or add --force.`,
     );
   }
   if (!hasQuorum) refuse(`Without ${list(leaving)} there is no Raft quorum. Add --force to continue ${lastCopy}`);

@@ -9,6 +9,7 @@ import {
   type BrokerReply,
   brokerCommandSchema,
   meshTopic,
+  type SessionsLeft,
 } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
@@ -28,6 +29,8 @@ export interface BalancerOptions {
   /** Publishes as the broker itself. */
   publish: (topic: string, payload: Buffer) => void;
   drainableClients: () => { close(): void }[];
+  moveSessions: () => void;
+  sessionsLeft: () => Promise<SessionsLeft>;
   /** Whether the broker was draining when it last stopped. */
   wasDraining: boolean;
   /** Persists the drain state; resolves once it is on disk. */
@@ -82,10 +85,10 @@ export class Balancer {
       .join(' ');
   }
 
-  /** Whether one of these brokers accepts devices. */
-  isAnyAvailable(ids: readonly string[]): boolean {
+  /** Those of these brokers that accept devices, sorted. */
+  available(ids: readonly string[]): string[] {
     const brokers = this.#health === undefined ? [] : this.#roster.list(this.#health);
-    return brokers.some(({ id, weight }) => weight > 0 && ids.includes(id));
+    return brokers.filter(({ id, weight }) => weight > 0 && ids.includes(id)).map(({ id }) => id);
   }
 
   publishHealth({ isPeriodic = false } = {}): void {
@@ -101,8 +104,11 @@ export class Balancer {
     } else if (identity.role !== 'operator') {
       this.#refuse(identity, id, 'COMMAND_INVALID', 'Broker commands require the operator role.');
     } else {
-      void this.#execute(identity, command.method).then(() => {
-        this.#reply({ id, isDraining: this.isDraining, clientsLeft: this.#options.drainableClients().length });
+      void this.#execute(identity, command.method).then(async () => {
+        // Clients are counted first, because one that leaves meanwhile adds an offline session.
+        const clientsLeft = this.#options.drainableClients().length;
+        const sessions = this.isDraining && (await this.#options.sessionsLeft());
+        this.#reply({ id, isDraining: this.isDraining, clientsLeft, ...sessions });
       });
     }
   }

@@ -6,6 +6,7 @@ export interface DrainOptions {
   clock: Clock;
   random: Random;
   drainableClients: () => { close(): void }[];
+  moveSessions: () => void;
 }
 
 /** Time for clients that follow the broker list to finish in-flight work and move. */
@@ -21,8 +22,8 @@ export function staysWhileDraining(role: Role): boolean {
 }
 
 /**
- * Disconnects clients after a grace period, in small batches with jitter. Runs until undone, to catch clients that were still
- * connecting.
+ * Disconnects clients after a grace period, in small batches with jitter, and moves offline sessions. Runs until undone, to catch
+ * clients that were still connecting.
  */
 export class Drain {
   readonly #options: DrainOptions;
@@ -55,6 +56,7 @@ export class Drain {
 
   #closeBatch(size: number): void {
     const { clock, random, drainableClients } = this.#options;
+    this.#options.moveSessions();
     for (const client of drainableClients().slice(0, size)) client.close();
     const delayMs = BATCH_INTERVAL_MS * (0.5 + random.next());
     this.#timer = clock.setTimer(delayMs, () => this.#closeBatch(size));

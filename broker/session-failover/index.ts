@@ -1,2 +1,3 @@
 export { LostSessions } from './lost-sessions.ts';
+export { userSessionKeys } from './notes.ts';
 export type { FailoverParts } from './parts.ts';

@@ -58,12 +58,19 @@ export class LostSessions {
     this.#timer.cancel();
   }
 
-  async #check(): Promise<void> {
-    const { config, store, port, cluster, clock, log, graceMs } = this.#options;
+  /** Brings this broker's list up to date. */
+  async publish(): Promise<void> {
+    const { store, port } = this.#options;
     const own = `${port.brokerId}/${port.incarnation}`;
     const keys = userSessionKeys(store.state);
     const list = keys.length === 0 ? undefined : { count: keys.length, keys: keys.slice(0, KEYS_LISTED_MAX) };
     if (!isDeepStrictEqual(list, this.lists.get(own))) await this.lists.set(own, list);
+  }
+
+  async #check(): Promise<void> {
+    const { config, port, cluster, clock, log, graceMs } = this.#options;
+    const own = `${port.brokerId}/${port.incarnation}`;
+    await this.publish();
     // Only one broker reports, because the loss is acknowledged on each node that does.
     const isFirst = cluster.reachable().every((id) => id > port.brokerId || this.#removed.includes(id));
     for (const [name, { count, keys: listed }] of this.lists.list('#')) {

@@ -1,5 +1,6 @@
 export { accountOf, clientIdOf, sessionKey } from '../persistence/state/index.ts';
 export { type ClaimRequest, Claims } from './claims.ts';
+export { Evacuation, type Offer } from './evacuation.ts';
 export { PAGE_BYTES } from './move-protocol.ts';
 export { Mover, type MoveStore } from './mover.ts';
 export type { ExportedSession } from './session-exporter.ts';

@@ -15,7 +15,10 @@ export type MoveStep = 'session' | 'deliveries' | 'confirm' | 'rest' | 'end';
 
 export interface MoveRequest {
   clientId: string;
-  /** The timestamp of the requester's claim on the client id. Only the newest known claim may take a session. */
+  /**
+   * The timestamp of the requester's claim on the client id. Only the newest known claim may take a session. An offered session
+   * (evacuation.ts) has no claim; a random number below 1 identifies its import.
+   */
   stampMs: number;
   step: MoveStep;
   /**

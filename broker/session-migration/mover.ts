@@ -105,7 +105,11 @@ export class Mover {
 
   /** Imports a session from a holder that was discovered late. */
   fetch(clientId: string, stampMs: number, from: string): void {
-    if (this.#importers.get(clientId)?.has(from) !== true) void this.#takeFrom(clientId, stampMs, from, NO_BARRIER);
+    if (!this.#isStopped && !this.isTaking(clientId, from)) void this.#takeFrom(clientId, stampMs, from, NO_BARRIER);
+  }
+
+  isTaking(clientId: string, from: string): boolean {
+    return this.#importers.get(clientId)?.has(from) === true;
   }
 
   /** Stops importing and keeps what has arrived. Call when the client moves on or starts a clean session. */

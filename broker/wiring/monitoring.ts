@@ -6,8 +6,9 @@ import { MosquittoTopics } from '../monitoring/mosquitto-topics.ts';
 import { SystemTopics } from '../monitoring/system-topics.ts';
 import type { Ingress, MqttServer } from '../mqtt/server/index.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
+import type { SessionDrain } from './session-drain.ts';
 
-interface MonitoringOptions extends Pick<MqttServer, 'drainableClients'> {
+interface MonitoringOptions extends Pick<MqttServer, 'drainableClients'>, SessionDrain {
   ingress: Ingress;
   /** Every part's fields of the health report. */
   reports: () => Partial<BrokerHealth>[];
@@ -21,7 +22,7 @@ export interface Monitoring extends BrokerPart {
 
 export function createMonitoring(context: BrokerContext, options: MonitoringOptions): Monitoring {
   const { config, brokerId, site, store, messageRouter, traffic } = context;
-  const { ingress, reports, drainableClients } = options;
+  const { ingress, reports, ...drain } = options;
   const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
   const systemTopics = new SystemTopics(publishSystem);
   const mosquittoTopics = new MosquittoTopics(publishSystem);
@@ -43,7 +44,7 @@ export function createMonitoring(context: BrokerContext, options: MonitoringOpti
     },
     publishSystem,
     publish: (topic, payload) => ingress.publishOwn(topic, payload),
-    drainableClients,
+    ...drain,
     remember: (isDraining) => context.drainMark.set(isDraining),
   });
   const metrics =

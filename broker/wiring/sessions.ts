@@ -6,6 +6,7 @@ import type { Feed } from './feed.ts';
 import type { Links } from './links.ts';
 import { fireOrphanedWills, fireWill } from './orphaned-wills.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
+import { createSessionDrain, type SessionDrain } from './session-drain.ts';
 
 /** With replication, a session counts as lost if no broker has adopted it in this time. */
 const ADOPTION_MS_MAX = 20_000;
@@ -21,7 +22,7 @@ interface SessionsOptions {
 }
 
 /** The MQTT server, with the sessions and wills of its clients. */
-export interface Sessions extends BrokerPart {
+export interface Sessions extends BrokerPart, SessionDrain {
   server: MqttServer;
   lostSessions: LostSessions;
 }
@@ -47,6 +48,7 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
     ...(hotPath && { openFastPath: (connection, stream) => hotPath.openFastPath(connection, stream) }),
   });
   return {
+    ...createSessionDrain({ ...shared, balancer, server, roaming, lostSessions }),
     server,
     lostSessions,
     async start() {

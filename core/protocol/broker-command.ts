@@ -12,12 +12,23 @@ export const brokerCommandSchema = z.object({
 });
 export type BrokerCommand = z.infer<typeof brokerCommandSchema>;
 
+/** Omitted unless draining, and by 0.4.0, which moves no offline sessions. */
+const sessionsLeftSchema = z.object({
+  /** Persistent sessions of offline clients that still have to move. */
+  sessionsLeft: z.int().min(0).optional(),
+  sessionsConnected: z.int().min(0).optional(),
+  /** Set while none of `sessionsLeft` can move. */
+  obstacle: z.string().optional(),
+});
+export type SessionsLeft = z.infer<typeof sessionsLeftSchema>;
+
 export const brokerReplySchema = z.union([
   z.object({
     id: z.string(),
     isDraining: z.boolean(),
     /** Clients that still have to leave, excluding links, operators and consoles. */
     clientsLeft: z.int().min(0),
+    ...sessionsLeftSchema.shape,
   }),
   z.object({ id: z.string(), code: z.string(), reason: z.string() }),
 ]);

@@ -24,7 +24,13 @@ export {
   alertsViewSchema,
   alertTestResultSchema,
 } from './alert-rules.ts';
-export { type BrokerCommand, type BrokerReply, brokerCommandSchema, brokerReplySchema } from './broker-command.ts';
+export {
+  type BrokerCommand,
+  type BrokerReply,
+  brokerCommandSchema,
+  brokerReplySchema,
+  type SessionsLeft,
+} from './broker-command.ts';
 export {
   BROKER_URLS_MAX,
   BROKERS_LISTED_MAX,

@@ -5,5 +5,5 @@ export { ClientAuthenticator, connackCodeOf } from './client-authenticator.ts';
 export { type ClientCertificate, clientCertificateReader } from './client-certificate.ts';
 export { mayPublish, maySubscribe, Permissions, permissionsOf } from './permissions.ts';
 export { followRetainedAccounts } from './retained-accounts.ts';
-export { forbiddenShares, restrictStoredSessions, storedPermissions } from './stored-sessions.ts';
+export { forbiddenShares, identityOf, restrictStoredSessions, storedPermissions } from './stored-sessions.ts';
 export { TOPIC_BYTES_MAX, topicFault } from './topic-limit.ts';

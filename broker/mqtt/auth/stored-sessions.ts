@@ -14,7 +14,7 @@ export function storedPermissions(policy: Policy, key: string): Permissions | un
   return identity && new Permissions(policy, identity, clientIdOf(key));
 }
 
-function identityOf({ users, records }: AccountDirectory, username: string): Identity | undefined {
+export function identityOf({ users, records }: AccountDirectory, username: string): Identity | undefined {
   if (username === ANONYMOUS.username) return ANONYMOUS;
   if (users.has(username)) return users.get(username);
   return records.has(username) ? { username, role: 'device' } : undefined;

@@ -168,6 +168,16 @@ export class ConnectHandler {
     return Object.assign(reason, { returnCode: connackCodeOf(reason) });
   }
 
+  /** Runs `create` unless the session is being created already. At a limit, evicts nothing and returns the reason instead. */
+  withRoom(key: string, owner: Identity, create: () => Promise<void>): string | undefined {
+    if (this.#creating.has(key)) return undefined;
+    const limit = this.#options.store.state.sessions.has(key) ? undefined : this.#reachedLimit(owner);
+    if (limit !== undefined) return limit;
+    this.#creating.set(key, owner.username);
+    void create().finally(() => this.#creating.delete(key));
+    return undefined;
+  }
+
   /** At a limit, returns the account's session that must make room. Throws SESSIONS_EXHAUSTED if it has none to spare. */
   #checkSessions(key: string, identity: Identity): Session | undefined {
     const limit = this.#creating.has(key) ? undefined : this.#reachedLimit(identity);

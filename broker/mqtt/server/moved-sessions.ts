@@ -17,6 +17,7 @@ export interface MovedSessionsOptions {
   store: BrokerStore;
   offline: Pick<OfflineSessions, 'end'>;
   isConnected: (session: Session) => boolean;
+  isOffered?: (clientId: string) => boolean;
 }
 
 type MoveParts = Pick<BrokerRecord & { kind: 'moveBegin' }, 'subscriptions' | 'incoming' | 'inflight' | 'known'>;
@@ -30,11 +31,13 @@ const KNOWN_EXPORTED_MAX = 16_384;
 export class MovedSessions implements MoveStore {
   readonly #store: BrokerStore;
   readonly #isConnected: (session: Session) => boolean;
+  readonly #isOffered: MovedSessionsOptions['isOffered'];
   readonly #brokerId: string;
   readonly #incarnation: () => string;
   readonly end: (clientId: string) => Promise<void>;
 
-  constructor({ brokerId, incarnation, store, isConnected, offline }: MovedSessionsOptions) {
+  constructor({ brokerId, incarnation, store, isConnected, isOffered, offline }: MovedSessionsOptions) {
+    this.#isOffered = isOffered;
     this.end = (clientId) => offline.end(clientId);
     this.#store = store;
     this.#isConnected = isConnected;
@@ -77,6 +80,13 @@ export class MovedSessions implements MoveStore {
     const ids = deliveries.filter((each) => identities.has(this.#global(identityOf(each)))).map(({ id }) => id);
     const records = chunksOf(ids, IDS_PER_RECORD);
     await Promise.all(records.map((some) => this.#store.commit({ kind: 'given', clientId, ids: some })));
+    if (!this.#isOffered?.(clientId)) return;
+    // A group's message goes to only one of the two offline sessions, and this one would drop it if it came after the last page.
+    const filters = [...(this.#sessionOf(clientId)?.subscriptions.keys() ?? [])].filter((each) =>
+      each.startsWith('$share/'),
+    );
+    for (const some of chunksOf(filters, SUBSCRIPTIONS_PER_RECORD))
+      await this.#store.commit({ kind: 'unsubscribe', clientId, filters: some });
   };
 
   install = async (clientId: string, from: string, image: SessionImage): Promise<void> => {

@@ -74,6 +74,7 @@ export class MqttServer {
   readonly #presence: Presence;
   readonly #keyRotation: KeyRotation;
   readonly #switches: SwitchConnections;
+  readonly connectHandler: ConnectHandler;
 
   constructor(options: MqttServerOptions) {
     this.#options = options;
@@ -100,6 +101,7 @@ export class MqttServer {
       log: throttled,
       claim: (connection, username) => this.#presence.claim(connection, username),
     });
+    this.connectHandler = connectHandler;
     options.roaming.onTakenOver = (clientId, connection, error) => this.#presence.takeOver(clientId, connection, error);
     this.#keyRotation = new KeyRotation(options);
     const subscriptions = new Subscriptions({ ...options, switches, log: throttled, keyRotation: this.#keyRotation });

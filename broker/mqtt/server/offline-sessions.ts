@@ -45,12 +45,15 @@ export class OfflineSessions {
     for (const clientId of this.#options.store.state.sessions.keys()) this.restore(clientId);
   }
 
-  restore(clientId: string): void {
+  /** `offlineMs`: how long the client has been offline, if the session's timestamp cannot tell. */
+  restore(clientId: string, offlineMs = 0): void {
     const { store, clock, isClockSynced } = this.#options;
     const session = store.state.sessions.get(clientId);
     if (session === undefined) return;
     const sinceMs = isClockSynced() ? session.expiry?.sinceMs : undefined;
-    session.offlineSinceMs = clock.monotonicMs() - (sinceMs === undefined ? 0 : Math.max(0, clock.wallMs() - sinceMs));
+    session.offlineSinceMs =
+      clock.monotonicMs() - (sinceMs === undefined ? offlineMs : Math.max(0, clock.wallMs() - sinceMs));
+    this.#cancelExpiry(clientId);
     this.#scheduleExpiry(session, 0);
   }
 
@@ -90,17 +93,21 @@ export class OfflineSessions {
     if (session?.offlineSinceMs !== undefined) this.#scheduleExpiry(session, MIGRATION_GRACE_MS);
   }
 
+  /** Whether the session is following its client to another broker. */
+  isLeaving(session: Session): boolean {
+    const fetchedMs = this.#fetchedMs.get(session) ?? Number.NEGATIVE_INFINITY;
+    return this.#options.clock.monotonicMs() - fetchedMs <= MIGRATION_GRACE_MS;
+  }
+
   /** The account's session that has been offline for longest, except for those that are migrating. */
   oldestAbandoned(username: string): Session | undefined {
-    const { store, clock } = this.#options;
+    const { store } = this.#options;
     let [oldest, oldestMs]: [Session | undefined, number] = [undefined, Number.POSITIVE_INFINITY];
     for (const session of store.state.sessions.values()) {
       const { offlineSinceMs = oldestMs, clientId, isGateway, move } = session;
       if (session.username !== username || offlineSinceMs >= oldestMs || isGateway || store.isEnding(clientId))
         continue;
-      const fetchedMs = this.#fetchedMs.get(session) ?? Number.NEGATIVE_INFINITY;
-      if (move === undefined && clock.monotonicMs() - fetchedMs > MIGRATION_GRACE_MS)
-        [oldest, oldestMs] = [session, offlineSinceMs];
+      if (move === undefined && !this.isLeaving(session)) [oldest, oldestMs] = [session, offlineSinceMs];
     }
     return oldest;
   }
@@ -121,7 +128,7 @@ export class OfflineSessions {
     const { store } = this.#options;
     const session = store.state.sessions.get(clientId);
     if (session === undefined || store.isEnding(clientId)) return false;
-    const leftMs = delayS * 1_000 - this.#offlineMs(session);
+    const leftMs = delayS * 1_000 - this.offlineMs(session);
     if (leftMs <= 0) return false;
     this.#takeWill(clientId);
     const timer = this.#setTimer(leftMs, () => this.#takeWill(clientId)?.publish());
@@ -142,14 +149,14 @@ export class OfflineSessions {
     }
   }
 
-  #offlineMs({ offlineSinceMs }: Session): number {
+  offlineMs({ offlineSinceMs }: Session): number {
     return offlineSinceMs === undefined ? 0 : this.#options.clock.monotonicMs() - offlineSinceMs;
   }
 
   #leftMs(session: Session): number {
     const { expiry } = session;
     const expiryMs = expiry ? this.grantExpiry(expiry.intervalS) * 1_000 : this.#options.config.limits.sessionExpiryMs;
-    return expiryMs - this.#offlineMs(session);
+    return expiryMs - this.offlineMs(session);
   }
 
   #scheduleExpiry(session: Session, delayMsMin: number): void {

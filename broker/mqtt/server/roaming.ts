@@ -4,7 +4,7 @@ import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { Cluster } from '../../federation/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Session } from '../../persistence/state/index.ts';
-import { type ClaimRequest, Claims, Mover } from '../../session-migration/index.ts';
+import { type ClaimRequest, Claims, type Evacuation, Mover, type Offer } from '../../session-migration/index.ts';
 import type { MessageRouter } from './message-router.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
@@ -41,6 +41,8 @@ interface Arrival extends PromiseWithResolvers<void> {
 const STAND_IN = '/';
 /** How long a transfer waits for the other brokers to apply the session's subscriptions. */
 const SETTLE_TIMEOUT_MS = 2_000;
+/** By this time, a claim has reached every broker. */
+const CLAIM_SETTLED_MS = 5_000;
 
 /** Keeps one connection per client id across the mesh, and migrates the session to it. */
 export class Roaming {
@@ -51,6 +53,7 @@ export class Roaming {
   readonly #arrivals = new Map<string, Arrival>();
   readonly sessions: MovedSessions;
   failover: Failover | undefined;
+  evacuation: Evacuation | undefined;
   /** Called to close a connection whose client id was claimed at another broker. */
   onTakenOver: (clientId: string, connection: number, error: LatticeError) => void = () => {};
 
@@ -64,6 +67,7 @@ export class Roaming {
       incarnation,
       store,
       isConnected,
+      isOffered: (clientId) => this.evacuation?.attemptOf(clientId) !== undefined,
       offline: options.offline,
     });
     this.sessions = sessions;
@@ -73,8 +77,10 @@ export class Roaming {
       log,
       store: sessions,
       isCurrent: (clientId, stampMs, broker) => {
+        if (stampMs < 1) return this.evacuation?.attemptOf(clientId)?.to === broker;
         const isCurrent = this.#claims.isCurrent(clientId, stampMs, broker);
         if (isCurrent) options.offline.resumedElsewhere(clientId);
+        if (isCurrent) this.evacuation?.withdraw(clientId);
         return isCurrent;
       },
       timeoutMs: transferTimeoutMs,
@@ -90,7 +96,10 @@ export class Roaming {
         // Report no session if its expiry interval is 0, because it ends with its connection.
         return session?.expiry?.intervalS === 0 || store.isEnding(clientId) ? undefined : session;
       },
-      onClaimed: (clientId, broker, isClean) => this.failover?.claimed(clientId, broker, isClean),
+      onClaimed: (clientId, broker, isClean) => {
+        this.evacuation?.withdraw(clientId);
+        this.failover?.claimed(clientId, broker, isClean);
+      },
       close: (clientId, connection, error) => {
         this.#mover.abort(clientId);
         this.onTakenOver(clientId, connection, error);
@@ -119,6 +128,7 @@ export class Roaming {
   claim(request: ClaimRequest): Promise<string[]> {
     // Abort any session migration for an older connection, which would continue under an obsolete claim.
     this.#mover.abort(request.clientId);
+    this.evacuation?.withdraw(request.clientId);
     const claimed = this.#claims.claim(request);
     const { failover } = this;
     return failover === undefined ? claimed : claimed.then((holders) => this.#admit(failover, request, holders));
@@ -147,6 +157,36 @@ export class Roaming {
 
   isClaimed(clientId: string): boolean {
     return this.#claims.stampOf(clientId) !== undefined;
+  }
+
+  /** Whether a session may move without its client: nothing uses it here, and the client has not just connected anywhere. */
+  isIdle(clientId: string): boolean {
+    const { store, cluster } = this.#options;
+    if (this.isClaimed(clientId) || this.sessions.isConnected(clientId) || store.isEnding(clientId)) return false;
+    if (this.failover?.isObsolete(clientId, cluster.brokerId)) return false;
+    return this.#claims.isCurrent(clientId, store.hlc.now() - CLAIM_SETTLED_MS, cluster.brokerId);
+  }
+
+  isTaking(clientId: string, from: string): boolean {
+    return this.#mover.isTaking(clientId, from);
+  }
+
+  /** Creates an offered session, and fetches its contents in the background. `importId`: see MoveRequest.stampMs. */
+  async takeOffered({ clientId, username, expiry, offlineMs }: Offer, from: string, importId: number): Promise<void> {
+    const { store, offline } = this.#options;
+    this.evacuation?.withdraw(clientId);
+    const existing = store.state.sessions.get(clientId);
+    const isLatest = existing === undefined || offline.offlineMs(existing) > offlineMs;
+    await Promise.all([
+      store.commit({ kind: 'session', clientId, username, isGateway: false }),
+      isLatest && store.commit({ kind: 'expiry', clientId, expiry }),
+      // A migrating session is not evicted.
+      this.sessions.install(clientId, from, { subscriptions: [], incoming: [], inflight: [], known: [] }),
+    ]);
+    if (this.isClaimed(clientId)) return;
+    if (isLatest) offline.restore(clientId, offlineMs);
+    if (this.isIdle(clientId)) this.#mover.fetch(clientId, importId, from);
+    else if (existing === undefined) await offline.end(clientId);
   }
 
   /** Migrates the client's session here from the brokers in `holders`. Resolves once delivery may start. */

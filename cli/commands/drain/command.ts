@@ -6,11 +6,12 @@ export function addDrainCommand(program: Command, audited: Audited): void {
   meshOptions(program.command('drain <broker>'))
     .description('move clients off a broker for maintenance')
     .option('--undo', 'accept clients again', false)
-    .option('--wait', 'wait until all clients have left', false)
+    .option('--wait', 'wait until all clients and offline sessions have left', false)
     .details(`
 The broker refuses new clients. Lattice devices and gateways finish in-flight messages and switch brokers; after 5
-s, other clients are disconnected in batches. Federation links, operators and consoles stay connected. A drain
-persists across restarts until --undo.
+s, other clients are disconnected in batches, and the persistent sessions of offline clients move to other brokers.
+If those cannot move for 30 s, --wait gives the reason and exits with 1. Federation links, operators and consoles
+stay connected. A drain persists across restarts until --undo.
 
 Examples:
   $ lattice drain broker-1 --wait

@@ -23,10 +23,12 @@ type DrainState = Extract<BrokerReply, { isDraining: boolean }>;
 
 const REPLY_TIMEOUT_MS = 5_000;
 const PROGRESS_INTERVAL_MS = 500;
+/** Long enough for a broker to try several peers. */
+const BLOCKED_MS_MAX = 30_000;
 
 /**
- * Drains a broker, or undoes that; `wait` blocks until no clients remain. Throws USAGE for an unknown broker, UNREACHABLE,
- * AUTH_FAILED, COMMAND_INVALID.
+ * Drains a broker, or undoes that; `wait` blocks until no clients or offline sessions remain. Throws USAGE for an unknown broker,
+ * UNREACHABLE, AUTH_FAILED, COMMAND_INVALID, DRAIN_INCOMPLETE.
  */
 export async function drain({ data, broker: id, undo, wait, json }: DrainOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
@@ -46,12 +48,23 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
       io().stderr.write(
         `No other broker accepts devices, so they cannot connect until \`lattice drain ${id} --undo\`.\n`,
       );
-    while (wait && !undo && state.clientsLeft > 0) {
+    let progressMs = systemClock.monotonicMs();
+    while (wait && !undo && (state.clientsLeft > 0 || state.sessionsLeft)) {
       await delay(systemClock, PROGRESS_INTERVAL_MS);
       const before = state;
       state = await remote.ask('drain');
-      if (state.clientsLeft !== before.clientsLeft) say(state);
+      const hasChanged = state.clientsLeft !== before.clientsLeft || state.sessionsLeft !== before.sessionsLeft;
+      if (hasChanged) say(state);
+      if (hasChanged || state.obstacle === undefined) progressMs = systemClock.monotonicMs();
+      if (systemClock.monotonicMs() - progressMs > BLOCKED_MS_MAX)
+        throw new LatticeError('DRAIN_INCOMPLETE', `${id} cannot move its offline sessions. ${state.obstacle}`);
     }
+    if (!undo && state.sessionsLeft === undefined)
+      io().stderr.write(`${id} is too old to move the sessions of offline clients. Upgrade it before you remove it.\n`);
+    if (state.clientsLeft === 0 && state.sessionsConnected)
+      io().stderr.write(
+        `${id} keeps ${counted(state.sessionsConnected, 'persistent session')} of connected operators or switches. Disconnect them before you remove it.\n`,
+      );
     return EXIT.ok;
   } finally {
     await client.endAsync(true);
@@ -116,12 +129,15 @@ class BrokerRemote {
   }
 }
 
-function jsonLine(broker: string, { isDraining, clientsLeft }: DrainState): string {
-  return JSON.stringify({ broker, isDraining, clientsLeft });
+function jsonLine(broker: string, { isDraining, clientsLeft, sessionsLeft }: DrainState): string {
+  return JSON.stringify({ broker, isDraining, clientsLeft, sessionsLeft });
 }
 
-function text(broker: string, { isDraining, clientsLeft }: DrainState): string {
+function text(broker: string, { isDraining, clientsLeft, sessionsLeft }: DrainState): string {
   if (!isDraining) return `${broker} is accepting clients.`;
-  if (clientsLeft === 0) return `${broker} is drained: no clients left. Its links stay up.`;
-  return `${broker} is draining: ${count(clientsLeft)} ${clientsLeft === 1 ? 'client' : 'clients'} left.`;
+  if (clientsLeft === 0 && !sessionsLeft) return `${broker} is drained: no clients left. Its links stay up.`;
+  const sessions = sessionsLeft ? ` and ${counted(sessionsLeft, 'offline session')}` : '';
+  return `${broker} is draining: ${counted(clientsLeft, 'client')}${sessions} left.`;
 }
+
+const counted = (amount: number, noun: string): string => `${count(amount)} ${noun}${amount === 1 ? '' : 's'}`;

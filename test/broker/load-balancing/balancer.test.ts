@@ -19,6 +19,8 @@ it('publishes address changes immediately and throttles weight changes', async (
     healths: () => [],
     publish: () => {},
     drainableClients: () => [],
+    moveSessions: () => {},
+    sessionsLeft: async () => ({}),
     wasDraining: false,
     remember: async () => {},
     publishHealth: () => brokerHealth('b1', [], fields),
