@@ -1,21 +1,23 @@
 import type { TimeRange } from '../../core/history/index.ts';
+import { ALERT_HISTORY_MAX } from '../../core/protocol/index.ts';
 import type { LogEntry } from '../../core/report/index.ts';
 import { isAboutSites } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
-/**
- * The events of a device's alerts that were active in a range. `events` are those that the user sees. Older events than `sinceMs`
- * have been trimmed.
- */
-export function deviceLog(
-  mirror: Pick<Mirror, 'events' | 'rules'>,
-  events: EventRecord[],
-  query: TimeRange & { device: string },
-) {
-  const kept = [...mirror.events.values()].sort((a, b) => a.sequence - b.sequence);
-  // An event that awaits delivery outlives newer ones, so only the last unbroken run is complete.
-  const sinceMs = kept.findLast(({ sequence }, at) => sequence !== (kept[at - 1]?.sequence ?? 0) + 1)?.queuedMs ?? 0;
+/** Older events may have been trimmed. One that awaits delivery outlives newer ones, so the last gap counts. */
+export function completeSinceMs({ events, head }: Pick<Mirror, 'events' | 'head'>): number {
+  const kept = [...events.values()].sort((a, b) => a.sequence - b.sequence);
+  const first = kept.findLast(({ sequence }, at) => {
+    const expected = (kept[at - 1]?.sequence ?? 0) + 1;
+    // A newer gap is a reminder, which is deleted on delivery.
+    return sequence !== expected && expected <= head.sequence - ALERT_HISTORY_MAX;
+  });
+  return first?.queuedMs ?? 0;
+}
+
+/** The events of a device's alerts that were active in a range. `events` are those that the user sees. */
+export function deviceLog(mirror: Pick<Mirror, 'rules'>, events: EventRecord[], query: TimeRange & { device: string }) {
   const entries = events.flatMap(({ notification, isReminder, isSilenced }): LogEntry[] => {
     const { rule, devices, count, state, ack, atMs } = notification;
     if (isAboutSites(notification.when)) return [];
@@ -28,5 +30,5 @@ export function deviceLog(
     const text = `“${mirror.rules.get(rule)?.label ?? rule}” ${notification.isMissing ? '(no data) ' : ''}${event}${doubt}${ack?.comment ? `: ${ack.comment}` : ''}`;
     return [{ atMs, text, by: ack?.by }];
   });
-  return { entries: entries.sort((a, b) => a.atMs - b.atMs), sinceMs };
+  return entries.sort((a, b) => a.atMs - b.atMs);
 }

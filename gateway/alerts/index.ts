@@ -1,10 +1,10 @@
 export { listBatteries } from './batteries.ts';
 export { SITE_PROBLEM, sendMail } from './channels/index.ts';
 export type { SiteContacts } from './core/index.ts';
-export { deviceLog } from './device-log.ts';
+export { completeSinceMs, deviceLog } from './device-log.ts';
 export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { clockFindings, noDataFindings } from './findings.ts';
-export { metricAlerts } from './metric-alerts.ts';
+export { firesOnAnyCheck, metricAlerts } from './metric-alerts.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { movedEvents } from './moves.ts';
 export { deviceLabel } from './plain-words.ts';

@@ -5,6 +5,8 @@ import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 import { activeAlerts } from './views.ts';
 
+export const firesOnAnyCheck = (when: string): boolean => !/\b(?:and|not)\b|&&|!(?!=)/i.test(when);
+
 /** The fixed limits that rules set for a device's metric, in the metric's own unit, and the firings that are still in the history. */
 export function metricAlerts(
   { mirror, directory }: { mirror: Mirror; directory: Pick<Directory, 'entryOf' | 'locationOf'> },

@@ -35,9 +35,9 @@ import {
   writtenWhen,
 } from './core/index.ts';
 import { currentOf } from './current.ts';
-import { deviceLog } from './device-log.ts';
+import { completeSinceMs, deviceLog } from './device-log.ts';
 import { Engine, type EngineOptions } from './engine.ts';
-import { metricAlerts } from './metric-alerts.ts';
+import { firesOnAnyCheck, metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
 import { plainWords } from './plain-words.ts';
 import {
@@ -142,13 +142,14 @@ export class AlertService {
     const limits = new Map<string, Limit>();
     for (const { rule, operator, value } of (await this.ofMetric(query, sees)).thresholds) {
       const { when = '', label = rule } = this.engine.mirror.rules.get(rule) ?? {};
-      if (!/\b(?:and|not)\b|&&|!(?!=)/i.test(when)) limits.set(operator + value, { operator, value, rule: label });
+      if (firesOnAnyCheck(when)) limits.set(operator + value, { operator, value, rule: label });
     }
     return [...limits.values()];
   }
 
-  async ofDevice(query: TimeRange & { device: string }, sees?: Sees): Promise<ReturnType<typeof deviceLog>> {
-    return deviceLog(this.engine.mirror, await this.#events(this.#scoped(sees)), query);
+  async ofDevice(query: TimeRange & { device: string }, sees?: Sees) {
+    const entries = deviceLog(this.engine.mirror, await this.#events(this.#scoped(sees)), query);
+    return { entries, sinceMs: completeSinceMs(this.engine.mirror) };
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {

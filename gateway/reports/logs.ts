@@ -5,6 +5,9 @@ import type { Span } from '../../core/time/index.ts';
 import type { DeviceNames, Edit } from '../edits/index.ts';
 import type { changesOf, Subject } from './changes.ts';
 
+/** The audit entry and the event of one acknowledgement are at most this far apart. */
+const SAME_ACK_MS = 10_000;
+
 type DeviceMonth = Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string };
 /** Alert events may be missing in the `gaps`. With a `caveat`, anything may be. */
 type History = Awaited<ReturnType<typeof changesOf>> & {
@@ -48,7 +51,9 @@ export async function logsOf(records: Records, subject: DeviceMonth) {
     return text ? { entries, caveat: text } : { entries };
   };
   // The audit log outlasts the alert history.
-  const older = acks.filter(({ atMs }) => gaps.some(([from, to]) => from <= atMs && atMs < to));
+  const older = acks
+    .filter(({ atMs }) => gaps.some(([from, to]) => from <= atMs && atMs < to))
+    .filter(({ atMs, by }) => !events.some((event) => event.by === by && Math.abs(event.atMs - atMs) < SAME_ACK_MS));
   const alerts = older.concat(events).sort((a, b) => a.atMs - b.atMs);
   return {
     alerts: log('alert history', alerts, gaps),

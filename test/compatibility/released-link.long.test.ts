@@ -3,10 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { callGateways } from '../../core/gateway-client/index.ts';
+import { SITES } from '../../core/operations/sites.ts';
 import { ENTRY, ROOT } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { checkOut } from './check-out.ts';
-import { call } from './feature-scenario.ts';
+import { call, cli } from './feature-scenario.ts';
 import { RELEASES } from './releases.ts';
 import { connectTo } from './scenario.ts';
 import { prepareNode, rows } from './serve-scenario.ts';
@@ -35,6 +37,7 @@ describe.runIf(spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).statu
         call<{ token: string }>(hub, 'POST', '/hub/invitations', { name: 'shop' }),
       );
       await patiently(() => call(site, 'POST', '/hub/uplink', { token }));
+      const atHub = () => callGateways(hub.endpoints, SITES.get, { params: { name: 'shop' } });
       const sent: number[] = [];
       async function expectDelivery(v: number): Promise<void> {
         const { client } = await connectTo(site, {
@@ -52,6 +55,15 @@ describe.runIf(spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).statu
         });
       }
       await expectDelivery(1);
+      // A section that the other end refuses would be reported within these 10 intervals.
+      const laterMs = Date.now() + 5_000;
+      await patiently(async () => {
+        const detail = await atHub();
+        expect(detail.site.lastContactMs).toBeGreaterThan(laterMs);
+      });
+      expect(await call(site, 'GET', '/hub/uplink')).toMatchObject({ state: 'connected' });
+      expect(await atHub()).toMatchObject({ site: { health: 'ok' }, problems: [] });
+      await Promise.all([hub, site].map((node) => cli(node, 'status')));
       await old.interrupt();
       old.entry = ENTRY;
       await old.up();

@@ -15,7 +15,9 @@ const pastOf = ({ others }: Head): Span[] => others.map(([, toMs]) => [ALL_TIME.
 /** A site's branches, oldest first, each with the periods that it speaks for and the moves of its installation. */
 export function branchesOf(store: RecordStore) {
   const heads = store.heads().filter(({ whole }) => whole);
-  const moves = new Map<string, Move[]>();
+  // A hub that met the site after its restore has no other branch for the lost period.
+  if (heads[0]) heads[0].others = heads[0].others.filter(([fromMs]) => fromMs === 0);
+  const moves = new Map<string, ReturnType<typeof movesOf>>();
   let left = ALWAYS;
   return heads
     .toReversed()
@@ -24,39 +26,43 @@ export function branchesOf(store: RecordStore) {
       const isReinstalled = head === line[0] && head !== heads[0];
       const during = minus(left, isReinstalled ? pastOf(head) : head.others);
       left = minus(left, during);
-      const edits = getOrCreate(
-        moves,
-        head.installation,
-        () => movesOf(store, line).slice(0, READ_MAX.moves) as Move[],
-      );
+      const { edits, parted } = getOrCreate(moves, head.installation, () => movesOf(store, line));
       const [names, isLast] = [new DeviceNames({ edits }), head === line.at(-1)];
       /** The present name of a device in the branch's notes, prices and rules. */
       const nameOf = (name: string): string =>
         isLast ? name : (names.moveSince(name, head.whole?.lastMs ?? 0)?.to ?? name);
-      return { ...head, during, edits, names, nameOf, isLast, isReinstalled };
+      return { ...head, during, edits, parted: parted.get(head), names, nameOf, isLast, isReinstalled };
     })
     .reverse();
 }
 
 /** A move since the first contact counts once the readings have moved too. Otherwise a site could hide events under another name. */
-function movesOf(store: RecordStore, line: Head[]): Recorded<'move'>[] {
-  const texts = (moves: object[]) => new Set(moves.map((move) => JSON.stringify(move)));
-  const inOrder = (head: Head, doc: 'items' | 'kept') => store.list(head, doc, 'move').sort((a, b) => a.atMs - b.atMs);
-  return line.flatMap((head, at) => {
-    const [earlier, present] = [line[at - 1], texts(inOrder(head, 'items'))];
-    const first = texts(earlier ? [] : store.list(head, 'kept', 'move', head.whole?.firstMs));
-    const lost = earlier ? inOrder(earlier, 'items').filter((move) => !present.has(JSON.stringify(move))) : [];
-    const atMs = (earlier?.whole?.lastMs ?? 0) + 1;
-    const undone = lost.reverse().map(({ from, to, names }) => ({
+function movesOf(store: RecordStore, line: Head[]) {
+  const listOf = (head: Head | undefined, doc: 'items' | 'kept', arrivedMsMax?: number) =>
+    head ? store.list(head, doc, 'move', arrivedMsMax).sort((a, b) => a.atMs - b.atMs) : [];
+  const without = (moves: Recorded<'move'>[], others: object[]) => {
+    const texts = new Set(others.map((move) => JSON.stringify(move)));
+    return moves.filter((move) => !texts.has(JSON.stringify(move)));
+  };
+  /** The devices of the merges that each branch lost. Unlike a rename, the hub does not move these back. */
+  const parted = new Map<Head, Set<string>>();
+  let edits = listOf(line[0], 'kept', line[0]?.whole?.firstMs);
+  for (const [at, head] of line.entries()) {
+    const [before, present, kept] = [listOf(line[at - 1], 'items'), listOf(head, 'items'), listOf(head, 'kept')];
+    const lost = without(before, present).reverse();
+    const merges = lost.filter(({ from, to }) => !store.hasMoved(to, from));
+    parted.set(head, new Set(merges.flatMap(({ from, to }) => [from, to])));
+    const undone = lost.map(({ from, to, names }) => ({
       from: to,
       to: from,
-      atMs,
       names: names.map(([own]): [string, string] => [own, from]),
     }));
-    return [...undone, ...inOrder(head, 'kept')].filter(
-      (move) => first.has(JSON.stringify(move)) || store.hasMoved(move.from, move.to),
-    );
-  });
+    const atMs = (line[at - 1]?.whole?.lastMs ?? 0) + 1;
+    const byRestore = [...undone, ...without(present, [...before, ...kept])].map((move) => ({ ...move, atMs }));
+    const added = [...byRestore, ...without(kept, edits)].filter(({ from, to }) => store.hasMoved(from, to));
+    edits = [...without(edits, merges), ...added];
+  }
+  return { edits: edits.slice(0, READ_MAX.moves) as Move[], parted };
 }
 
 /** The past keeps an earlier branch's prices. Outside `others`, a price that a user changes after a restore still applies. */
@@ -73,10 +79,11 @@ export function pricesOver(store: RecordStore): Price[] | undefined {
       (prices) =>
         new Map(Array.from(Map.groupBy(prices, slotOf), ([slot, some]) => [slot, some.map(priceText).sort().join()])),
     );
-    const standing = (price: Price): Span[] =>
-      branch.isReinstalled || (all && now?.get(slotOf(price)) === then?.get(slotOf(price)))
-        ? pastOf(branch)
-        : branch.others;
+    const standing = (price: Price): Span[] => {
+      if (branch.parted?.has(price.device ?? '')) return [];
+      const isUnchanged = all && now?.get(slotOf(price)) === then?.get(slotOf(price));
+      return branch.isReinstalled || isUnchanged ? pastOf(branch) : branch.others;
+    };
     all = [
       ...(all ?? []).map((price) => ({ ...price, during: within(price.during ?? ALWAYS, standing(price)) })),
       ...own.map((price) => ({

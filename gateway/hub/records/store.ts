@@ -62,8 +62,8 @@ export class RecordStore {
     kind: K,
     arrivedMsMax = Number.POSITIVE_INFINITY,
   ): Recorded<K>[] {
-    return [...this.#read(`${id}/${doc}`)].flatMap(([key, [ms, json]]) =>
-      json && key.startsWith(`${kind}/`) && ms <= arrivedMsMax ? JSON.parse(json) : [],
+    return [...this.#read(`${id}/${doc}`, `=${kind}/`)].flatMap(([, [ms, json]]) =>
+      json && ms <= arrivedMsMax ? JSON.parse(json) : [],
     );
   }
 
@@ -84,6 +84,8 @@ export class RecordStore {
     const before = this.#read(`${head.id}/items`);
     const after = new Map([...before].filter(([key]) => !range || key <= range[0] || key > range[1]));
     const kept = new Map<string, Saved>();
+    // A branch that never arrived whole is not shown, so its copy of an event does not count.
+    const shown = heads.filter(({ id, whole }) => whole || id === head.id);
     const admit = (key: string, value: unknown): string => {
       const kind = key.split('/')[0] as Kind;
       if (!Object.hasOwn(RECORDS, kind)) return '';
@@ -94,7 +96,7 @@ export class RecordStore {
       }
       // The first version of an event stands.
       const keptKey = keyOf(kind, kind === 'event' ? key : json);
-      if (KEPT.test(key) && !heads.some(({ id }) => this.#has(`${id}/kept`, keptKey))) kept.set(keptKey, [nowMs, json]);
+      if (KEPT.test(key) && !shown.some(({ id }) => this.#has(`${id}/kept`, keptKey))) kept.set(keptKey, [nowMs, json]);
       return kind === 'event' ? '' : json;
     };
     for (const [key, value] of set) {
@@ -165,8 +167,10 @@ export class RecordStore {
   readonly #has = (doc: string, key: string): boolean => this.#doc(doc)?.leaf(`=${key}`)?.value !== undefined;
   readonly #save = (head: Head): void => this.#write('heads', head.id, [0, JSON.stringify(head)]);
 
-  #read(doc: string): Map<string, Saved> {
-    const leaves = [...(this.#doc(doc)?.leaves() ?? [])].filter(({ value }) => value !== undefined);
+  #read(doc: string, prefix = ''): Map<string, Saved> {
+    const leaves = [...(this.#doc(doc)?.leaves() ?? [])].filter(
+      ({ leaf, value }) => leaf.startsWith(prefix) && value !== undefined,
+    );
     return new Map(leaves.map(({ leaf, value }) => [leaf.slice(1), value as Saved]));
   }
 

@@ -93,7 +93,7 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
             acts.map((act) => JSON.stringify(act)),
             { ...subject, ...naming },
           );
-          return { ...changes, events: deviceLog(mirror, movedEvents(mirror, branch.names), subject).entries };
+          return { ...changes, events: deviceLog(mirror, movedEvents(mirror, branch.names), subject) };
         }),
       );
       const gaps = minus(

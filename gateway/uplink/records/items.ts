@@ -1,10 +1,9 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import type { Price } from '../../../core/history/index.ts';
-import { priceId } from '../../../core/history/index.ts';
+import { type Price, priceId } from '../../../core/history/index.ts';
 import { type Cursor, type Kind, keyOf, RECORDS, START } from '../../../core/hub/records.ts';
 import type { Note } from '../../../core/operations/notes.ts';
 import { isAboutSites } from '../../alerts/core/index.ts';
-import type { AlertService } from '../../alerts/index.ts';
+import { type AlertService, firesOnAnyCheck } from '../../alerts/index.ts';
 import { type AuditEntry, auditLogLines } from '../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { deletedRange } from '../../reports/index.ts';
@@ -33,10 +32,10 @@ export function itemsOf(
     const { when, ack, devices, id, atMs } = event.notification;
     if (devices.length > 0 && !isAboutSites(when) && (ack || !event.isReminder)) add('event', event, id + atMs);
   }
-  for (const { condition, ...rule } of mirror.rules.values()) {
-    const all = condition.kind === 'threshold' && !/\b(?:and|not)\b|&&|!(?!=)/i.test(rule.when) ? condition.checks : [];
+  for (const [rank, { condition, ...rule }] of [...mirror.rules.values()].entries()) {
+    const all = condition.kind === 'threshold' && firesOnAnyCheck(rule.when) ? condition.checks : [];
     const checks = all.filter(({ operator, limit }) => typeof limit === 'number' && /^[<>]/.test(operator));
-    add('rule', { ...rule, checks, rank: [...mirror.rules.keys()].indexOf(rule.name) }, rule.name);
+    add('rule', { ...rule, checks, rank }, rule.name);
   }
   const hasPlaces = [...mirror.rules.values()].some(({ selector }) => selector.locations.length > 0);
   for (const { device } of hasPlaces ? site.devices.ofAllSites() : []) {

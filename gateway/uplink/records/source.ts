@@ -6,7 +6,7 @@ import { digestOf, hashOf } from '../../../core/hub/state.ts';
 import { StateSender } from '../../../core/hub/state-sender.ts';
 import type { Note } from '../../../core/operations/notes.ts';
 import { Notes } from '../../admin/index.ts';
-import { deviceLog } from '../../alerts/index.ts';
+import { completeSinceMs } from '../../alerts/index.ts';
 import { auditLogOf } from '../../api/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { readPrices } from '../../settings/index.ts';
@@ -50,7 +50,7 @@ export function recordsSource(site: Site): Source {
     await site.devices.labels.load();
     const items = itemsOf(site, engine, { notes: notes.all, prices, checkMs });
     const digest = digestOf(Array.from(items, ([key, json]) => hashOf(key, json))).readUInt32BE();
-    const { sinceMs } = deviceLog(engine.mirror, [], { device: '', fromMs: 0, toMs: 0 });
+    const sinceMs = completeSinceMs(engine.mirror);
     return { items, audit, end: { digest, cursor: audit?.to[0], sequence: engine.mirror.head.sequence, sinceMs } };
   }
 

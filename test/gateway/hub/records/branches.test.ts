@@ -98,6 +98,42 @@ it('keeps what a backup lacks, under the name that the backup has', async () => 
   expect(await read()).toMatchObject({ notes: [16], cost: 20 * 3 + 10 * 2 });
 });
 
+it('forgets a merge that a restore loses', async () => {
+  const { send, read, store } = startHub();
+  send(9, FIRST, [event(5), settings(1, 8)]);
+  store.noteMoved('room', 'dairy');
+  send(20, FIRST, [RENAME, settings(1, 8, 'dairy')]);
+  send(23, RESTORED, [event(5), event(22), settings(1, 8)]);
+  expect([await read(), await read('dairy')]).toMatchObject([{ events: [5, 22], cost: 30 }, { events: [] }]);
+});
+
+it('follows a rename that comes back with a second restore', async () => {
+  const { send, read, store } = startHub();
+  store.noteMoved('room', 'dairy');
+  send(20, FIRST, [event(5), RENAME, settings(1, 8, 'dairy')]);
+  store.noteMoved('dairy', 'room');
+  send(23, RESTORED, [event(22), settings(1, 8)]);
+  send(25, { ...RESTORED, id: 'd', others: [[day(19), day(23)]] }, [RENAME, settings(1, 8, 'dairy')]);
+  expect(await read('dairy')).toMatchObject({ events: [5, 22], cost: 30 });
+});
+
+it('has all of a restored site whose earlier branch never arrived whole', async () => {
+  const { send, read } = startHub();
+  send(9, FIRST, [event(5)], { cursor: 1 });
+  send(21, RESTORED, [event(5), settings(1, 8)]);
+  expect(await read()).toMatchObject({ events: [5], cost: 30 });
+});
+
+it('lists an acknowledgement once if both logs have it', async () => {
+  const ack = (atMs: number) => ({ atMs, by: 'cook', text: '“warm” acknowledged' });
+  const history = { events: [ack(day(5) + 20)], acks: [ack(day(2)), ack(day(5))], gaps: [[0, day(9)]] };
+  const { alerts } = await logsOf(
+    { history: () => history, notes: () => [] } as never,
+    { ...MONTH, timeZone: 'UTC' } as never,
+  );
+  expect(alerts.entries).toEqual([ack(day(2)), ack(day(5) + 20)]);
+});
+
 it('keeps an event that the site drops, changes or moves without its readings', async () => {
   const { send, read } = startHub();
   send(9, FIRST, [event(5), event(6)]);
