@@ -6,7 +6,7 @@ import { asBuffer, decodeJson } from '../bytes/index.ts';
  * node saves and presents with its next request. A backup or a copy of the node therefore has an outdated one. See docs/design/hub.md.
  *
  *     body   a claim as JSON; once that is admitted, only the run (6 bytes) and the position (6)
- *     ack    flags (1), the next position (6) and, for a whole claim, the gaps as JSON
+ *     ack    flags (1), the next position (6) and, for a whole claim, the identity as JSON
  */
 
 export const GAPS_MAX = 64;
@@ -17,12 +17,16 @@ const FLAG = { isBehind: 1, isContested: 2 };
 /** The hub's time in milliseconds, except that it always rises. */
 const position = z.int().min(0).max(9e12);
 const id = z.string().regex(/^[\w.-]{1,64}$/);
-const gaps = z.array(z.tuple([position, position])).max(GAPS_MAX);
-
-const claimSchema = z.object({
+const identitySchema = z.object({
   installation: id,
   /** The ranges of positions that this site has lost by restoring backups. */
-  gaps,
+  gaps: z.array(z.tuple([position, position])).max(GAPS_MAX),
+});
+export type Identity = z.infer<typeof identitySchema>;
+
+const claimSchema = identitySchema.extend({
+  /** Its backups have no readings, so after a restore it may lack any of them. */
+  hasExternalStore: z.boolean().optional(),
   /** Random for each process. */
   run: id,
   position,
@@ -43,7 +47,7 @@ export interface Admission {
   isBehind: boolean;
   /** Another process claims the site. The node settles that by presenting this position at once. */
   isContested: boolean;
-  gaps?: Claim['gaps'] | undefined;
+  identity?: Identity | undefined;
 }
 
 function bytesOf(value: number): Buffer {
@@ -72,7 +76,7 @@ export function encodeAdmission(admission: Admission): Uint8Array {
   return Buffer.concat([
     Buffer.of(flags),
     bytesOf(admission.position),
-    Buffer.from(JSON.stringify(admission.gaps) ?? ''),
+    Buffer.from(JSON.stringify(admission.identity) ?? ''),
   ]);
 }
 
@@ -83,6 +87,6 @@ export function decodeAdmission(ack: Uint8Array): Admission {
     position: position.parse(bytes.readUIntBE(1, POSITION_BYTES)),
     isBehind: (bytes.readUInt8() & FLAG.isBehind) > 0,
     isContested: (bytes.readUInt8() & FLAG.isContested) > 0,
-    gaps: rest.length > 0 ? gaps.parse(decodeJson(rest)) : undefined,
+    identity: rest.length > 0 ? identitySchema.parse(decodeJson(rest)) : undefined,
   };
 }

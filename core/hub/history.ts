@@ -10,6 +10,8 @@ export const DAY_MS = 24 * HOUR_MS;
 export const SUSPECTS_MAX = 5_000;
 /** Starts the problem that a site reports, and that the hub repeats in exports and records. */
 export const DIFFERS = 'The site and its hub have different readings';
+/** Holds the tokens of requests and applied edits. They are in the store, so that they are restored or lost with its readings. */
+export const TOKENS = 'lattice_hub_sync';
 const HASHES = 2 ** 48;
 const METADATA = new Set(['seq', 'boot', 'tq']);
 
@@ -49,7 +51,7 @@ export type HistoryRequest = z.infer<typeof requestSchema>;
 
 /**
  * An acknowledgement's first byte. For a comparison, a WINDOW byte for each window follows. For an edit or a write, 1 follows if the
- * hub left a part of it out.
+ * hub may have left a part of it out.
  */
 export const VERDICT = { done: 0, busy: 1, lost: 2, numeric: 3, unsupported: 4 } as const;
 /** A `shared` window differs too, but the hub may rightly have more in it. */

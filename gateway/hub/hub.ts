@@ -3,7 +3,7 @@ import { allSiteKeys } from '../../core/auth/index.ts';
 import type { Quotas } from '../../core/collections/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { hubKeyOf } from '../../core/hub/cipher.ts';
-import { SECTION, type Section } from '../../core/hub/sections.ts';
+import type { Section } from '../../core/hub/sections.ts';
 import type { Site } from '../wiring/index.ts';
 import { serveRequest } from './endpoint.ts';
 import { Lineage } from './lineage/lineage.ts';
@@ -59,10 +59,12 @@ export class Hub implements ReceiverContext {
 
   /** A refused sender reaches no receiver, and does not count as contact. */
   #admit(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]> {
-    const claim = sections[0]?.kind === SECTION.claim ? sections[0] : undefined;
-    const rest = sections.slice(claim ? 1 : 0);
-    return this.#lineage.admit(from, claim?.body).then(
-      async ({ branch, ack }) => [...(ack ? [ack] : []), ...(await this.#deliver({ ...from, branch }, rest))],
+    return this.#lineage.admit(from, sections).then(
+      async ({ branch, ack, isFirst }) => {
+        if (ack === undefined) return this.#deliver({ ...from, branch }, sections);
+        // A whole claim comes alone. As contact, it would make the site's outdated state look current.
+        return [ack, ...(isFirst ? [] : await this.#deliver({ ...from, branch }, sections.slice(1)))];
+      },
       (error: Error) => sections.map(() => error),
     );
   }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { getOrCreate } from '../../core/collections/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import type { Channel, KeyPair } from '../../core/hub/cipher.ts';
 import { BODY_BYTES_MAX, packResults, unpackSections } from '../../core/hub/envelope.ts';
 import {
@@ -123,17 +123,19 @@ export class Sessions {
     const node = nodes.get(from.node);
     // A retry must not overtake the request that timed out.
     if (node === undefined || node.isBusy) return 429;
-    if (ticket === node.offered) {
-      this.#sessions.delete(node.used);
-      [node.used, node.offered] = [ticket, ''];
-    }
     // Charged in full first, so that a body which fails to decompress is not free.
     requests.charge(BODY_BYTES_MAX);
     const sections = unpackSections(plain);
     requests.charge(sections.reduce((sum, section) => sum + section.body.length, -BODY_BYTES_MAX));
     node.isBusy = true;
     try {
-      return session.encrypt(counter, packResults(await this.#options.deliver(from, sections)));
+      const results = await this.#options.deliver(from, sections);
+      // A copy has the same node id, and must not end the original's session.
+      if (ticket === node.offered && !['HUB_COPY', 'HUB_CHECKING'].includes(codeOf(results[0]))) {
+        this.#sessions.delete(node.used);
+        [node.used, node.offered] = [ticket, ''];
+      }
+      return session.encrypt(counter, packResults(results));
     } finally {
       node.isBusy = false;
     }

@@ -2,12 +2,13 @@ import { HubClient } from '../../core/hub/client.ts';
 import { SECTION } from '../../core/hub/sections.ts';
 import type { Credential } from '../../core/hub/token.ts';
 import type { UplinkStatus } from '../../core/operations/hub.ts';
+import { outputOf } from '../../core/store-client/index.ts';
 import { openNoisePins } from '../hub/noise-pins.ts';
 import type { Site } from '../wiring/index.ts';
 import { historyDocOf, PLAN } from './history/doc.ts';
 import type { HistorySource } from './history/source.ts';
 import { Claimant } from './identity/claimant.ts';
-import { placeOf } from './identity/place.ts';
+import { firstIdentityOf, placeOf } from './identity/place.ts';
 import type { ReadingsSource } from './readings/source.ts';
 import { SendLoop } from './send-loop.ts';
 import type { Source, SourceContext, SourceFactory } from './source.ts';
@@ -40,8 +41,9 @@ export class Uplink implements SourceContext {
       doc,
       shared: site.state.shared,
       node: config.id,
-      firstEnrolment: () => doc.read<{ id: string }>(PLAN)?.id ?? saved.id,
-      place: (installation) => placeOf(config.dataDir, installation),
+      firstIdentity: () => firstIdentityOf(config.dataDir, saved.id, doc.read(PLAN)),
+      place: () => placeOf(config.dataDir, saved.id),
+      hasExternalStore: !outputOf(config.store).isEmbedded,
       intervalMs: config.uplink.intervalMs,
       clock,
       onAdmitted: (isHubBehind) => this.history?.onAdmitted(isHubBehind),

@@ -7,6 +7,7 @@ import {
   fingerprintOf,
   type HistoryRequest,
   type Task,
+  TOKENS,
   tokenOf,
   VERDICT,
   valuesOf,
@@ -18,12 +19,11 @@ import { type Clock, delay, minus, type Span } from '../../../core/time/index.ts
 import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { Ownership } from '../lineage/lineage.ts';
+import { mixedSpanOf } from '../lineage/moves.ts';
 import type { Guard } from '../readings/guard.ts';
 import { ALWAYS, type Editor, type HubEdit, type Rewrite, STAGED } from './editor.ts';
 import { editorsOf } from './editors.ts';
 
-/** Holds the tokens of requests and applied edits. They are in the store, so that they are restored or lost with its readings. */
-const TOKENS = 'lattice_hub_sync';
 /** The tolerance of a digest's sum. */
 const ROUNDING = 1e-8;
 const POLL_MS = 1_000;
@@ -44,7 +44,7 @@ export interface Caller extends Partial<Guard> {
   onMoved?(from: string, to: string): Promise<void>;
 }
 
-/** Runs sites' requests against the hub's stores. Only an edit or a list of readings deletes anything; a difference never does. */
+/** Runs sites' requests against the hub's stores. It deletes for an edit, or readings that the site lists or replaces; never for a difference. */
 export class HistoryTasks {
   readonly #store: TimeSeriesStore;
   readonly #clock: Clock;
@@ -84,10 +84,11 @@ export class HistoryTasks {
       const stale = task.suspects.filter(
         ([key, hash, isAtSite]) => hash === 0 || (prints.get(key) === hash) !== isAtSite,
       );
+      const keys = stale.flatMap(([key, hash]) => (hash === 0 && caller.ownership?.moves.mergedKeysOf(key)) || key);
       await this.#remove(
         caller,
         task.span,
-        [...new Set(stale.map(([key]) => key))].flatMap((key) => held.get(key) ?? []),
+        [...new Set(keys)].flatMap((key) => held.get(key) ?? []),
       );
     } else if (task.type === 'write') {
       const { rejected } = await caller.write(isNumeric ? await this.#missing(caller, task.span, points) : points);
@@ -118,25 +119,33 @@ export class HistoryTasks {
   #edit(caller: Caller, { id, edit }: Extract<Task, { type: 'edit' }>): Promise<void> {
     const [token, moves] = [tokenOf(id), caller.ownership?.moves];
     return this.#change(caller, async (signal) => {
+      const known = moves?.get(token);
       // A move that one restore lost can come back with another.
-      const lostMs = moves?.lostMsOf(token);
-      if (lostMs === undefined && (await this.#hasToken(caller, 'edit', token))) return;
-      if (edit.kind !== 'delete') await moves?.save({ ...edit, token, lostMs });
-      await this.#apply(caller, id, edit.kind === 'rename' ? { ...edit, atMs: lostMs ?? edit.atMs } : edit, signal);
-      if (edit.kind !== 'delete') await moves?.save({ ...edit, token });
+      const isDone = known?.lostMs === undefined && (await this.#hasToken(caller, 'edit', token));
+      if (isDone && (known || edit.kind === 'delete')) return;
+      if (edit.kind === 'delete') await this.#apply(caller, id, edit, signal);
+      else {
+        const mixed =
+          edit.kind === 'merge' && moves && !known ? await mixedSpanOf(this.#archive, caller.site, edit) : undefined;
+        const move = { ...edit, token, mixed, ...known };
+        await moves?.save(move);
+        if (isDone) return;
+        await this.#apply(caller, id, { ...edit, atMs: (edit.kind === 'rename' && move.lostMs) || edit.atMs }, signal);
+        await moves?.save({ ...move, lostMs: undefined });
+      }
       await this.#putToken(caller, 'edit', token);
     });
   }
 
-  /** Takes back the renames that a restored site does not have. A merge comes apart as the site sends its readings again. */
+  /** Takes back the moves that a restored site does not have. The mixed part of a merge comes apart as the site resends its readings. */
   async #align(caller: Caller, tokens: number[]): Promise<void> {
     const moves = caller.ownership?.moves;
     if (!moves?.missingFrom(tokens).length) return;
     await this.#change(caller, async (signal) => {
       const atMs = Math.round(this.#clock.wallMs()) + READING_LIMITS.futureMsMax;
       for (const move of moves.missingFrom(tokens)) {
-        const { kind, from: to, to: from, token } = move;
-        if (kind === 'rename') await this.#apply(caller, `lost ${token}`, { kind, from, to, atMs }, signal);
+        const { kind, from: to, to: from, token, mixed } = move;
+        await this.#apply(caller, `lost ${token}`, { kind, from, to, atMs }, signal, mixed);
         await moves.save({ ...move, lostMs: atMs });
       }
     });
@@ -146,7 +155,7 @@ export class HistoryTasks {
    * A deletion skips the times at which another branch has readings. There, the site lists its own readings instead. A move skips only
    * those of other installations, since a meter that is split between two names would be counted twice.
    */
-  async #apply(caller: Caller, id: string, given: PointEdit, signal: AbortSignal): Promise<void> {
+  async #apply(caller: Caller, id: string, given: PointEdit, signal: AbortSignal, skipped?: Span): Promise<void> {
     const { site, ownership } = caller;
     const known = await this.#archive.devices(site);
     // A site's patterns do not select the devices that it has from bridges.
@@ -158,7 +167,7 @@ export class HistoryTasks {
     const spans =
       given.kind === 'delete'
         ? minus([[given.fromMs, given.toMs]], ownership?.shared ?? [])
-        : minus([[ALL_TIME.fromMs, given.atMs + 1]], ownership?.foreign ?? []);
+        : minus([[ALL_TIME.fromMs, given.atMs + 1]], [...(ownership?.foreign ?? []), ...(skipped ? [skipped] : [])]);
     if (devices.length === 0) return;
     const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
     for (const count of days.values()) caller.charge(count);
@@ -169,7 +178,7 @@ export class HistoryTasks {
       await this.#inEach((editor) => editor.apply(site, edit, signal), caller.drained?.());
       for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
     }
-    if (given.kind !== 'delete') await caller.onMoved?.(given.from, given.to);
+    if (given.kind !== 'delete' && !skipped) await caller.onMoved?.(given.from, given.to);
   }
 
   /** Skips stored readings, which would be doubled, and deletes those whose values are all replaced. */

@@ -4,14 +4,27 @@ import { hashOf } from '../../../core/hub/history.ts';
 import type { Clock, Span } from '../../../core/time/index.ts';
 import type { JsonDoc } from '../../cluster/crdt/index.ts';
 import type { Member } from '../members.ts';
-import { Branches } from './branches.ts';
+import { Branches, type SavedBranch, type Successor } from './branches.ts';
 
 const [HEAD, RIVALS] = ['=head.', '=rivals'];
 const KEPT = { heads: 64, rivals: 16 };
-/** In send intervals. A running node calls at least every fourth, and retries within one. */
+/**
+ * In send intervals. A node counts as stopped after `silent`, since it calls at least every fourth. A rival always has to `wait`, so that
+ * a node which has just started, or has found the hub offline, can call first.
+ */
 const INTERVALS = { silent: 4.5, wait: 1.25 };
 
-type Enrolment = Pick<Member, 'name' | 'id' | 'replaces' | 'connectedMs'>;
+type Enrolment = Pick<Member, 'name' | 'id' | 'connectedMs'>;
+
+/** What else is known at an enrolment's first request. */
+export interface Evidence {
+  /** It has only just enrolled. */
+  isNew?: boolean;
+  /** An earlier enrolment may have sent readings under this name. */
+  hasPast?: boolean;
+  /** A sender without a claim has shown that it continues the earlier enrolment's history. */
+  hasToken?: boolean | undefined;
+}
 
 /** The last exchange with an admitted node: the position that it presented, and the one that it was given. */
 interface Head extends Pick<Claim, 'run' | 'position' | 'place' | 'lock' | 'intervalMs'> {
@@ -21,6 +34,7 @@ interface Head extends Pick<Claim, 'run' | 'position' | 'place' | 'lock' | 'inte
 /** A refused process, with the position at which it first called. */
 interface Rival {
   key: number;
+  run: string;
   since: number;
   /** When it counts as stopped, unless it calls again. */
   untilMs: number;
@@ -45,58 +59,65 @@ export class Claims {
     return Math.max(Math.round(this.#clock.wallMs()), this.#highest('issued') + 1);
   }
 
-  /** The position of the latest request. */
+  /** The position that was last issued, or the time for a site of 0.4.0. */
   get last(): number {
     return this.#highest('issued') || this.now;
   }
 
-  /** The site has spoken since a rival first did, and that rival is still calling. */
-  get hasCopy(): boolean {
-    return this.#rivals.some(
-      ({ since, untilMs }) => this.#clock.wallMs() < untilMs && this.#highest('position') > since,
-    );
+  /** Whether a rival is still calling. It is a copy once an admitted node has called after it. */
+  get rival(): 'copy' | 'waiting' | undefined {
+    const calling = this.#rivals.filter(({ untilMs }) => this.#clock.wallMs() < untilMs);
+    if (calling.length === 0) return undefined;
+    return calling.some(({ since }) => this.#highest('position') > since) ? 'copy' : 'waiting';
   }
 
   /** Throws HUB_COPY or HUB_CHECKING. */
-  admit(member: Enrolment, node: string, claim: Claim | Renewal): Admission {
-    const isSameEnrolment = this.branches.current?.enrolment === member.id;
-    const head = isSameEnrolment ? this.#doc.read<Head>(HEAD + node) : undefined;
-    if (!('installation' in claim)) {
-      if (head?.run !== claim.run) throw unidentified();
-      return this.#advance(node, { ...head, ...claim }, claim.position > head.issued);
+  admit(member: Enrolment, node: string, given: Claim | Renewal, evidence: Evidence = {}): Admission {
+    const known = this.branches.current?.enrolment === member.id ? this.branches.current : undefined;
+    const head = known && this.#doc.read<Head>(HEAD + node);
+    if (!('installation' in given)) {
+      if (head?.run !== given.run) throw unidentified();
+      return this.#advance(node, { ...head, ...given }, given.position > head.issued);
     }
-    const isBehind = claim.position > (head?.position ?? this.#highest('position'));
+    // Only one installation has an enrolment's credential, whatever name it has guessed for itself.
+    const claim = { ...given, enrolment: member.id, installation: known?.installation ?? given.installation };
+    // Within a run, the issued position comes back in a claim whenever a request is lost.
+    const isBehind =
+      claim.position > (head?.run === claim.run ? head.issued : (head?.position ?? this.#highest('position')));
     const key = hashOf(`${node} ${claim.place} ${claim.position}`);
-    const rival = this.#rivals.find((each) => each.key === key);
-    const others = isSameEnrolment ? this.#rivals.filter((each) => each.key !== key) : [];
-    if (isSameEnrolment && this.#continues(claim, head, rival)) {
-      const gaps = [...claim.gaps, ...(this.branches.current?.gaps ?? [])];
-      this.branches.follow({ ...claim, enrolment: member.id, gaps }, undefined, this.now);
+    const rival = this.#rivals.find((each) => each.key === key || each.run === claim.run);
+    const others = known ? this.#rivals.filter((each) => each.key !== rival?.key) : [];
+    if (known && this.#continues(claim, head, rival)) {
+      this.branches.follow({ ...claim, gaps: [...claim.gaps, ...known.gaps] }, this.#present);
     } else {
       const since = rival?.since ?? this.now;
-      const refusal = isSameEnrolment && this.#refusalOf(member, claim, since);
+      const refusal = known && this.#refusalOf(member, claim, since);
       if (refusal) {
         const untilMs = this.#clock.wallMs() + INTERVALS.silent * claim.intervalMs;
-        this.#doc.write(RIVALS, [...others, { key, since, untilMs }].slice(-KEPT.rivals));
+        this.#doc.write(RIVALS, [...others, { key, run: claim.run, since, untilMs }].slice(-KEPT.rivals));
         throw refusal;
       }
-      this.#takeOver(member, claim);
+      this.#takeOver(member, claim, claim.sitePosition, evidence);
     }
     this.#doc.write(RIVALS, others);
     const byAge = this.#doc.entries<Head>(HEAD).sort(([, one], [, other]) => one.issued - other.issued);
     for (const [leaf] of byAge.slice(0, -KEPT.heads)) this.#doc.write(leaf, undefined);
-    return { ...this.#advance(node, claim, isBehind), gaps: this.branches.current?.gaps };
+    const { installation, gaps } = this.branches.current as SavedBranch;
+    return { ...this.#advance(node, claim, isBehind), identity: { installation, gaps } };
   }
 
-  /** For a node of 0.4.0, which sends no claim. Each of its enrolments counts as an installation. Throws HUB_CHECKING. */
-  admitUnclaimed(member: Enrolment, node: string): void {
-    if (this.branches.current?.enrolment !== member.id)
-      this.#takeOver(member, { installation: member.id, gaps: [], sitePosition: 0 });
-    else if (this.#doc.read(HEAD + node)) throw unidentified();
+  /** For a node of 0.4.0, which sends no claim. Throws HUB_CHECKING. */
+  admitUnclaimed(member: Enrolment, node: string, evidence: Evidence = {}): void {
+    const old = this.branches.current;
+    if (old?.enrolment === member.id) {
+      if (this.#doc.read(HEAD + node)) throw unidentified();
+      return;
+    }
+    const installation = old && evidence.hasToken ? old.installation : member.id;
+    this.#takeOver(member, { enrolment: member.id, installation, gaps: [] }, this.#highest('position'), evidence);
   }
 
   #continues(claim: Claim, head: Head | undefined, rival: Rival | undefined): boolean {
-    if (claim.installation !== this.branches.current?.installation) return false;
     // Only a peer of an admitted node can know a position that was issued after its own refusal.
     if (rival && claim.sitePosition > rival.since) return true;
     if (head) return head.place === claim.place && claim.position >= head.position;
@@ -118,17 +139,22 @@ export class Claims {
     return new LatticeError('HUB_CHECKING', reason);
   }
 
-  #takeOver(member: Enrolment, claim: Pick<Claim, 'installation' | 'gaps' | 'sitePosition'>): void {
-    const [old, { installation, sitePosition }] = [this.branches.current, claim];
-    // A hub of 0.4.0 recorded only that the name was invited again.
-    const replacedMs = member.replaces && installation === member.id ? member.connectedMs : undefined;
-    const endMs = old ? Math.max(this.last, this.branches.aheadMs) : replacedMs;
-    const isSame = old?.installation === installation;
-    const hasLost = isSame
-      ? sitePosition < this.#highest('position')
-      : sitePosition > 0 && old?.tenures.some(([whose]) => whose === installation);
-    const lost: Span[] = hasLost ? [[sitePosition, endMs as number]] : isSame ? old.gaps : [];
-    this.branches.follow({ enrolment: member.id, installation, gaps: [...claim.gaps, ...lost] }, endMs, this.now);
+  #takeOver({ id, connectedMs }: Enrolment, next: Successor, position: number, evidence: Evidence): void {
+    const old = this.branches.current;
+    if (old === undefined) {
+      const unknownUntilMs = evidence.hasPast ? connectedMs : undefined;
+      const isReinstalled = evidence.isNew && !evidence.hasToken && next.installation === id;
+      const end = isReinstalled ? unknownUntilMs : undefined;
+      this.branches.follow(next, { ...this.#present, unknownUntilMs, end });
+      return;
+    }
+    const end = this.branches.endOf(this.#highest('issued'), this.now);
+    const isSame = old.installation === next.installation;
+    const hasReturned = position > 0 && old.tenures.some(([whose]) => whose === next.installation);
+    const isRestored = isSame ? position < this.#highest('position') : hasReturned;
+    // A backup knows its own earlier gaps. The hub's may be those of a branch that the backup is not part of.
+    const added: Span[] = isRestored ? [[position, end]] : isSame ? old.gaps : [];
+    this.branches.follow({ ...next, gaps: [...next.gaps, ...added] }, { ...this.#present, end });
     for (const [leaf] of this.#doc.entries(HEAD)) this.#doc.write(leaf, undefined);
   }
 
@@ -137,10 +163,12 @@ export class Claims {
     { run, position, place, lock, intervalMs }: Omit<Head, 'issued'>,
     isBehind: boolean,
   ): Admission {
+    const { gaps, tenures } = this.branches.current as SavedBranch;
     const floors = [
       position,
       ...this.#rivals.map(({ since }) => since),
-      this.branches.current?.others.at(-1)?.[1] ?? 0,
+      gaps.at(-1)?.[1] ?? 0,
+      tenures.at(-1)?.[1] ?? 0,
     ];
     const issued = Math.max(this.now, Math.max(...floors) + 1);
     this.#doc.write(HEAD + node, { run, position, place, lock, intervalMs, issued } satisfies Head);
@@ -149,6 +177,10 @@ export class Claims {
       isBehind,
       isContested: this.#rivals.some(({ since }) => since >= this.#highest('position')),
     };
+  }
+
+  get #present(): { now: number; wallMs: number } {
+    return { now: this.now, wallMs: this.#clock.wallMs() };
   }
 
   get #rivals(): Rival[] {

@@ -68,6 +68,7 @@ export function newPlan(id: string, fromMs: number, site: string, log: EditLog):
     again: [],
     differing: [],
     accepted: [],
+    shared: [],
     days: [],
     resent: 0,
     sweptMs: 0,
@@ -370,6 +371,7 @@ export class Reconciler {
     else if (ack[0] === VERDICT.unsupported && 'span' in first) plan.differing = union(plan.differing, [first.span]);
     else if (ack[0] === VERDICT.lost) {
       this.startOver();
+      [plan.accepted, plan.shared] = [[], []];
       throw new Outdated();
     } else if (ack[0] === VERDICT.numeric) {
       this.#isNumeric = true;

@@ -227,6 +227,7 @@ export class HistorySource implements Source {
       try {
         // Until the hub has responded, the site does not know whether it was restored.
         if (this.#context.branch === undefined) {
+          if (plan.id === this.#context.id) plan.name = this.#context.name;
           save();
           await aborted(this.#woken.signal);
           continue;
@@ -281,8 +282,9 @@ export class HistorySource implements Source {
   async #adopt(reconciler: Reconciler): Promise<void> {
     const [plan, { id, name, branch }]: [Saved, SourceContext] = [reconciler.plan, this.#context];
     if (plan.id !== id) {
-      // Under the same name, a new or restored hub gets all that the last one had.
-      if ((plan.name ?? name) !== name) Object.assign(plan, this.#newPlan);
+      // Under the same name, a new or restored hub gets all that the last one had. A plan of 0.4.0 has no name.
+      const isSameName = plan.name ? plan.name === name : plan.token !== undefined && (await reconciler.probe());
+      if (!isSameName) Object.assign(plan, this.#newPlan);
       else if (plan.token === undefined) reconciler.startOver();
       else plan.isInDoubt = true;
     }

@@ -1,12 +1,19 @@
 import { randomBytes } from 'node:crypto';
 import { codeOf } from '../../../core/errors/index.ts';
-import { type Admission, type Claim, decodeAdmission, encodeClaim, RUN_BYTES } from '../../../core/hub/claim.ts';
+import {
+  type Admission,
+  type Claim,
+  decodeAdmission,
+  encodeClaim,
+  type Identity,
+  RUN_BYTES,
+} from '../../../core/hub/claim.ts';
 import type { HubClient } from '../../../core/hub/client.ts';
 import { SECTION, type Section } from '../../../core/hub/sections.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { JsonDoc, SharedState } from '../../cluster/crdt/index.ts';
 
-const [INSTALLATION, GAPS, POSITION] = ['=installation', '=gaps', '=position.'];
+const [IDENTITY, POSITION] = ['=identity', '=position.'];
 const SAVE_TIMEOUT_MS = 2_000;
 /** How often a hub of 0.4.0 is checked for an upgrade, in send intervals. */
 const OLD_HUB_INTERVALS = 60;
@@ -18,9 +25,10 @@ export interface ClaimantOptions {
   doc: JsonDoc;
   shared: Pick<SharedState, 'caughtUp' | 'flushed' | 'replicated'>;
   node: string;
-  /** The site's first enrolment, which becomes the installation's identity. */
-  firstEnrolment(): string;
-  place(installation: string): Promise<Pick<Claim, 'place' | 'lock'>>;
+  /** The identity of a site that has saved none. */
+  firstIdentity(): Promise<Identity>;
+  place(): Promise<Pick<Claim, 'place' | 'lock'>>;
+  hasExternalStore: boolean;
   intervalMs: number;
   clock: Clock;
   /** Called when `branch` may have changed, or the hub may have lost readings. */
@@ -66,14 +74,14 @@ export class Claimant {
   }
 
   async #claim(timeoutMs?: number): Promise<void> {
-    const { client, doc, shared, node, intervalMs, clock, onAdmitted } = this.#options;
+    const { client, doc, shared, node, hasExternalStore, intervalMs, clock, onAdmitted } = this.#options;
     // If only this node was rolled back, its peers have its latest position.
     await shared.caughtUp();
-    const installation = doc.read<string>(INSTALLATION) ?? this.#options.firstEnrolment();
+    const identity = doc.read<Identity>(IDENTITY) ?? (await this.#options.firstIdentity());
     const body = encodeClaim({
-      ...(await this.#options.place(installation)),
-      installation,
-      gaps: doc.read(GAPS) ?? [],
+      ...(await this.#options.place()),
+      ...identity,
+      hasExternalStore,
       run: this.#run,
       position: doc.read(POSITION + node) ?? 0,
       sitePosition: Math.max(0, ...doc.entries<number>(POSITION).map(([, position]) => position)),
@@ -81,11 +89,9 @@ export class Claimant {
     });
     const [ack] = await client.send([{ kind: SECTION.claim, body }], timeoutMs);
     const admission = codeOf(ack) === 'HUB_REFUSED' ? undefined : this.#accept(ack);
-    // Not before, since a node that is still joining may have guessed wrongly.
-    doc.write(INSTALLATION, installation);
-    if (admission) doc.write(GAPS, admission.gaps);
-    else this.#isOldUntilMs = clock.monotonicMs() + OLD_HUB_INTERVALS * intervalMs;
-    this.branch = admission ? (admission.gaps?.at(-1)?.[1] ?? 0) : null;
+    doc.write(IDENTITY, admission?.identity ?? identity);
+    if (!admission) this.#isOldUntilMs = clock.monotonicMs() + OLD_HUB_INTERVALS * intervalMs;
+    this.branch = admission ? (admission.identity?.gaps.at(-1)?.[1] ?? 0) : null;
     onAdmitted(admission?.isBehind ?? false);
   }
 

@@ -3,7 +3,8 @@ import { readFile, readlink, realpath } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { machineBoot } from '../../../core/files/index.ts';
-import type { Claim } from '../../../core/hub/claim.ts';
+import type { Claim, Identity } from '../../../core/hub/claim.ts';
+import type { Plan } from '../history/reconciler.ts';
 
 /** A cloned SD card keeps the first, but a Raspberry Pi's serial number is in its board. */
 const MACHINE_FILES = [
@@ -23,4 +24,11 @@ export async function placeOf(dataDir: string, salt: string): Promise<Pick<Claim
     place: digest(await Promise.all(files.map((file) => readFile(file, 'latin1').catch(() => '')))),
     lock: digest([(await machineBoot()) || randomUUID(), hostname(), container]),
   };
+}
+
+/** An installation is named after its first enrolment. A backup of 0.4.0 has no position, so its last comparison stands in for one. */
+export async function firstIdentityOf(dataDir: string, enrolment: string, plan: Plan | undefined): Promise<Identity> {
+  const restoredMs = await readFile(join(dataDir, 'restored'), 'utf8').then(Number, () => 0);
+  const isRestored = plan !== undefined && plan.comparedMs < restoredMs;
+  return { installation: plan?.id ?? enrolment, gaps: isRestored ? [[plan.comparedMs, restoredMs]] : [] };
 }

@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { KeyPair } from '../../../core/hub/cipher.ts';
 import { packSections, unpackResults } from '../../../core/hub/envelope.ts';
 import { greet, HEADER_BYTES, REQUEST, SESSION_GONE } from '../../../core/hub/handshake.ts';
@@ -74,6 +75,15 @@ it("does not let a retry overtake the node's earlier request", async () => {
   void hub.post(request(1));
   expect(await hub.post(request(2))).toBe(429);
   expect(await hub.post((await hub.open('shop', 'n2')).request(1))).toBeInstanceOf(Buffer);
+});
+
+it("keeps the original's session when a copy is refused", async () => {
+  const hub = hubNode();
+  const { request } = await hub.open();
+  await hub.post(request(1));
+  hub.deliver.mockResolvedValueOnce([new LatticeError('HUB_COPY', 'Refused.')] as never);
+  await hub.post((await hub.open()).request(1));
+  expect(await hub.post(request(2))).toBeInstanceOf(Buffer);
 });
 
 it.each([

@@ -25,9 +25,10 @@ function setUp() {
   /** A minute later, a node claims the site and sends one request. */
   function call(claim: Claim, node = 'g1', member = SHOP): string {
     time.ms += MINUTE_MS;
+    claim.run = claim.lock;
     try {
-      const { position, gaps } = claims.admit(member, node, claim);
-      Object.assign(claim, { position, sitePosition: position, gaps });
+      const { position, identity } = claims.admit(member, node, claim);
+      Object.assign(claim, { position, sitePosition: position }, identity);
       claims.admit(member, node, { run: claim.run, position });
       return 'admitted';
     } catch (error) {
@@ -42,9 +43,9 @@ it('refuses a clone that looks like the same machine, also after the original ha
   const { claims, time, pi, call } = setUp();
   const clone = { ...pi, lock: 'other' };
   expect([pi, clone, pi, clone].map((one) => call(one))).toEqual(['admitted', 'HUB_CHECKING', 'admitted', 'HUB_COPY']);
-  expect(claims.hasCopy).toBe(true);
+  expect(claims.rival).toBe('copy');
   time.ms += 30 * DAY_MS;
-  expect(claims.hasCopy).toBe(false);
+  expect(claims.rival).toBeUndefined();
   expect(call(clone)).toBe('HUB_COPY');
   expect(call(clone, 'g1', { ...SHOP, id: 'second' })).toBe('admitted');
 });
@@ -67,7 +68,7 @@ it('admits a replaced node once it has a new position from its peer', () => {
   const replaced = { ...pi, position: 0, place: 'third', lock: 'third' };
   expect([call(replaced, 'g2'), call(pi)]).toEqual(['HUB_CHECKING', 'admitted']);
   expect(call({ ...replaced, sitePosition: pi.position }, 'g2')).toBe('admitted');
-  expect([claims.hasCopy, claims.branches.current?.others]).toEqual([false, []]);
+  expect([claims.rival, claims.branches.current?.others]).toEqual([undefined, []]);
 });
 
 it('takes a request without a claim only from a node that has never sent one', () => {
@@ -85,6 +86,53 @@ it("ends an installation's period after its last reading, if its clock was fast"
   claims.branches.noteArrival('hub', claims.last, [lastMs]);
   call({ ...pi, installation: 'second', position: 0, sitePosition: 0 }, 'g1', { ...SHOP, id: 'second' });
   expect(claims.branches.current?.others).toEqual([[0, lastMs + 1]]);
+});
+
+it('gives a new installation the present, although the clock was once years ahead', () => {
+  const { claims, time, clock, pi, call } = setUp();
+  time.offsetMs += 2_000 * DAY_MS;
+  call(pi);
+  time.offsetMs -= 2_000 * DAY_MS;
+  call({ ...pi, installation: 'second', position: 0, sitePosition: 0 }, 'g1', { ...SHOP, id: 'second' });
+  expect(claims.branches.current).toMatchObject({
+    others: [[0, clock.wallMs()]],
+    shared: [[expect.any(Number), time.offsetMs + HOUR_MS]],
+  });
+});
+
+it.each([false, true])(
+  'shares an old backfill after a restore only if the store is external: %s',
+  (hasExternalStore) => {
+    const { claims, time, clock, pi, call } = setUp();
+    const past = Array.from({ length: 5_000 }, (_, at) => clock.wallMs() - (at + 1) * HOUR_MS);
+    claims.branches.noteArrival('hub', claims.last, past);
+    const backups = Array.from({ length: 200 }, () => {
+      time.ms += HOUR_MS;
+      call(pi);
+      claims.branches.noteArrival('hub', claims.last, [clock.wallMs() - HOUR_MS]);
+      return { ...pi, hasExternalStore };
+    });
+    call(backups[20]!);
+    expect(claims.branches.current!.shared[0]![0] < past[0]!).toBe(hasExternalStore);
+  },
+);
+
+it('does not take a lost request for a restore of the hub', () => {
+  const { claims, pi } = setUp();
+  expect(claims.admit(SHOP, 'g1', { ...pi, position: claims.last }).isBehind).toBe(false);
+  expect(claims.admit(SHOP, 'g1', { ...pi, position: claims.last + 1 }).isBehind).toBe(true);
+});
+
+it('keeps the branch of a site of 0.4.0 through a new invitation and an upgrade', () => {
+  const { claims, pi, call } = setUp();
+  const [{ id }, again] = [claims.branches.current!, { ...SHOP, id: 'second' }];
+  claims.admitUnclaimed(again, 'g1', { hasToken: true });
+  const upgraded = { ...pi, installation: 'second', position: 0, sitePosition: 0 };
+  expect([call(upgraded, 'g1', again), upgraded.installation, claims.branches.current?.id]).toEqual([
+    'admitted',
+    'first',
+    id,
+  ]);
 });
 
 it('protects every reading that the sender lacks, through restores, reinstallations and clock steps', () => {
@@ -117,12 +165,12 @@ it('protects every reading that the sender lacks, through restores, reinstallati
 
 it('reads what it writes', () => {
   const position = fc.integer({ min: 0, max: 9e12 });
-  const gaps = fc.array(fc.tuple(position, position));
+  const identity = fc.record({ installation: fc.uuid(), gaps: fc.array(fc.tuple(position, position)) });
   fc.assert(
-    fc.property(fc.record({ position, gaps, isBehind: fc.boolean(), isContested: fc.boolean() }), (admission) => {
+    fc.property(fc.record({ position, identity, isBehind: fc.boolean(), isContested: fc.boolean() }), (admission) => {
       expect(decodeAdmission(encodeAdmission(admission))).toEqual(admission);
       const renewal = { run: '00ff00ff00ff', position: admission.position };
-      for (const claim of [renewal, { ...setUp().pi, gaps: admission.gaps }])
+      for (const claim of [renewal, { ...setUp().pi, ...admission.identity }])
         expect(decodeClaim(encodeClaim(claim))).toEqual(claim);
     }),
   );

@@ -81,7 +81,9 @@ it.each(['rename meter main', 'merge meter spare'])(
   async (edit) => {
     const { estate, shop, old, atHub } = await withShop();
     await estate.publish(shop, 'spare', 335);
-    const [backup, before] = [await estate.backUp(shop), await atHub()];
+    const backup = await estate.backUp(shop);
+    await estate.import(shop, [['meter', old[9]![1] + 300_000, 147]]);
+    const before = await atHub();
     await shop.cli(`device ${edit} --yes`);
     expect(await atHub()).not.toContainEqual(old[0]);
     await estate.restore(backup, shop);
