@@ -186,6 +186,7 @@ export class FederationNode {
 
   /** Call when `node` has records that this journal lacks, as after a restore. */
   onRollback(node: string): void {
+    this.#streams.outflow.dropRolledBack();
     this.#ownIncarnation.renew(node);
   }
 

@@ -52,6 +52,8 @@ export interface FederationPort {
   readonly incarnation: string;
   /** Assigns a new `incarnation`, durably. Call when a peer has received more records than this journal holds. */
   renewIncarnation(): Promise<void>;
+  /** After a rollback, the records below this position are from the earlier copy, and must not be delivered again. */
+  readonly rolledBackUntil?: number;
 
   /** Distinct filters of connected clients and persistent sessions, without `$SYS`. */
   localFilters(): Iterable<string>;

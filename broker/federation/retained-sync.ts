@@ -33,8 +33,8 @@ interface Comparison {
   position: number;
   sinceMs: number;
   isDue: boolean;
-  /** During a prefetch: whether our keys have been sent, and the merges of the entries received since. */
-  prefetch?: { hasSentKeys: boolean; merges: Promise<boolean>[] };
+  /** During a prefetch: whether our keys have been sent, the merges of the entries received since, and the other entries. */
+  prefetch?: { hasSentKeys: boolean; merges: Promise<boolean>[]; rest: RetainedEntry[] };
 }
 
 /**
@@ -45,7 +45,8 @@ export interface Prefetch {
   includes: (topic: string) => boolean;
   /** False if this broker has never had these messages. It then ignores comparisons, so that no neighbour prefetches from it. */
   hasCopy?: boolean;
-  onFetched: (peer: string) => void;
+  /** `mergeRest` merges the peer's other newer messages. Call it after the backlog, whose earlier messages it would supersede. */
+  onFetched: (peer: string, mergeRest: () => Promise<void>) => void;
   signal: AbortSignal;
 }
 
@@ -87,7 +88,7 @@ export class RetainedSync {
     const comparison: Comparison = { position, sinceMs: clock.monotonicMs(), isDue: false };
     this.#comparisons.set(neighbour, comparison);
     if (this.prefetch?.signal.aborted !== false) return;
-    comparison.prefetch = { hasSentKeys: false, merges: [] };
+    comparison.prefetch = { hasSentKeys: false, merges: [], rest: [] };
     neighbour.bulk([forcedComparison()]);
   }
 
@@ -118,7 +119,7 @@ export class RetainedSync {
         if (prefetch?.hasSentKeys) {
           if ((await Promise.all(prefetch.merges)).every(Boolean)) {
             delete comparison?.prefetch;
-            return this.prefetch?.onFetched(neighbour.peer);
+            return this.prefetch?.onFetched(neighbour.peer, () => this.#merge(neighbour, prefetch.rest));
           }
           // With replication, the journal refuses writes until a peer holds its copy, which is just after the first link is up.
           await delay(this.#options.clock, PREFETCH_RETRY_MS);
@@ -140,6 +141,7 @@ export class RetainedSync {
         const entries = decodeEntries(body).filter(({ topic }) => neighbour.filters.allowsImport(topic));
         if (prefetch !== undefined) {
           const merged = port.mergeRetained(entries.filter(({ topic }) => this.prefetch?.includes(topic)));
+          for (const entry of entries) if (!this.prefetch?.includes(entry.topic)) prefetch.rest.push(entry);
           return void prefetch.merges.push(merged.then(Number.isInteger, () => false));
         }
         const isInTransit = ({ stampBroker }: RetainedEntry): boolean => this.#options.isReachable(stampBroker);

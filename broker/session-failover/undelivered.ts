@@ -147,7 +147,7 @@ export class Undelivered {
     const [log, end] = copy ? [(await copy.open()).log, copy.end] : [store.log, store.state.position + 1];
     const { lost = '' } = request;
     const streamed = this.#streamedUntil.get(lost) ?? this.#cursorOf(lost.split('/')[0] as string);
-    const from = Math.max(request.from, log.firstPosition, streamed);
+    const from = Math.max(request.from, log.firstPosition, streamed, copy ? 0 : (port.rolledBackUntil ?? 0));
     const read = from < end ? (await log.read(from, PAGE_BYTES)).filter(({ position }) => position < end) : [];
     const records = read
       .filter(({ payload }) => port.messagesOf(payload).length > 0)

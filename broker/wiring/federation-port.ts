@@ -41,6 +41,7 @@ export class BrokerFederationPort implements FederationPort {
   readonly noteGap: (to: string, cause: string, count: number) => void;
   gate: FederationPort['gate'];
   commandsUntil = 0;
+  rolledBackUntil = 0;
   readonly #renewIncarnation: () => Promise<string>;
   #incarnation: string;
   readonly #store: BrokerStore;

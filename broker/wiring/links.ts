@@ -9,6 +9,7 @@ import type { Session } from '../persistence/state/index.ts';
 import { BrokerFederationPort } from './federation-port.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
 import type { BrokerReplication, ReplicationHooks } from './replication.ts';
+import { dropRolledBackQueues } from './rolled-back-queues.ts';
 
 /** The connections to the other brokers. */
 export interface Links extends BrokerPart {
@@ -36,11 +37,14 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
       hooks.publishOwn(meshTopic(site, brokerId, 'linkgap'), Buffer.from(JSON.stringify(gap)), { qos: 1, onRefused }),
   });
   const pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
+  const startEnd = store.log.nextPosition;
   const port = new BrokerFederationPort({
     ...context,
     renewIncarnation: () => {
       // Reset the feed epoch too: a peer has seen a newer journal than this one, so feed offsets would be reused.
       store.state.feed.epoch = undefined;
+      port.rolledBackUntil = startEnd;
+      dropRolledBackQueues(context, startEnd);
       return renewIncarnation(config.dataDir, random);
     },
     pacer,

@@ -2,18 +2,23 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { accountFilters } from '../../core/accounts/index.ts';
 import { filterMatches } from '../../core/protocol/index.ts';
-import { delay } from '../../core/time/index.ts';
+import { delay, waitAtMost } from '../../core/time/index.ts';
 import type { LinkFederation } from '../federation/index.ts';
 import type { BrokerContext } from './part.ts';
 
 const WAIT_MS = 10_000;
+const BACKLOG_MS_MAX = 30_000;
+const RELINK_MS = 3_000;
 const POLL_MS = 20;
 const RETRY_MS = 60_000;
 
 /**
  * Delays `listen` until the running peers have sent the site's accounts and input rules. Otherwise a broker that is new or was down
  * would accept revoked logins, and acknowledge messages that it has no rule to store. After WAIT_MS it uses its saved copy. A broker
- * without a copy then lets its node start, and listens once any peer has responded. Call this before the links start.
+ * without a copy then lets its node start, and listens once any peer has responded.
+ *
+ * It then waits for those peers' backlogs and retained messages, so that no client gets a retained message that they have replaced.
+ * Call this before the links start.
  */
 export function afterSettings(
   context: BrokerContext,
@@ -23,7 +28,7 @@ export function afterSettings(
   const { config, site, store, clock, log, stopped, sitePeers } = context;
   if (sitePeers === undefined) return listen;
   const filters = [...accountFilters(site), `lattice/v1/${site}/inputs/+`];
-  const [fetched, done] = [new Set<string>(), new AbortController()];
+  const [fetched, done] = [new Map<string, () => Promise<void>>(), new AbortController()];
   // The file outlasts a restart, after which the journal is no longer new.
   const mark = join(config.dataDir, 'awaiting-settings');
   if (sitePeers.hasJoined && store.isJournalNew) writeFileSync(mark, '', { mode: 0o600, flush: true });
@@ -31,7 +36,7 @@ export function afterSettings(
   federation.prefetchRetained?.({
     hasCopy,
     includes: (topic) => filters.some((filter) => filterMatches(filter, topic)),
-    onFetched: (peer) => fetched.add(peer),
+    onFetched: (peer, mergeRest) => done.signal.aborted || fetched.set(peer, mergeRest),
     signal: done.signal,
   });
   const until = async (isReached: () => boolean, maxMs: number): Promise<boolean> => {
@@ -41,10 +46,25 @@ export function afterSettings(
   };
   // With no peer left, nobody else can have the settings.
   const isLoaded = (): boolean => hasCopy || fetched.size > 0 || federation.states().length === 0;
+  const isLinked = (): boolean => [...fetched.keys()].every((peer) => federation.reachable().includes(peer));
+  const catchUp = async (): Promise<void> => {
+    const endMs = clock.monotonicMs() + BACKLOG_MS_MAX;
+    while (!stopped.aborted && store.fault === undefined) {
+      // The links reconnect when this broker finds that it was rolled back.
+      const isPeerLost = !(await until(isLinked, RELINK_MS));
+      const leftMs = Math.max(0, endMs - clock.monotonicMs());
+      if (federation.reachable().length > 0 && !(await federation.caughtUp(config.id, leftMs)))
+        return log.warn("accepting clients before the other brokers' backlogs have arrived");
+      if (isPeerLost || isLinked())
+        return void (await waitAtMost(clock, WAIT_MS, Promise.all([...fetched.values()].map((merge) => merge()))));
+    }
+  };
   const open = async (): Promise<void> => {
     while (!(await until(isLoaded, RETRY_MS)))
       for (const peer of federation.reachable()) federation.reconnect?.(peer, 'it has not sent the settings');
+    if (fetched.size > 0) await catchUp();
     done.abort();
+    fetched.clear();
     if (stopped.aborted) return;
     rmSync(mark, { force: true });
     await listen();

@@ -101,6 +101,7 @@ export class Outflow {
       // The peer is ahead of this journal, which must have been rolled back. Ignore its position, which would skip new records,
       // and skip only the records that existed at startup, which it already has.
       destination.dropBelow(this.#foundUntil);
+      this.dropRolledBack();
       this.#options.onRollback(node);
       return;
     }
@@ -116,6 +117,12 @@ export class Outflow {
       }
     }
     this.wake();
+  }
+
+  /** Drops the backlog found at startup. Peers cannot detect duplicates from a new incarnation, and would repeat old commands. */
+  dropRolledBack(): void {
+    for (const each of this.#destinations.values())
+      if (!each.isLive) this.#drop(each, 'age', each.dropBelow(this.#foundUntil));
   }
 
   #sendAgain(destination: Destination, isNews: boolean, nowMs: number): void {

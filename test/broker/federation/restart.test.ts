@@ -136,6 +136,38 @@ describe('a broker that stops', () => {
     await linked(fa, fb);
   });
 
+  it('from a backup does not repeat its old backlog to a peer that links later', async () => {
+    const [b, c] = [await bench.broker('b'), await bench.broker('c')];
+    const fromA = { peers: [{ id: 'a' }] };
+    const [fb, fc] = [await federate(bench, b, fromA), await federate(bench, c, fromA)];
+    for (const each of [b, c]) each.subscribe('t');
+    const proxy = await FaultProxy.open(portOf(fc));
+    bench.onClose(() => proxy.close());
+    const peers = [
+      { id: 'b', address: at(portOf(fb)) },
+      { id: 'c', address: at(proxy.port) },
+    ];
+    const [folder, backup] = [await bench.folder(), await bench.folder()];
+    const run = async (from: string, payload: string, reachesC: boolean): Promise<void> => {
+      const inner = new Bench();
+      proxy.cut();
+      const a = await inner.broker('a', from, 'one life');
+      await federate(inner, a, { peers });
+      await a.publish('t', payload);
+      await eventually(() => expect(b.payloads('t')).toContain(payload));
+      if (reachesC) {
+        proxy.mend();
+        await eventually(() => expect(c.payloads('t')).toContain(payload));
+      }
+      await inner.close();
+    };
+    await run(folder, 'ON', false);
+    await cp(folder, backup, { recursive: true });
+    await run(folder, 'OFF', true);
+    await run(backup, 'after', true);
+    expect(c.payloads('t')).toEqual(['ON', 'OFF', 'after']);
+  });
+
   it('and was down beyond the journal limit misses the dropped messages, counted', async () => {
     const a = await bench.broker('a', undefined, 'one', 64 * 1_024);
     const b = await bench.broker('b');

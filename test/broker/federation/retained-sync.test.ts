@@ -12,7 +12,7 @@ test('a prefetch is repeated if the journal refused its entries', async () => {
   sync.prefetch = { includes: () => true, onFetched, signal: new AbortController().signal };
   sync.attach(neighbour);
   const bucketSums = { kind: 'digest', body: Buffer.of(1) } as const;
-  for (const fetched of [[], [['b']]]) {
+  for (const fetched of [[], [['b', expect.any(Function)]]]) {
     for (const frame of [bucketSums, { kind: 'entries', body: Buffer.of() } as const, bucketSums])
       await sync.onFrame(neighbour, frame);
     expect(onFetched.mock.calls).toEqual(fetched);

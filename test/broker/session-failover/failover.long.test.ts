@@ -149,6 +149,24 @@ describe('with replicated acknowledgements', () => {
     40_000,
   );
 
+  it("a restored broker's old commands do not reach its adopted sessions again", async () => {
+    const site = await Site.start(['a', 'b'], { ack: 'replicated' });
+    const { dataDir } = site.at('a');
+    await publish(site.at('a'), 't/heater', 'on');
+    await copyFolder(dataDir, `${dataDir}-backup`);
+    await subscribeAndLeave(site.at('a'), 'heater');
+    await publish(site.at('a'), 't/heater', 'off');
+    for (const id of ['b', 'a']) await site.at(id).stop();
+    await rm(dataDir, { recursive: true });
+    await copyFolder(`${dataDir}-backup`, dataDir);
+    for (const id of ['a', 'b']) await site.boot(id);
+    await eventually(() => expect(JSON.stringify(site.at('b').log)).toContain('adopted the persistent sessions'));
+    const heater = await connect(site.at('b').port, kept('heater'));
+    await publish(site.at('a'), 't/heater', 'end');
+    await eventually(() => expect(heater.payloads()).toContain('end'));
+    expect(heater.payloads()).toEqual(['off', 'end']);
+  }, 40_000);
+
   it('a wiped broker does not send its old commands to a device again', async () => {
     const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
     await publish(site.at('a'), 't/heater', 'on');
