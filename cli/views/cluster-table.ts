@@ -75,14 +75,16 @@ export function consensusWarnings(
     if (agreement?.role === 'failed') {
       const reason = (agreement.reason ?? 'unknown failure').replace(/\.$/, '');
       if (/\b(EROFS|EIO)\b/.test(reason)) return [`${id} is out of the cluster until its disk works: ${reason}.`];
+      if (/rolled back/.test(reason))
+        return [`${id} is out of the cluster: ${reason}. It rejoins by itself once the other gateways are online.`];
       return [
-        `${id} is out of the cluster: ${reason}. To rejoin: lattice gateway remove ${id}, restart it, lattice gateway add ${id} HOST:PORT`,
+        `${id} is out of the cluster: ${reason}. To rejoin: lattice gateway remove ${id}, and restart it. Unless lattice serve runs it, also: lattice gateway add ${id} HOST:PORT`,
       ];
     }
     if (agreement?.reason !== undefined) return [`${id} cannot use the KV store: ${agreement.reason}`];
     if (agreement?.role === 'waiting')
       return [
-        `${id} is waiting for the cluster to bootstrap. To join an existing cluster: lattice gateway add ${id} HOST:PORT`,
+        `${id} is waiting for the cluster to bootstrap. To join an existing cluster without lattice serve: lattice gateway add ${id} HOST:PORT`,
       ];
     return [];
   });

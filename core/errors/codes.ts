@@ -270,7 +270,7 @@ export const ERROR_CODES = {
     remedy: 'Retry in a few seconds. If this recurs, send less, or check the gateways with `lattice status`.',
   },
   JOURNAL_OLDER: {
-    what: "The broker's journal lacks messages that it already sent to its peers. It started a new incarnation so that new messages are not discarded as duplicates.",
+    what: "The broker's journal lacks messages that it already sent to its peers. It started a new incarnation so that new messages are not discarded as duplicates, and dropped old queued commands.",
     remedy: 'This is expected after restoring a backup. Otherwise, find out why the data folder was rolled back.',
   },
   LINK_BACKLOG_DROPPED: {
@@ -688,9 +688,9 @@ export const ERROR_CODES = {
     remedy: 'Reacquire the lock; resources that check fencing tokens reject the old token.',
   },
   RAFT_STORAGE_DAMAGED: {
-    what: "This gateway's Raft storage is corrupt and may have lost acknowledged entries.",
+    what: "This gateway's Raft storage is corrupt or was rolled back, and may have lost acknowledged entries.",
     remedy:
-      'Start the other gateways, which replace a damaged member; a sole gateway keeps what is intact. If a peer is gone for good, run `lattice node remove`. After a lost disk, or with peers of 0.2.0, run `lattice gateway remove`, empty its consensus folder, and add it again.',
+      'Start the other gateways, which replace a damaged member; a sole gateway keeps what is intact. If a peer is gone for good, run `lattice node remove`. After a lost disk, or with peers of 0.2.0, run `lattice gateway remove`, empty its consensus folder, and restart it. Unless `lattice serve` runs it, add it again.',
   },
   RAFT_PROPOSAL_DROPPED: {
     what: 'The Raft proposal was dropped: there is no leader, leadership is being transferred, or too many proposals are in flight.',

@@ -6,6 +6,7 @@ import {
   joinSnapshot,
   type Member,
   MemberRegistry,
+  provesRollback,
   type Recovered,
   Replica,
   type ReplicaEffect,
@@ -44,6 +45,8 @@ export interface MemberOptions
   openDisk?: (options: MemberDiskOptions) => MemberDisk;
   /** Called on every start of a member. */
   onStart: (process: number, member: RunningMember) => void;
+  /** Members that a peer has proved to be rolled back. They stay out, as their marked storage would keep them. */
+  rolledBack: Set<number>;
   /** Called when the member's disk is unreadable. Throws unless the profile injects corruption. */
   onDamaged: (process: number, error: unknown) => void;
 }
@@ -53,6 +56,7 @@ type SimMachine = Machine<Wire, Stored>;
 /** One member of a group: the production replica with the production state machine, on a simulated machine. */
 export function memberProgram(options: MemberOptions): Boot<Wire, Stored> {
   return (machine, contents) => {
+    if (options.rolledBack.has(machine.id)) return { onEvent() {} };
     try {
       return new RunningMember(options, machine, contents);
     } catch (error) {
@@ -236,6 +240,11 @@ export class RunningMember implements Program<Wire> {
     if (this.#replica === undefined && !this.#mayJoin()) return;
     if (this.#replica === undefined) this.#begin(message.to, this.#disk.recovered);
     if (this.#replica?.id !== message.to) return;
+    if (provesRollback(message, this.#replica)) {
+      this.#options.rolledBack.add(this.#machine.id);
+      this.#machine.exit('it was rolled back');
+      return;
+    }
     this.#pace.heard(message, this.#replica.term, this.#machine.monotonicMs());
     this.#step({ type: 'message', message });
   }

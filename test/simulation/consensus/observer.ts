@@ -77,6 +77,11 @@ export class Observer {
     this.#watched.set(process, { log, durable, pending: [] });
   }
 
+  /** Excuses a member for what its disk has forgotten. */
+  rolledBack(process: number): void {
+    this.#watched.delete(process);
+  }
+
   /** Records a write that a member submitted to its disk. */
   persisting(process: number, { hardState, entries, snapshot }: PersistBatch): void {
     const watched = this.#of(process);

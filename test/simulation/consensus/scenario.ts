@@ -28,6 +28,8 @@ export interface Scenario {
   adminEveryMs: number | undefined;
   /** Scheduled membership changes. */
   script: readonly PlannedChange[];
+  /** Puts an earlier image of one member's disk back. The random faults then begin at `faultsFromMs`. */
+  rollback?: { process: number; imageAtMs: number; atMs: number; faultsFromMs: number };
   /** All faults have ended by this time. */
   faultsEndMs: number;
   /** Whether to inject faults into each leader right after its election; see haunting.ts. */

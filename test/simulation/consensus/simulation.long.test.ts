@@ -35,6 +35,25 @@ describe('a simulated group of gateways', () => {
     expect(disksLost).toBeGreaterThan(SEEDS / 15);
   });
 
+  it('keeps every committed entry when one of three members is rolled back, and faults follow', () => {
+    const group = { members: 3, adminEveryMs: undefined, slowDisks: 0, farMembers: 0, isHaunted: false };
+    const outcomes = new Set<number | undefined>();
+    for (let seed = 1; seed <= SEEDS / 2; seed++) {
+      const rollback = {
+        process: 1 + (seed % 3),
+        imageAtMs: 50 + ((seed * 97) % 700),
+        atMs: 1_000,
+        faultsFromMs: 2_000,
+      };
+      const scenario = { ...group, rollback, faultsEndMs: 4_000 };
+      const { violation, counts } = simulate({ seed, profile: 'everything', scenario });
+      expect(violation, `seed ${seed}`).toBeUndefined();
+      outcomes.add(counts['rollbacksFound']);
+    }
+    // A follower stays out. A former leader has acknowledged nothing to its successor, and catches up.
+    expect(outcomes).toEqual(new Set([0, 1]));
+  });
+
   it('keeps it while members come and go all the time', { timeout: 600_000 }, () => {
     for (let seed = 1; seed <= SEEDS / 2; seed++) {
       const profile = profileOf(seed);

@@ -21,6 +21,8 @@ import { processOf, type Stored, type Wire } from './types.ts';
 
 /** Virtual time allowed after the last fault to elect a leader, serve writes and converge. */
 const HEAL_MS = 30_000;
+/** How long a member is down while its disk is rolled back. */
+const RESTORE_MS = 500;
 const LOOK_EVERY_MS = 50;
 /** A client's base timeout, extended by STEPS_PER_CALL network trips and syncs when those are slow. */
 const CALL_MS = 1_500;
@@ -46,8 +48,11 @@ export function simulate(options: SimulationOptions): RunResult {
     ...(options.onLine === undefined ? {} : { onLine: options.onLine }),
   });
   const group = new SimulatedGroup(world, scenario, options);
-  const schedule = { profile, members: group.processes, others: group.others, endMs: scenario.faultsEndMs };
-  const faults = options.faults ?? ofOneDisk(faultSchedule(random.fork('faults'), schedule));
+  const fromMs = scenario.rollback?.faultsFromMs ?? 0;
+  const schedule = { profile, members: group.processes, others: group.others, endMs: scenario.faultsEndMs - fromMs };
+  const faults =
+    options.faults ??
+    ofOneDisk(faultSchedule(random.fork('faults'), schedule)).map((fault) => ({ ...fault, atMs: fault.atMs + fromMs }));
   let isUndecided = false;
   const violation = violationOf(world, () => {
     isUndecided = group.run(faults) === 'unknown';
@@ -68,6 +73,7 @@ export function simulate(options: SimulationOptions): RunResult {
       operationsAdmitted: locks.admitted,
       operationsFenced: locks.refused,
       disksLost: group.disksLost,
+      rollbacksFound: group.rolledBack.size,
     },
   };
 }
@@ -76,6 +82,7 @@ class SimulatedGroup {
   readonly observer: Observer;
   readonly history = new History();
   readonly locks = new LockWatch();
+  readonly rolledBack = new Set<number>();
   readonly processes: readonly number[];
   readonly others: readonly number[];
   readonly #world: World<Wire, Stored>;
@@ -94,6 +101,7 @@ class SimulatedGroup {
     const memberOptions: MemberOptions = {
       initial,
       observer: this.observer,
+      rolledBack: this.rolledBack,
       hasPace: scenario.hasPace,
       unreachableRate: scenario.unreachableRate,
       leaseReads: scenario.leaseReads,
@@ -161,6 +169,7 @@ class SimulatedGroup {
 
   run(faults: readonly Fault[]): 'linearizable' | 'unknown' {
     scheduleFaults(this.#world, faults);
+    this.#scheduleRollback();
     for (const fault of faults) {
       if (fault.kind === 'crash' && !fault.powerCut)
         this.#world.after(fault.atMs, () => this.#refuseFrom(fault.process));
@@ -184,9 +193,26 @@ class SimulatedGroup {
       () => `members do not agree: ${this.#describeMembers()}`,
     );
     this.#compare();
+    for (const process of this.rolledBack)
+      if (process !== this.#scenario.rollback?.process) throw new Violation(`gw${process} was not rolled back`);
     const { elections } = this.observer;
     if (elections > this.#scenario.electionsMax) throw new Violation(`${elections} leaders were elected without need`);
     return this.history.check(CHECK_STEPS_MAX);
+  }
+
+  #scheduleRollback(): void {
+    const { rollback } = this.#scenario;
+    if (rollback === undefined) return;
+    const process = this.#world.process(rollback.process);
+    this.#world.after(rollback.imageAtMs, () => {
+      const image = process.disk.contents;
+      this.#world.after(rollback.atMs - rollback.imageAtMs, () => {
+        process.crash('powerCut');
+        process.disk.restore(image);
+        this.observer.rolledBack(process.id);
+        this.#world.after(RESTORE_MS, () => process.start());
+      });
+    });
   }
 
   /** Peers of a dead process get connection refusals. */
@@ -208,7 +234,8 @@ class SimulatedGroup {
   #isAgreed(): boolean {
     const members = this.#members();
     const [first] = members;
-    const lost = this.observer.members.filter(({ name }) => this.#damaged.has(processOf(name)));
+    const out = new Set([...this.#damaged, ...this.rolledBack]);
+    const lost = this.observer.members.filter(({ name }) => out.has(processOf(name)));
     if (members.length + lost.length < this.observer.members.length || first === undefined) return false;
     const { applied } = first.status();
     if (applied < this.observer.committedIndex) return false;
@@ -228,7 +255,7 @@ class SimulatedGroup {
   #members(): RunningMember[] {
     return this.observer.members.flatMap(({ name }) => {
       const member = this.#running.get(processOf(name));
-      return member?.replica === undefined ? [] : [member];
+      return member?.replica === undefined || this.rolledBack.has(processOf(name)) ? [] : [member];
     });
   }
 

@@ -5,7 +5,7 @@ import { nodeLogFs } from '../../../../core/wal/index.ts';
 import { MESSAGE_BYTES_MAX } from '../../transport/index.ts';
 import { NONE } from '../raft/index.ts';
 import type { Member, MemberChange, ProposedRequest, ReplicaEvent, ReplicaStatus } from '../replica/index.ts';
-import { forgetRaftStorage, readIntactParts } from '../storage/index.ts';
+import { forgetRaftStorage, markRolledBack, readIntactParts } from '../storage/index.ts';
 import { Calls } from './calls.ts';
 import { type ForwardedEffect, MemberIncarnation, type MemberIncarnationOptions } from './member-incarnation.ts';
 import { RaftTransport } from './raft-transport.ts';
@@ -200,6 +200,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       notify: (effect) => this.#onEffect(effect),
       onLostDisk: (error) => this.emit('outside', error),
       onRemoved: () => this.#onRemoved(),
+      onRolledBack: () => this.#onRolledBack(),
       onDiskFailed: (error) => this.#onDiskFailed(error),
       onBroken: (error) => this.#fail(error),
     };
@@ -255,6 +256,15 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       await this.#begin(others);
     });
     this.emit('members', others);
+  }
+
+  /** Marks the storage as damaged, so that this member stays out until a peer has replaced it, even after a restart. */
+  #onRolledBack(): void {
+    this.#restart('The data folder of this gateway was rolled back.', async () => {
+      await markRolledBack(this.#options.directory, this.#deps.fs ?? nodeLogFs);
+      await this.#begin();
+    });
+    this.emit('rolledBack');
   }
 
   /** Restarts this member as the only voter, because its only peer has damaged storage and the group cannot commit without that peer. */

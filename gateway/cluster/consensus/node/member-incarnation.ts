@@ -2,10 +2,18 @@ import { codeOf, type LatticeError, messageOf } from '../../../../core/errors/in
 import { delay, type Timer } from '../../../../core/time/index.ts';
 import { nodeLogFs } from '../../../../core/wal/index.ts';
 import type { Message, NodeId } from '../raft/index.ts';
-import { type Member, Replica, type ReplicaEffect, type ReplicaEvent, type ReplicaStatus } from '../replica/index.ts';
+import {
+  type Member,
+  provesRollback,
+  Replica,
+  type ReplicaEffect,
+  type ReplicaEvent,
+  type ReplicaStatus,
+} from '../replica/index.ts';
 import { openRaftStorage, type RaftStorage } from '../storage/index.ts';
 import { Boot } from './boot.ts';
 import { DiskQueue } from './disk-queue.ts';
+import { LearnerCheck } from './learner-check.ts';
 import { Pace } from './pace.ts';
 import type { RaftTransport } from './raft-transport.ts';
 import type { GroupNodeDeps, GroupNodeOptions } from './types.ts';
@@ -33,6 +41,8 @@ export interface MemberIncarnationOptions {
   onLostDisk: (error: LatticeError) => void;
   /** The group removed this member, so its stored state is obsolete. */
   onRemoved: () => void;
+  /** A peer has proved that the storage is an earlier copy. */
+  onRolledBack: () => void;
   /** The disk may have lost writes, so storage must be reopened. */
   onDiskFailed: (error: unknown) => void;
   /** Called when the replica throws because a Raft invariant is violated. */
@@ -51,6 +61,7 @@ export class MemberIncarnation {
   readonly #ending = new AbortController();
   #boot: Boot | undefined;
   #replica: Replica | undefined;
+  #learnerCheck: LearnerCheck | undefined;
   #timer: Timer | undefined;
   #members: readonly Member[] = [];
   #queue: ReplicaEvent[] = [];
@@ -133,13 +144,14 @@ export class MemberIncarnation {
     this.#ending.abort();
     this.#timer?.cancel();
     this.#boot?.stop();
+    this.#learnerCheck?.stop();
     await this.#disk.stop();
     await this.#checkpointing;
     await this.#storage.close();
   }
 
   onMessage(message: Message, peer: string): void {
-    const { deps, onRemoved } = this.#options;
+    const { deps, onRemoved, onRolledBack } = this.#options;
     if (this.#isOver) return;
     if (this.#replica === undefined) this.#boot?.onRaftMessage(message, peer);
     const id = this.#replica?.id;
@@ -147,7 +159,8 @@ export class MemberIncarnation {
     if (id !== undefined && message.to > id) onRemoved();
     if (this.#replica === undefined || id !== message.to || this.#isOver) return;
     this.#pace.heard(message, this.#replica.term, deps.clock.monotonicMs());
-    this.step({ type: 'message', message });
+    if (provesRollback(message, this.#replica)) onRolledBack();
+    else this.step({ type: 'message', message });
   }
 
   /** Events raised while effects are being executed (by a listener or a failed send) are queued, so that effects run in order. */
@@ -214,7 +227,8 @@ export class MemberIncarnation {
   }
 
   #armTick(): void {
-    const { clock } = this.#options.deps;
+    const { deps, onRolledBack } = this.#options;
+    const { clock } = deps;
     const isLeader = this.#replica?.role === 'StateLeader';
     this.#isSteadyTick = this.#replica?.hasLeader === true;
     const { lengthMs, electionTicks, batch } = this.#pace.beginTick(isLeader, clock.monotonicMs(), this.#isSteadyTick);
@@ -227,7 +241,10 @@ export class MemberIncarnation {
       // Process pending input before the tick, or a stall in this process would make the leader look dead.
       setImmediate(() => {
         if (this.#isOver) return;
-        this.step({ type: 'tick', electionTicks });
+        if (this.#learnerCheck?.onTick() !== false) this.step({ type: 'tick', electionTicks });
+        if (this.#isOver) return;
+        // The members are known only after the first step, which applies the committed entries.
+        this.#learnerCheck ??= new LearnerCheck(this.#replica as Replica, deps, onRolledBack);
         for (let done = 1; done < (batch ?? 1) && this.#replica?.hasLeader; done++)
           this.step({ type: 'tick', electionTicks });
         if (!this.#isOver) this.#armTick();
@@ -241,7 +258,7 @@ export class MemberIncarnation {
     const { raftTransport, notify } = this.#options;
     switch (effect.type) {
       case 'send':
-        raftTransport.send(effect.message);
+        if (this.#learnerCheck?.maySendTo(effect.message.to) !== false) raftTransport.send(effect.message);
         return;
       case 'persist':
         this.#disk.write(effect.batch);

@@ -1,5 +1,6 @@
 export { decodeContext, MemberRegistry } from './member-registry.ts';
 export { Replica } from './replica.ts';
+export { commitMarkOf, isSoleVoter, lacksCommit, provesRollback } from './rollback.ts';
 export { joinSnapshot, splitSnapshot } from './snapshot-data.ts';
 export type {
   Applied,

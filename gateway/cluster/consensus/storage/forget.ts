@@ -14,6 +14,22 @@ const MARK = 'forgetting';
  */
 const TAKEN_OUT_FILE = 'taken-out';
 
+/** Marks storage that is an earlier copy. It counts as damaged until it is replaced. */
+const ROLLED_BACK_FILE = 'rolled-back';
+
+export async function markRolledBack(directory: string, fs: LogFs): Promise<void> {
+  await writeSmall(fs, join(directory, ROLLED_BACK_FILE), '');
+  await fs.syncDirectory(directory);
+}
+
+export async function isRolledBack(directory: string, fs: LogFs): Promise<boolean> {
+  return (await fs.readDirectory(directory)).includes(ROLLED_BACK_FILE);
+}
+
+export async function unmarkRolledBack(directory: string, fs: LogFs): Promise<void> {
+  if (await isRolledBack(directory, fs)) await fs.unlink(join(directory, ROLLED_BACK_FILE));
+}
+
 /** Moves a removed member's storage to `former`. */
 export async function forgetRaftStorage(directory: string, id: NodeId, fs: LogFs): Promise<void> {
   // Resume an interrupted run without deleting the files already moved.
@@ -39,6 +55,7 @@ export async function finishForgetting(directory: string, fs: LogFs): Promise<vo
   }
   for (const name of SNAPSHOT_FILES)
     if (names.includes(name)) await fs.rename(join(directory, name), join(former, name));
+  await unmarkRolledBack(directory, fs);
   await fs.syncDirectory(directory);
   await fs.unlink(join(directory, MARK));
   // Sync the marker's removal, or a power cut could bring the marker back after a new log exists.

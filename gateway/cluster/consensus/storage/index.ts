@@ -1,4 +1,4 @@
-export { forgetRaftStorage } from './forget.ts';
+export { forgetRaftStorage, markRolledBack } from './forget.ts';
 export { checkRaftFormat } from './format.ts';
 export { type IntactParts, readIntactParts, replaceRaftStorage } from './intact-parts.ts';
 export { openRaftStorage, type RaftStorage } from './raft-storage.ts';

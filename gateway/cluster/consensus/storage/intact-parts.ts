@@ -3,7 +3,7 @@ import { codeOf } from '../../../../core/errors/index.ts';
 import { nodeLogFs } from '../../../../core/wal/index.ts';
 import type { Entry, Snapshot } from '../raft/index.ts';
 import { FailStopFs } from './fail-stop-fs.ts';
-import { FORMER_FOLDER, LOG_FOLDER } from './forget.ts';
+import { FORMER_FOLDER, isRolledBack, LOG_FOLDER, unmarkRolledBack } from './forget.ts';
 import { openRaftLog, type RaftStorageDeps } from './raft-storage.ts';
 import { decodeRecord, encodeRecord } from './records.ts';
 import { loadSnapshot, SNAPSHOT_FILES, writeSnapshotFiles } from './snapshot-file.ts';
@@ -50,7 +50,7 @@ export async function readIntactParts(
       }
     }
     if (failStop.failure !== undefined) throw failStop.failure;
-    const mayLackTail = end === 0 || end < log.durablePosition;
+    const mayLackTail = end === 0 || end < log.durablePosition || (await isRolledBack(directory, failStop));
     return { snapshot, entries: entries.filter(({ index }) => index > covered), term, mayLackTail };
   } finally {
     await log.close();
@@ -77,6 +77,7 @@ export async function replaceRaftStorage(directory: string, snapshot: Snapshot, 
   const log = await openRaftLog(directory, deps);
   try {
     await log.append(encodeRecord({ hardState: { term, vote: 0, commit }, resetTo: commit, entries: [] }));
+    await unmarkRolledBack(directory, fs);
   } finally {
     await log.close();
   }

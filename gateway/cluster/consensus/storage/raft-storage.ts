@@ -5,7 +5,7 @@ import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../c
 import type { Entry, HardState, NodeId, Snapshot } from '../raft/index.ts';
 import type { PersistBatch, Recovered } from '../replica/index.ts';
 import { FailStopFs } from './fail-stop-fs.ts';
-import { finishForgetting, LOG_FOLDER, readFormerId } from './forget.ts';
+import { finishForgetting, isRolledBack, LOG_FOLDER, readFormerId } from './forget.ts';
 import { damaged, decodeRecord, encodeRecord, type LogRecord } from './records.ts';
 import { Replay } from './replay.ts';
 import { loadSnapshot, writeSnapshotFiles } from './snapshot-file.ts';
@@ -58,6 +58,8 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
   const fs = new FailStopFs(disk);
   await fs.makeDirectory(directory);
   await finishForgetting(directory, fs);
+  if (await isRolledBack(directory, fs))
+    throw new LatticeError('RAFT_STORAGE_DAMAGED', 'Its data folder was rolled back to an earlier copy.');
   const log = await openRaftLog(directory, { ...deps, fs });
   try {
     if (fs.failure !== undefined) throw fs.failure;

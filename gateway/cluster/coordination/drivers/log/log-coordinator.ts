@@ -45,7 +45,7 @@ export interface ReplicatedLog {
   propose(id: string, command: Uint8Array, timeoutMs: number): Promise<unknown>;
   read(query: unknown, consistency: Consistency, timeoutMs: number): Promise<unknown>;
   on(event: 'changed', listener: (index: number, change: unknown) => void): unknown;
-  on(event: 'restored' | 'failed', listener: () => void): unknown;
+  on(event: 'restored' | 'failed' | 'rolledBack', listener: () => void): unknown;
 }
 
 export interface LogCoordinatorDeps {
@@ -60,7 +60,7 @@ export abstract class LogCoordinator extends TransactionWrites implements Coordi
   readonly #group: ReplicatedLog;
   readonly #random: Random;
   readonly #window: RequestWindow;
-  readonly #watches: Watches;
+  #watches: Watches;
   readonly #client: string;
   /** In-flight changes with a caller-supplied request id, by that id. Bounded by the group's request limit. */
   readonly #inFlight = new Map<string, Promise<unknown>>();
@@ -84,6 +84,10 @@ export abstract class LogCoordinator extends TransactionWrites implements Coordi
     group.on('restored', () => {
       this.#watches.replaced(this.#seenRevision);
       this.#seenRevision = machine.state.revision;
+    });
+    group.on('rolledBack', () => {
+      this.#watches.close();
+      this.#watches = new Watches(new WatchHub(machine.state));
     });
     group.on('failed', () => this.#watches.close());
   }
