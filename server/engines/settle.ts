@@ -22,6 +22,7 @@ import { hasPolicies, outputOf } from '../../core/store-client/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { chooseEtcd } from './etcd-choice.ts';
 import type { EngineOptions } from './options.ts';
+import { checkSeparated } from './separated.ts';
 import { chooseStore } from './store-choice.ts';
 import { chooseZooKeeper } from './zookeeper-choice.ts';
 
@@ -35,6 +36,7 @@ export async function withEngineOptions(
   options: EngineOptions,
   { siteId = randomUUID() as string, env = process.env } = {},
 ): Promise<SettingsFile> {
+  checkSeparated(dataDir, options);
   const { store, storeDriver, storeQueryUrl, storeDatabase, storeOrg } = options;
   const engines: SavedEngines = { ...settings.engines };
   const isExternal = store !== undefined && store !== 'embedded';

@@ -12,6 +12,7 @@ import { existsMirrored, readMirrored, syncDirectory, writeMirrored } from '../.
 import { loadSecrets, rotatedKeys, saveEngines, saveSecrets, updateKeys } from '../../../core/local-mesh/index.ts';
 import type { OfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import { StateStore } from '../../../gateway/cluster/crdt/index.ts';
+import { markSeparated } from '../../../server/engines/separated.ts';
 import { createSite } from '../../../server/enrol.ts';
 import { ownRecord } from '../../../server/folder.ts';
 import { type NodeSetup, partConfigs } from '../../../server/plan.ts';
@@ -35,6 +36,7 @@ export async function separateFolder(setup: NodeSetup, kv: OfflineKv, keepStore:
   const secrets = await updateKeys(dataDir, (keys) => rotatedKeys(keys, deps.clock.wallMs(), 0));
   await separateKeys(kv, secrets);
   await saveEngines(dataDir, keepStore ? { store: settings.engines?.store } : {});
+  await markSeparated(dataDir, keepStore);
   await reencryptAccounts({ ...setup, secrets });
   await dropCollections(join(gatewayDir, 'state'));
   const automations = join(gatewayDir, 'automations.json');

@@ -100,16 +100,19 @@ function describe({ dataDir, state, settings }: NodeSetup, kv: OfflineKv, { keep
     coordinatorIn(engines) && 'It uses Raft instead of etcd or ZooKeeper.',
     engines.store && !keepStore && 'It uses the embedded store. The readings in the external store stay there.',
   ];
+  const deletion = command(`data delete --device '*' --to ${new Date(systemClock.wallMs()).toISOString()}`);
   const next = [
+    `Remove any ${keepStore ? '' : '--store, '}--etcd, --zookeeper, --floating-address and --join from its service.`,
     `Start its service, or run: ${command('serve')}`,
     `Give each device here a new login, and remove the others: ${command('device rotate NAME')}`,
+    `It still has the original's readings, which \`hub connect --history\` or \`hub backfill\` would store again under the new name. To delete them here first: ${deletion}`,
     `To use a hub, invite this site there under a new name, and run: ${command('hub connect TOKEN')}`,
     "Check the users, their passwords, contacts and polled devices, which are still the original's.",
     has(HEARTBEAT_KEY) && `Give it its own heartbeat: ${command('alert heartbeat set URL')}`,
     has(BACKUPS_KEY) && `Give it its own backups: ${command('backups --schedule daily --folder DIR')}`,
     existsSync(join(dataDir, 'backups')) && `Delete ${join(dataDir, 'backups')}: it holds the original's keys.`,
     has(SETTING_KEYS.value('publicUrl')) && `Replace the original's URL: ${command('site set --public-url URL')}`,
-    state.floating && "Remove the original's floating address from this machine's keepalived and service.",
+    state.floating && "Remove the original's floating address from this machine's keepalived.",
     existsSync(settings.file) && `Check ${settings.file} for the original's bridges, outputs and certificates.`,
   ];
   return {

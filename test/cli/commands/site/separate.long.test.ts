@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { allSiteKeys } from '../../../../core/auth/index.ts';
 import { readEngines, readSecrets, saveEngines } from '../../../../core/local-mesh/index.ts';
 import { readCheckpoint } from '../../../../gateway/cluster/crdt/storage/checkpoint.ts';
+import { checkSeparated } from '../../../../server/engines/separated.ts';
 import { call } from '../../../compatibility/feature-scenario.ts';
 import { connectTo } from '../../../compatibility/scenario.ts';
 import { rows } from '../../../compatibility/serve-scenario.ts';
@@ -109,8 +110,15 @@ it('separates a copy of a second node from its peer', async () => {
   const { node, nodes } = await startSite({ nodes: 2 });
   const expectSeparate = await furnish(node);
   const copy = await copyOf(nodes[1]!);
-  expect((await copy.json('site separate --yes')).changes).toContain('The other nodes are removed.');
+  const { changes, next } = await copy.json('site separate --yes');
+  expect(changes).toContain('The other nodes are removed.');
+  for (const option of ['--store', '--etcd', '--zookeeper'])
+    await expect(copy.up(option, node.endpoints.store.url)).rejects.toThrow(`Remove ${option} from`);
+  expect(() => checkSeparated(copy.dataDir, { floatingAddress: '127.0.0.9' })).toThrow('Remove --floating-address');
+  await expect(copy.up('--join', (await node.json('token create')).token)).rejects.toThrow('without --join');
   await expectSeparate(copy);
+  await copy.cli(/data delete .*Z/.exec(next.join('\n'))![0].replaceAll("'", ''), '--yes');
+  await expect.poll(() => values(copy)).toEqual([2]);
   await (await newNode()).up('--join', (await copy.json('token create')).token);
   await eventually(() => copy.cli('status'));
 });
