@@ -1,11 +1,14 @@
+import { ROLLUP_BUCKET_MS } from '../protocol/index.ts';
+import { bucketStart } from '../time/index.ts';
 import type { Calibration } from './consumption/index.ts';
 import type { MetricFacts } from './export.ts';
 import type { TimeRange } from './selection.ts';
-import type { Source } from './source.ts';
+import type { Scan, Source } from './source.ts';
 import { type FieldRange, summariesOf } from './summaries.ts';
 
-/** A time in which a metric has one unit, kind and time zone. At a hub, a reinstalled site's metric may have several. */
+/** A time in which a metric has one unit and kind. At a hub, a reinstalled site's metric may have several. */
 export interface Era extends TimeRange {
+  /** At its end. */
   timeZone: string;
   facts: MetricFacts;
   calibrations: Calibration[];
@@ -18,12 +21,15 @@ export function clipped<T extends TimeRange>(range: T, { fromMs, toMs }: TimeRan
 /** Hides the readings outside an era, since a figure also reads those around its range. */
 export function sourceWithin(source: Source, era: TimeRange): Source {
   const { steps } = source;
+  // A rollup that spans either end may mix two units.
+  const within = (scan: Scan): Scan =>
+    clipped(scan, { ...era, toMs: scan.level ? bucketStart(era.toMs, ROLLUP_BUCKET_MS[scan.level]) : era.toMs });
   return {
     ...source,
-    rows: (scan) => source.rows(clipped(scan, era)),
-    firstMs: (scan) => source.firstMs(clipped(scan, era)),
-    lastPositiveMs: (scan) => source.lastPositiveMs(clipped(scan, era)),
-    ...(steps && { steps: (scan, stepMs) => steps(clipped(scan, era), stepMs) }),
+    rows: (scan) => source.rows(within(scan)),
+    firstMs: (scan) => source.firstMs(within(scan)),
+    lastPositiveMs: (scan) => source.lastPositiveMs(within(scan)),
+    ...(steps && { steps: (scan, stepMs) => steps(within(scan), stepMs) }),
   };
 }
 

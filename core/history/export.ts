@@ -157,7 +157,8 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
 
 /** The part of an aggregated export that lies in one era of a metric; undefined if it is empty. */
 async function inEra(request: ExportRequest, site: ExportSite, era: Era & FieldRange) {
-  const { timeZone } = era;
+  // The site's zone is the one at the end of the request.
+  const { timeZone } = timeRangeOf(request, site.timeZone, site.nowMs).toMs < era.toMs ? site : era;
   const periods = periodsOf(request.every as string, timeZone);
   const range = clipped(widened(timeRangeOf(request, timeZone, site.nowMs), periods), widened(era, periods));
   if (range.fromMs >= range.toMs || !(await hasReadings(site.source, era))) return undefined;

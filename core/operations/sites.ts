@@ -35,6 +35,8 @@ export interface SiteDevice extends DeviceSnapshot, DeviceLabel {
   state: 'online' | 'silent' | 'offline';
   /** The metrics whose value is older than the device's last reading. */
   older: string[];
+  /** The metrics that an ended installation sent in another unit: the present unit, and those periods, oldest first. */
+  unitChanges?: { metric: string; unit: string; others: { fromMs: number; toMs: number }[] }[];
 }
 
 const detail = z.object({

@@ -91,7 +91,7 @@ const ackForMsSchema = z
 const policy = {
   /** The name that people see. Empty or absent: `name`. */
   label: deviceLabelSchema.shape.label,
-  /** Default: `warning` for `battery low`, otherwise `critical`. */
+  /** Default: `warning` for `battery low` and `site alert`, otherwise `critical`. */
   severity: z.enum(ALERT_SEVERITIES).optional(),
   contacts: z.array(alertNameSchema).max(8).optional(),
   /** The time between reminders of an unacknowledged alert. */

@@ -1,7 +1,7 @@
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { decryptDestinations } from './channels/index.ts';
-import { contactsOf, isSilenced, keyOf, type NoDataCause, type Rule, selects } from './core/index.ts';
+import { contactsOf, isAboutSites, isSilenced, keyOf, type NoDataCause, type Rule, selects } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 
@@ -24,14 +24,14 @@ export class Recipients {
     [this.#sources, this.#nowMs] = [sources, nowMs];
   }
 
-  /** A bit for each of `targetsOf(rule, 0)` to which another rule reports the device. */
+  /** A bit for each of `targetsOf(rule, 0)` to which another rule reports the device, or the site. */
   alreadyTold(rule: Rule, device: string, cause: NoDataCause, limitMs: number): number {
     const { mirror, directory } = this.#sources;
     const metrics = [undefined, ...Object.keys(directory.entryOf(device)?.metrics ?? {})];
     const told = [...mirror.rules.values()].flatMap((other) => {
-      if (other === rule) return [];
+      if (other === rule || isAboutSites(other.when) !== isAboutSites(rule.when)) return [];
       const alerts = mirror.alertsOf(other);
-      const isSilent = other.condition.kind === 'silent';
+      const isSilent = ['silent', 'site silent'].includes(other.condition.kind);
       if (isSilent ? cause === 'late' : alerts.size === 0) return [];
       const alert = isSilent
         ? alerts.get(device)

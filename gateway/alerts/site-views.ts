@@ -7,6 +7,7 @@ import type { EngineInputs } from './engine-inputs.ts';
 import type { Fallback } from './fallback.ts';
 import type { Mirror } from './mirror.ts';
 import type { Overflow } from './overflow.ts';
+import { Recipients } from './recipients.ts';
 import type { Reports } from './reports.ts';
 import type { Role } from './role.ts';
 
@@ -90,9 +91,11 @@ export class SiteViews {
     const lostForMs = clock.monotonicMs() - (fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
     const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;
     const alone = role.isAlone ? { cause: role.cause(), downSinceMs } : undefined;
+    const recipients = new Recipients(this.#options, nowMs);
     return {
       gateways: role.gateways,
       sites: this.#options.sites,
+      toldOfSilence: (rule, name) => recipients.alreadyTold(rule, name, 'unknown', rule.forMs),
       machines,
       reports,
       seenMs: this.#seenMs,

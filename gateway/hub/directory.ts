@@ -44,6 +44,8 @@ export class SiteDirectory {
   readonly #startedMs: number;
   /** Cached, so that a list of all sites parses no device. */
   readonly #contents = new Map<string, Contents>();
+  /** Since when a site has been in contact without a current state, on the monotonic clock. */
+  readonly #statelessMs = new Map<string, number>();
 
   constructor(options: DirectoryOptions) {
     this.#options = options;
@@ -69,10 +71,10 @@ export class SiteDirectory {
     return whole.findLast(({ about }) => about?.timeZone)?.about?.timeZone;
   }
 
-  /** If this branch ends another, keeps that one's description and forgets its nodes. Throws STATE_FULL. */
-  enter(site: string, branch: Branch): void {
+  /** If this branch ends another, keeps that one's description and forgets its nodes. `stored` are the devices with readings. Throws STATE_FULL. */
+  enter(site: string, branch: Branch, stored: string[] = []): void {
     const { past, nodes, clock } = this.#options;
-    const last = () => (this.#presentZone(site) ? this.descriptions(site) : undefined);
+    const last = () => (this.#presentZone(site) ? { ...this.descriptions(site), stored } : undefined);
     if (past.enter(site, branch, clock.wallMs(), last)) nodes.forget(site);
   }
 
@@ -134,10 +136,16 @@ export class SiteDirectory {
       .of(member.name)
       .filter(counts)
       .sort((one, other) => one.revision - other.revision);
+    const nowMs = clock.monotonicMs();
+    const [isHeard, hasState] = [quietMs < Math.min(limitMs, nowMs - this.#startedMs), reporting.some(isCurrent)];
+    if (!isHeard || hasState) this.#statelessMs.delete(member.name);
+    else if (!this.#statelessMs.has(member.name)) this.#statelessMs.set(member.name, nowMs);
     return {
       firing: new Map(all.flatMap((node) => nodes.alertsOf(node))),
+      unreadable: all.flatMap((node) => nodes.unreadableAlertsOf(node)),
+      statelessMs: nowMs - (this.#statelessMs.get(member.name) ?? nowMs),
       generation: past.head(member.name)?.generation ?? 0,
-      isCurrent: quietMs < Math.min(limitMs, clock.monotonicMs() - this.#startedMs) && reporting.some(isCurrent),
+      isCurrent: isHeard && hasState,
     };
   }
 

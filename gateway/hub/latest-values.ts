@@ -56,6 +56,12 @@ export function withValues(
     const hasOldUnit = eras[0]?.facts.unit !== eras.at(-1)?.facts.unit;
     return { metric, timeMs, value: type === 'unavailable' || hasOldUnit ? null : typed };
   });
+  const unitChanges = Object.keys(types).flatMap((metric) => {
+    const eras = erasOf?.(device, metric) ?? [];
+    const unit = eras.at(-1)?.facts.unit ?? '';
+    const others = eras.flatMap(({ facts, fromMs, toMs }) => (facts.unit === unit ? [] : { fromMs, toMs }));
+    return others.length > 0 ? { metric, unit, others } : [];
+  });
   const seenMs = Math.max(0, ...found.map(({ timeMs }) => timeMs));
   return {
     ...(described as Partial<SiteDevice>),
@@ -64,6 +70,7 @@ export function withValues(
     state: item.state === 'online' && seenMs + staleAfterMs < arrivedMs ? 'silent' : item.state,
     availability: item.state === 'offline' ? 'offline' : undefined,
     meta: undefined,
+    ...(unitChanges.length > 0 && { unitChanges }),
     lastSeenMs: seenMs || undefined,
     metrics: Object.fromEntries(found.map(({ metric, value }) => [metric, value])),
     older: found.flatMap(({ metric, timeMs }) => (timeMs < seenMs ? metric : [])),

@@ -36,6 +36,7 @@ export interface NodeState {
   estimate: ClockEstimate;
   /** Its alerts, once they have been parsed. */
   alerts?: [string, Item<'alert'>][] | undefined;
+  unreadableAlerts?: string[] | undefined;
   /** Changes when an item does. */
   revision: number;
 }
@@ -72,6 +73,13 @@ export class NodeStates {
   alertsOf(node: NodeState): [string, Item<'alert'>][] {
     node.alerts ??= [...this.items(node, 'alert')];
     return node.alerts;
+  }
+
+  unreadableAlertsOf(of: NodeState): string[] {
+    of.unreadableAlerts ??= [...this.#saved(of.site, of.node)].flatMap(([key, [, json]]) =>
+      !json && key.startsWith('alert/') ? key.slice('alert/'.length) : [],
+    );
+    return of.unreadableAlerts;
   }
 
   hasInvalid({ site, node }: NodeState): boolean {
@@ -176,6 +184,7 @@ export class NodeStates {
       ahead: read(AHEAD) ?? 0,
       estimate: known?.estimate ?? new ClockEstimate(),
       alerts: changed.startsWith(ITEM) ? undefined : known?.alerts,
+      unreadableAlerts: changed.startsWith(ITEM) ? undefined : known?.unreadableAlerts,
       revision: known && !changed.startsWith(ITEM) ? known.revision : ++this.#revision,
     });
   }

@@ -6,7 +6,9 @@ import type { Devices } from './site-view.ts';
 
 /** A CRDT document for each `SITE` with its present branch, and for each `SITE/NUMBER` with an ended one. The values are JSON. */
 const COLLECTION = 'hub-described';
-const [BRANCH, DEVICE] = ['=branch', '=d.'];
+const [BRANCH, DEVICE, UNDESCRIBED] = ['=branch', '=d.', '=u.'];
+/** Stands for the devices with readings if the store could not list them. */
+export const ANY_DEVICE = '*';
 /** For one site. The oldest stay, so that a site cannot push them out. */
 const LIMITS = { branches: 100, bytes: 2 * STATE_LIMITS.bytes };
 
@@ -14,8 +16,8 @@ export interface Description {
   timeZone: string;
   devices: Devices;
 }
-/** An ended branch's description, and the periods to which it applies. */
-export type PastDescription = Description & { spans: Span[] };
+/** An ended branch's description, the periods to which it applies, and the other devices that had readings at its end. */
+export type PastDescription = Description & { spans: Span[]; undescribed: Set<string> };
 
 interface Head extends Branch {
   /** The number of ended branches, and of those whose descriptions are kept. */
@@ -38,23 +40,33 @@ export class PastDescriptions {
     return this.#read(site);
   }
 
+  isNew(site: string, { id, others }: Pick<Branch, 'id' | 'others'>): boolean {
+    const old = this.head(site);
+    return old ? old.id !== id : others.length > 0;
+  }
+
   /** Notes the present branch, and returns whether it ends a known one. `last` describes the site until now. Throws STATE_FULL. */
   enter(
     site: string,
     { id, installation, others }: Branch,
     nowMs: number,
-    last: () => Description | undefined,
+    last: () => (Description & { stored: string[] }) | undefined,
   ): boolean {
     const old = this.head(site);
     if (old?.id === id && String(old.others) === String(others)) return false;
     const head: Head = { generation: 0, kept: 0, bytes: 0, ...old, id, installation, others };
-    const isNew = old ? old.id !== id : others.length > 0;
+    const isNew = this.isNew(site, { id, others });
     if (isNew) head.generation++;
     const ended = isNew && last();
     if (ended) {
-      const [key, bytes] = [`${site}/${head.kept}`, head.bytes + JSON.stringify([...ended.devices]).length];
+      const undescribed = ended.stored.filter((name) => !ended.devices.has(name));
+      const [key, bytes] = [
+        `${site}/${head.kept}`,
+        head.bytes + JSON.stringify([...ended.devices, undescribed]).length,
+      ];
       if (head.kept < LIMITS.branches && bytes <= LIMITS.bytes) {
         for (const [name, item] of ended.devices) this.#write(key, DEVICE + name, item);
+        for (const name of undescribed) this.#write(key, UNDESCRIBED + name, {});
         this.#write(key, BRANCH, {
           installation: old?.installation,
           others: old?.others ?? [],
@@ -79,13 +91,15 @@ export class PastDescriptions {
       const branch = this.#read<Branch & Description>(`${site}/${at}`);
       if (branch === undefined) continue;
       const leaves = [...(this.#shared.state.doc(COLLECTION, `${site}/${at}`)?.leaves() ?? [])];
-      const devices: Devices = new Map(
-        leaves.flatMap(({ leaf, value }) =>
-          leaf === BRANCH ? [] : [[leaf.slice(DEVICE.length), JSON.parse(value as string)]],
-        ),
-      );
+      const under = (prefix: string): Devices =>
+        new Map(
+          leaves.flatMap(({ leaf, value }) =>
+            leaf.startsWith(prefix) ? [[leaf.slice(prefix.length), JSON.parse(value as string)]] : [],
+          ),
+        );
+      const [devices, undescribed] = [under(DEVICE), new Set(under(UNDESCRIBED).keys())];
       const [spans, later] = [at === 0 ? left : minus(left, branch.others), newest.get(branch.installation)];
-      all.push({ spans, timeZone: branch.timeZone, devices: later ? renamed(devices, later) : devices });
+      all.push({ spans, undescribed, timeZone: branch.timeZone, devices: later ? renamed(devices, later) : devices });
       newest.set(branch.installation, later ?? devices);
       left = minus(left, spans);
     }

@@ -5,14 +5,15 @@ import { stateSectionSchema, withTime } from '../../core/hub/state.ts';
 import type { HubMember } from '../../core/operations/hub.ts';
 import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../core/operations/sites.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
+import { openSource } from '../api/index.ts';
 import type { Site } from '../wiring/index.ts';
 import { SiteDirectory } from './directory.ts';
 import { describeHistory } from './eras.ts';
 import { latestValues, withValues } from './latest-values.ts';
 import { NodeStates } from './node-states.ts';
-import { PastDescriptions } from './past-descriptions.ts';
+import { ANY_DEVICE, PastDescriptions } from './past-descriptions.ts';
 import type { ReadingsReceiver } from './readings/receiver.ts';
-import type { Receiver, ReceiverContext, Sender } from './receiver.ts';
+import type { Branch, Receiver, ReceiverContext, Sender } from './receiver.ts';
 import { TimeShare } from './time-share.ts';
 
 const SYNC_TIMEOUT_MS = 10_000;
@@ -26,6 +27,7 @@ export class StateReceiver implements Receiver {
   readonly #site: Site;
   readonly #members: ReceiverContext['members'];
   readonly #nodes: NodeStates;
+  readonly #past: PastDescriptions;
   readonly #share: TimeShare;
 
   constructor(site: Site, context: ReceiverContext) {
@@ -33,8 +35,8 @@ export class StateReceiver implements Receiver {
     [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
     this.#share = new TimeShare(clock);
     const problemsOf = (name: string): string[] => context.parts.flatMap((part) => part.problemsOf?.(name) ?? []);
-    const past = new PastDescriptions(site.state.shared);
-    this.directory = new SiteDirectory({ nodes: this.#nodes, past, members, clock, problemsOf });
+    this.#past = new PastDescriptions(site.state.shared);
+    this.directory = new SiteDirectory({ nodes: this.#nodes, past: this.#past, members, clock, problemsOf });
     const writer = context.receiver<ReadingsReceiver>(SECTION.live)?.writer;
     if (writer) writer.onLive = (from, points) => this.#knowsTime && this.#nodes.noteLive(from.site, from.node, points);
   }
@@ -45,7 +47,7 @@ export class StateReceiver implements Receiver {
 
   async onContact({ site, node, branch }: Sender): Promise<void> {
     try {
-      if (branch) this.directory.enter(site, branch);
+      if (branch) await this.#enter(site, branch);
       this.#nodes.noteContact(site, node);
     } catch (error) {
       // This must not hold up the site's readings. Its state section fails with the same error, which is reported.
@@ -55,7 +57,7 @@ export class StateReceiver implements Receiver {
   }
 
   async receive({ site, node, branch }: Sender, body: Uint8Array): Promise<Uint8Array> {
-    if (branch) this.directory.enter(site, branch);
+    if (branch) await this.#enter(site, branch);
     const ack = await this.#share.run(site, () => {
       const section = stateSectionSchema.parse(decodeJson(body));
       const digest = this.#nodes.apply(site, node, section);
@@ -64,6 +66,15 @@ export class StateReceiver implements Receiver {
     });
     await this.#site.state.shared.flushed(SYNC_TIMEOUT_MS);
     return ack;
+  }
+
+  /** Runs before a new branch's first readings are stored. A failing store must not hold up the site's alerts. */
+  async #enter(site: string, branch: Branch): Promise<void> {
+    const list = async (): Promise<string[]> => {
+      const { source, readers } = openSource({ site, store: this.#site.config.store, clock: this.#site.clock });
+      return source.devices().finally(() => readers.map((reader) => reader.close()));
+    };
+    this.directory.enter(site, branch, this.#past.isNew(site, branch) ? await list().catch(() => [ANY_DEVICE]) : []);
   }
 
   /** Worst first. */

@@ -66,7 +66,11 @@ function ruleOptions(command: Command): Command {
       hysteresisOf,
     )
     .option('--label <text>', 'name to show in the console and in notifications')
-    .addOption(new Option('--severity <level>', 'default: critical; warning for battery low').choices(ALERT_SEVERITIES))
+    .addOption(
+      new Option('--severity <level>', 'default: critical; warning for battery low and site alert').choices(
+        ALERT_SEVERITIES,
+      ),
+    )
     .option('--contact <name>', 'notify this contact (see `lattice alert contact`); repeatable', patterns)
     .option('--repeat <duration>', 'remind this often until acknowledged', (text) => (text ? durationOf(text) : 0))
     .option('--ack-expires <duration>', 'when an acknowledgement expires, or never (default: 4h)', expiryOf)

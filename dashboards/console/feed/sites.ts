@@ -3,7 +3,7 @@ import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { SITES, type SiteAlert } from '../../../core/operations/sites.ts';
 import { DeviceTable } from '../model/devices.ts';
-import { type TileSources, Tiles } from './tiles.ts';
+import { type TileSources, Tiles, type UnitChangeOf } from './tiles.ts';
 
 /** Pages and wall tablets that poll share one read of a site for this long. */
 const SHARED_MS = 2_000;
@@ -12,6 +12,7 @@ export interface ConnectedSite {
   devices: DeviceTable;
   tiles: Tiles;
   alerts: SiteAlert[];
+  unitChangeOf: UnitChangeOf;
 }
 
 type Sources = Pick<TileSources, 'site' | 'store' | 'gateways' | 'clock'>;
@@ -39,6 +40,9 @@ export class SiteFeed {
     const { alerts, timeZone, devices: entries } = await gateways.read(SITES.get, { params: { name } });
     const devices = new DeviceTable();
     for (const entry of entries) devices.mirror(entry, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
-    return { devices, alerts, tiles: new Tiles({ ...this.#sources, site: name, devices, connected: { timeZone } }) };
+    const unitChangeOf: UnitChangeOf = (device, metric) =>
+      entries.find((each) => each.device === device)?.unitChanges?.find((each) => each.metric === metric);
+    const tiles = new Tiles({ ...this.#sources, site: name, devices, connected: { timeZone, unitChangeOf } });
+    return { devices, alerts, tiles, unitChangeOf };
   }
 }

@@ -53,14 +53,21 @@ export class StoreReader {
    * STORE_MISCONFIGURED, QUERY_SYNTAX or QUERY_UNSUPPORTED.
    */
   async history(
-    wanted: Omit<MetricRange, 'measurement'>,
+    { earliestMs, ...wanted }: Omit<MetricRange, 'measurement'> & { earliestMs?: number | undefined },
     bucketMs: number,
     isText = false,
   ): Promise<Omit<History, 'device' | 'metric' | 'bucketMs'>> {
     const reader = createReader(this.#stores[this.#current]!.target, { clock });
     try {
       const range = { ...wanted, measurement: MEASUREMENTS.reading };
-      const { buckets, overall } = isText ? { buckets: [] } : await chartMeans(reader, range, bucketMs, clock.wallMs());
+      // A mean also reads before its range.
+      const read: typeof reader.buckets = async (part, ...rest) => {
+        const fromMs = Math.max(part.fromMs, earliestMs ?? part.fromMs);
+        return fromMs > part.toMs ? [] : reader.buckets({ ...part, fromMs }, ...rest);
+      };
+      const { buckets, overall } = isText
+        ? { buckets: [] }
+        : await chartMeans({ buckets: read }, range, bucketMs, clock.wallMs());
       const texts = isText ? await readTexts(reader, range, bucketMs) : undefined;
       const rollup = buckets.findLast(({ level }) => level);
       const warnings = [...(reader.warnings ?? [])];

@@ -3,6 +3,7 @@ import { readEvents, type TimeRange } from '../../../core/history/index.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
+import type { SiteDevice } from '../../../core/operations/sites.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 import { mainCountersOf, trendMetricOf } from '../model/metric-order.ts';
@@ -16,10 +17,12 @@ const BUCKET_MS = 900_000;
 const TREND_MS = 86_400_000;
 const EXPORT_MS_MAX = 30_000;
 
+export type UnitChangeOf = (device: string, metric: string) => Required<SiteDevice>['unitChanges'][number] | undefined;
+
 export interface TileSources {
   site: string;
   /** Set if `site` is a connected site of this hub. */
-  connected?: { timeZone: string | undefined };
+  connected?: { timeZone: string | undefined; unitChangeOf: UnitChangeOf };
   devices: DeviceTable;
   store: Pick<StoreReader, 'extremes'>;
   gateways: Pick<GatewayClient, 'read' | 'open'>;
@@ -79,8 +82,9 @@ export class Tiles {
       signal: AbortSignal.timeout(EXPORT_MS_MAX),
     });
     for await (const event of readEvents(response)) {
-      for (const [startMs, device, metric, , , , , amount, , notes] of event.type === 'rows' ? event.rows : []) {
+      for (const [startMs, device, metric, , , , , amount, unit, notes] of event.type === 'rows' ? event.rows : []) {
         const tile = wanted.find((each) => each.device === device && each.metric === metric)?.tile;
+        if (unit !== (this.#sources.connected?.unitChangeOf(device, metric)?.unit ?? unit)) continue;
         if (tile && startMs === fromMs && typeof amount === 'number')
           tile.amounts = [...(tile.amounts ?? []), { metric, amount, notes: String(notes), toMs }];
       }
@@ -88,7 +92,7 @@ export class Tiles {
   }
 
   async #addDays(all: TileData[], today: TimeRange, nowMs: number): Promise<void> {
-    const { site, store } = this.#sources;
+    const { site, store, connected } = this.#sources;
     const byMetric = Map.groupBy(all, ({ row }) => {
       const { metric, kind } = trendMetricOf(row) ?? {};
       return kind === 'gauge' ? metric : undefined;
@@ -99,7 +103,8 @@ export class Tiles {
       const ids = tiles.map(({ row }) => row.id);
       const found = await store.extremes({ site, metric, fromMs, toMs: nowMs }, ids, BUCKET_MS);
       for (const tile of tiles) {
-        const buckets = found.get(tile.row.id) ?? [];
+        const changedMs = connected?.unitChangeOf(tile.row.id, metric)?.others.at(-1)?.toMs ?? 0;
+        const buckets = found.get(tile.row.id)?.filter(({ startMs }) => startMs >= changedMs) ?? [];
         const since = (timeMs: number): DeviceDay['last24h'] => {
           const values = buckets.flatMap(({ startMs, min, max }) => (startMs + BUCKET_MS > timeMs ? [min, max] : []));
           return values.length > 0 ? { low: Math.min(...values), high: Math.max(...values) } : undefined;

@@ -1,6 +1,6 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
 import type { Cost } from '../../../core/history/costs/prices.ts';
 import { readEvents } from '../../../core/history/index.ts';
@@ -9,6 +9,7 @@ import { EXPORT } from '../../../core/operations/export.ts';
 import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
+import type { SiteFeed } from '../feed/sites.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';
 import type { Consumption, History } from '../model/history.ts';
 import { checked } from './checked.ts';
@@ -19,6 +20,7 @@ const HISTORY_MS_MAX = 9e12;
 /** Consumption over a longer range is computed from hourly summaries, since reading every value would take seconds. */
 const EXACT_MS_MAX = 70 * 86_400_000;
 const PERIODS_MAX = 2_000;
+const OTHER_UNIT = 'The unit has changed, so earlier readings are left out. A download has them.';
 
 export const siteQuery = z.object({
   site: z
@@ -47,24 +49,35 @@ export const consumptionQuery = rangeQuery.extend({
 
 interface HistoryOptions {
   site: string;
+  sites: Pick<SiteFeed, 'read'>;
   store: StoreReader;
   gateways: Pick<GatewayClient, 'open'>;
   clock: Clock;
 }
 
 /** The data of charts. Each route returns one metric of one device and nothing else. */
-export function historyRoutes({ site: own, store, gateways, clock }: HistoryOptions): FastifyPluginAsync {
+export function historyRoutes({ site: own, sites, store, gateways, clock }: HistoryOptions): FastifyPluginAsync {
   const rangeOf = ({ site = own, device, metric, sinceMs, ...range }: z.output<typeof rangeQuery>) => {
     const { toMs = Math.floor(clock.wallMs()), fromMs = Math.max(0, toMs - sinceMs) } = range;
     if (fromMs >= toMs) throw new LatticeError('USAGE', 'fromMs must be before toMs.');
     return { site, device, metric, fromMs, toMs };
+  };
+  /** The route has checked the scope. */
+  const unitChangeOf = async ({ site = own, device, metric }: z.output<typeof metricQuery>) => {
+    if (site === own) return undefined;
+    return sites.read(site, undefined).then(
+      (found) => found.unitChangeOf(device, metric),
+      (error: unknown) => (codeOf(error) === 'SITE_NOT_FOUND' ? undefined : Promise.reject(error)),
+    );
   };
   return async (app) => {
     app.get('/api/history', SCOPE.device, async (request): Promise<History> => {
       const query = checked(historyQuery, request.query);
       const range = rangeOf(query);
       const bucketMs = bucketMsOf(range.toMs - range.fromMs, query.points);
-      const history = await store.history(range, bucketMs, query.values === 'text');
+      const earliestMs = (await unitChangeOf(query))?.others.findLast(({ fromMs }) => fromMs <= range.toMs)?.toMs;
+      const history = await store.history({ ...range, earliestMs }, bucketMs, query.values === 'text');
+      if ((earliestMs ?? 0) > range.fromMs) history.warnings = [...(history.warnings ?? []), OTHER_UNIT];
       return { device: query.device, metric: query.metric, bucketMs, ...history };
     });
     app.get('/api/history/alerts', SCOPE.device, async (request) => {
@@ -87,6 +100,7 @@ export function historyRoutes({ site: own, store, gateways, clock }: HistoryOpti
           { body: { ...body, site: query.site, cost }, signal: closed.signal },
           request.user?.scope,
         );
+      const change = await unitChangeOf(query);
       let response = await open(request.user ? query.cost : undefined);
       // An older gateway refuses `cost`.
       if (response.status === 400 && query.cost) response = await open();
@@ -95,13 +109,18 @@ export function historyRoutes({ site: own, store, gateways, clock }: HistoryOpti
       const costs: Cost[] = [];
       for await (const event of readEvents(response)) {
         if (event.type === 'start') found.timeZone = event.timeZone;
-        if (event.type === 'end' && event.warnings.length > 0) found.warnings = event.warnings;
+        if (event.type === 'end' && event.warnings.length > 0)
+          found.warnings = [...(found.warnings ?? []), ...event.warnings];
         // USAGE means that nothing is stored yet. Its text lists other devices, so it must not be passed on.
         if (event.type === 'error' && event.code !== 'USAGE')
           throw new LatticeError(event.code as ErrorCode, event.detail);
         for (const row of event.type === 'rows' ? event.rows : []) {
-          const [timeMs, ofDevice, ofMetric, , , , , amount, , note, imported, exported, , ...cost] = row;
+          const [timeMs, ofDevice, ofMetric, , , , , amount, unit, note, imported, exported, , ...cost] = row;
           if (ofDevice !== device || ofMetric !== metric) continue;
+          if (change && unit !== change.unit) {
+            found.warnings = [OTHER_UNIT];
+            continue;
+          }
           costs.push(cost as Cost);
           const period = [
             timeMs,

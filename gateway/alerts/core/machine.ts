@@ -54,6 +54,8 @@ export interface Observation {
   noData?: NoData;
   /** Replaces the rule's. */
   severity?: AlertRule['severity'];
+  /** For `site alert`: changes when the site's alert fires again, even if the hub missed its recovery. */
+  episode?: string;
   /** With `noData`: the time of the last reading. */
   sinceMs?: number;
 }
@@ -68,6 +70,7 @@ export interface Alert {
   detail?: string | undefined;
   noData?: NoData | undefined;
   severity?: AlertRule['severity'];
+  episode?: string;
   firedAtMs?: number;
   /** No firing notification was sent, because of a silence. */
   isMuted?: boolean;
@@ -220,7 +223,7 @@ function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockS
 
 function observe(rule: Rule, known: Alert | undefined, seen: Observation, input: Step): Alert | undefined {
   const { nowMs, clockStep } = input;
-  const { level, atMs, value, detail, noData } = seen;
+  const { level, atMs, value, detail, noData, episode } = seen;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
   if (known === undefined || known.phase === 'over') {
     if (level !== 'breach') return undefined;
@@ -233,11 +236,15 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
       detail,
       noData,
       ...(seen.severity && { severity: seen.severity }),
+      ...(episode && { episode }),
       flap: swung(known?.flap, atMs, rule.flapWindowMs),
     };
   }
   const { end, ...open } = known;
   if (level === 'breach') {
+    // Muting makes `remind` end the acknowledgement of the last episode, and notify.
+    if (episode && episode !== known.episode)
+      return { ...open, lastMs: atMs, detail, severity: seen.severity, episode, ...(known.ack && { isMuted: true }) };
     // Muting makes `remind` notify the destinations that another rule no longer does.
     const hasUntold = noData !== undefined && ((known.noData?.skipped ?? 0) & ~(noData.skipped ?? 0)) !== 0;
     const again = { ...open, lastMs: atMs, noData, ...(hasUntold && known.phase === 'firing' && { isMuted: true }) };

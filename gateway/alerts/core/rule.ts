@@ -115,6 +115,8 @@ export function isAboutDevices({ kind }: Condition): boolean {
 }
 
 export function severityOf({ severity, condition }: Rule): NonNullable<Rule['severity']> {
+  // The lowest default of a site's rules.
+  if (condition.kind === 'site alert') return severity ?? 'warning';
   return severity ?? (condition.kind === 'threshold' && condition.inputs.every(isBatteryLow) ? 'warning' : 'critical');
 }
 

@@ -11,8 +11,8 @@ import { isOptional } from './quantity.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
 import { isSilenced } from './silences.ts';
-import { type SiteContacts, silentSites } from './silent-sites.ts';
-import { siteAlerts } from './site-alerts.ts';
+import { silentSites } from './silent-sites.ts';
+import { type SiteAlertsView, siteAlerts } from './site-alerts.ts';
 import { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
@@ -66,14 +66,13 @@ export function automationFaults(problems: GatewayStatus['problems'] = []): NonN
   return { faults, unconfirmed: first && oneLine(first.reason + more, REASON_LENGTH_MAX) };
 }
 
-export interface SiteView {
+export interface SiteView extends SiteAlertsView {
   directory: {
     isLoaded: boolean;
     locationOf(device: string): string | undefined;
     entryOf(device: string): DeviceEntry | undefined;
   };
   gateways: readonly string[];
-  sites?: (() => SiteContacts) | undefined;
   machines?: Machines | undefined;
   /** Reports from the gateways that are up. */
   reports: readonly Report[];
@@ -109,7 +108,7 @@ export function siteLevels(
 ): Observation[] {
   if (!site.isWarm) return [];
   if (rule.condition.kind === 'site silent') return silentSites(rule, alerts, site.sites?.(), nowMs);
-  if (rule.condition.kind === 'site alert') return siteAlerts(rule, alerts, site.sites?.(), nowMs);
+  if (rule.condition.kind === 'site alert') return siteAlerts(rule, alerts, site, nowMs);
   const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
   const isNodeDown = rule.condition.kind === 'node down';
   if (isNodeDown) {

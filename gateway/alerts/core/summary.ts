@@ -157,7 +157,8 @@ function singleText(
   if (end?.isGone && state === 'resolved' && condition.kind !== 'site alert')
     return `${subject}${field && end.detail && !alert.noData && end.detail !== 'was put away' ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
   const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
-  if (alert.noData) return pick(...noDataTexts(alert.noData.cause, name, atMs - sinceMs));
+  if (alert.noData && condition.kind !== 'site alert')
+    return pick(...noDataTexts(alert.noData.cause, name, atMs - sinceMs));
   switch (condition.kind) {
     case 'threshold':
       return `${name}: ${pick(...thresholdTexts(condition, when, alert, field))}`;
@@ -168,6 +169,8 @@ function singleText(
     case 'site silent':
       return `The site ${name} ${pick(`has been silent for ${duration(atMs - sinceMs + Number(detail))}`, 'is reporting again')}`;
     case 'site alert':
+      if (alert.noData)
+        return `The site ${name} ${end?.detail ?? pick('is not watched: its alerts do not reach the hub', 'is watched again')}`;
       if (end?.isGone) return `The site ${name} ${end.detail}, so it is unknown whether this has ended: ${detail}`;
       return `${pick('At', 'No longer firing at')} ${name}: ${detail}`;
     case 'node down':

@@ -19,7 +19,10 @@ const VALUE_FRESH_MS = 300_000;
 export type Encoded = [key: string, json: string | undefined];
 
 export function alertItems({ mirror, directory }: AlertService['engine'], { config, clock }: Site): Encoded[] {
-  const firing = activeAlerts(mirror, clock.wallMs()).filter(({ state }) => state === 'firing');
+  // Two sites that are each other's hub would echo a `site alert` for ever.
+  const firing = activeAlerts(mirror, clock.wallMs()).filter(
+    ({ state, rule }) => state === 'firing' && mirror.rules.get(rule)?.condition.kind !== 'site alert',
+  );
   return firing.map((alert) => {
     const { rule, device, metric, isMissing } = alert;
     // A duration or a present value in the text would be out of date at the hub.
@@ -39,7 +42,8 @@ export function alertItems({ mirror, directory }: AlertService['engine'], { conf
       ...(us !== text && { texts: { us } }),
     };
     const id = hash('sha256', JSON.stringify([rule, device, metric, isMissing]), 'base64url').slice(0, 12);
-    return [`alert/${id}`, JSON.stringify(ITEMS.alert.safeParse(item).data)];
+    // The hub would take an omitted alert for a recovery.
+    return [`alert/${id}`, JSON.stringify(ITEMS.alert.safeParse(item).data ?? {})];
   });
 }
 

@@ -1,4 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { alertItems } from '../../../gateway/uplink/state/items.ts';
+import { WebhookReceiver } from '../../support/webhook.ts';
 import { TestHub } from '../hub/directory-fixture.ts';
 import { Site } from './site.ts';
 
@@ -82,4 +84,76 @@ it("limits and groups one site's flood, which hides no other alert", async () =>
     expect.stringMatching(/At shop: Too warm; and 96 more$/),
     'firing: At barn: Too warm',
   ]);
+});
+
+it('has room again after a flood', async () => {
+  const { site, report } = await start();
+  for (const alerts of [Array(100).fill(WARM), {}, { a: WARM }]) await report(alerts);
+  expect(site.summaries.at(-1)).toBe('firing: At shop: Too warm');
+});
+
+it('hears rules with default options, and does not echo its own alerts', async () => {
+  const { site, hub } = await start();
+  await site.add({ name: 'warm', when: 'temperature > 8' });
+  await site.add({ name: 'flat', when: 'battery low' });
+  for (let round = 0; round < 4; round++) {
+    site.send('cold', { temperature: 20, battery: 3 });
+    const items = alertItems(site.service.engine, { config: { site: 'home' }, clock: site.clock } as never);
+    hub.report('shop', Object.fromEntries(items.map(([key, json]) => [key, JSON.parse(json!)])));
+    await site.pass(10_000);
+  }
+  expect(site.sent.flatMap(({ rule, severity }) => (rule === 'rule' ? severity : [])).sort()).toEqual([
+    'critical',
+    'warning',
+  ]);
+});
+
+it('continues the alerts that a restored site reports, and drops the other pending ones', async () => {
+  const { site, hub, report } = await start({ forMs: 15_000 });
+  hub.directory.enter('shop', { id: '1', installation: '1', others: [] });
+  for (const alerts of [{ a: WARM }, { a: WARM }, { a: WARM, b: DOOR, c: DOOR }]) await report(alerts);
+  hub.directory.enter('shop', { id: '2', installation: '1', others: [[0, 1]] });
+  const again = { a: WARM, b: { ...DOOR, ack: { atMs: 2 } } };
+  for (const alerts of [again, again, {}]) await report(alerts);
+  expect(site.summaries).toEqual(['firing: At shop: Too warm', 'resolved: No longer firing at shop: Too warm']);
+});
+
+it('ends its acknowledgement when the site fires again', async () => {
+  const { site, report } = await start();
+  await report({ a: { ...WARM, firedAtMs: 1 } });
+  await site.settle(site.service.acknowledge('rule', {}, 'ada'));
+  for (const firedAtMs of [1, 2, 2]) await report({ a: { ...WARM, firedAtMs } });
+  expect(site.summaries).toEqual(Array(2).fill('firing: At shop: Too warm'));
+  expect((await site.service.view()).active.map(({ ack }) => ack)).toEqual([undefined]);
+});
+
+it('reports an invalid alert, and takes it for no recovery', async () => {
+  const { site, report } = await start();
+  await report({ a: WARM });
+  await report({ a: {}, b: {} });
+  expect(site.summaries).toEqual(['firing: At shop: Too warm', 'firing: At shop: An alert that the hub cannot read']);
+});
+
+it.each(['heartbeats', 'nothing'])('reports a site that sends %s instead of its state', async (what) => {
+  const { site, hub, report } = await start();
+  for (let round = 0; round < 12; round++) {
+    if (what === 'heartbeats') hub.nodes.noteContact('shop', 'a');
+    await site.pass(20_000);
+  }
+  await report({});
+  expect(site.summaries).toEqual([
+    'firing: The site shop is not watched: its alerts do not reach the hub',
+    'resolved: The site shop is watched again',
+  ]);
+});
+
+it('leaves a silent site to `site silent` only for the destinations of that rule', async () => {
+  const hooks = [await WebhookReceiver.start(), await WebhookReceiver.start()];
+  for (const hook of hooks) onTestFinished(() => hook.stop());
+  const destinations = hooks.map(({ url }) => ({ channel: 'webhook', url }) as const);
+  const { site } = await start({ destinations });
+  await site.add({ name: 'silent', when: 'site silent', destinations: destinations.slice(1) });
+  await site.pass(50_000);
+  await expect.poll(() => hooks[0]!.states).toContain('firing');
+  expect(hooks[1]!.states).toEqual([]);
 });

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { type Scan, type Source, sourceWithin } from '../../../core/history/index.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import { LAST_KEY } from '../../../core/hub/state.ts';
 import { type Span, systemClock } from '../../../core/time/index.ts';
@@ -102,6 +103,11 @@ it("changes no export, record or stored consumption for a new installation's des
   });
   await install('c', START_MS + 64 * HOUR_MS, 'UTC', 4, { meter: meter('Wh') });
   expect((await figures()).stored).toEqual(['30000 L', '30120 Wh', '60 kWh']);
+  // Only the time zone differs, so the step from 520 to 600 counts.
+  await install('d', START_MS + 96 * HOUR_MS, 'Asia/Tokyo', 6, { meter: meter('Wh') });
+  const { stored, days } = await figures();
+  expect(stored).toEqual(['30000 L', '30380 Wh', '60 kWh']);
+  expect(days.reduce((sum, row) => sum + (row.includes('Wh') ? Number(row[7]) : 0), 0)).toBe(30_380);
 });
 
 it('lets a restored site describe only what it has, under its present names, and forgets the old nodes', () => {
@@ -134,4 +140,25 @@ it('lets a restored site describe only what it has, under its present names, and
   }
   expect(units('tap')).toEqual(['', 'L', '']);
   expect(hub.describe('shop').site.headline).toContain('no room');
+});
+
+it('describes an import as the first installation did that had the device', () => {
+  const hub = new TestHub();
+  hub.report('shop');
+  hub.directory.enter('shop', { id: '2', installation: '2', others: [[0, 100]] }, ['old']);
+  hub.report('shop', { 'device/old': meter('L'), 'device/new': meter('L') });
+  hub.directory.enter('shop', { id: '3', installation: '3', others: [[0, 200]] }, ['old', 'new']);
+  hub.report('shop', { 'device/old': meter('L'), 'device/new': meter('gal') });
+  const { erasOf } = describeHistory('shop', hub.directory.descriptions('shop'));
+  const unitAt = (device: string) => erasOf!(device, 'used').find(({ toMs }) => toMs > 50)?.facts.unit;
+  expect(['old', 'new'].map(unitAt)).toEqual(['', 'L']);
+});
+
+it('gives a rollup that spans two eras to neither', async () => {
+  const firstMs = async ({ fromMs, toMs }: Scan) => [HOUR_MS].find((ms) => ms >= fromMs && ms < toMs);
+  const all = { device: 'meter', fields: [], fromMs: 0, toMs: 9 * HOUR_MS };
+  const read = (era: object, level: Scan['level']) =>
+    sourceWithin({ firstMs } as Source, { ...all, ...era }).firstMs({ ...all, level });
+  for (const end of ['fromMs', 'toMs']) expect(await read({ [end]: 1.5 * HOUR_MS }, '1h')).toBeUndefined();
+  expect(await read({ toMs: 1.5 * HOUR_MS }, '1m')).toBe(HOUR_MS);
 });

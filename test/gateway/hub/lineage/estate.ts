@@ -81,10 +81,10 @@ export class Estate {
     await eventually(async () => expect((await rowsOf(node)).map((row) => row[2])).toContain(energy));
   }
 
-  async import(node: TestNode, rows: Row[]): Promise<void> {
+  async import(node: TestNode, rows: Row[], metric = 'energy'): Promise<void> {
     const file = join(this.#folder, `${this.#files++}.csv`);
     const lines = rows.map(([device, atMs, energy]) => `${new Date(atMs).toISOString()},${device},${energy}\n`);
-    writeFileSync(file, `time,device,energy\n${lines.join('')}`);
+    writeFileSync(file, `time,device,${metric}\n${lines.join('')}`);
     await node.cli('store import', file);
   }
 

@@ -14,7 +14,7 @@ const SEVERITIES = [
 ] as const;
 
 /** The rule form's fields for severity, contacts, reminders and escalation. `read` omits unused keys, which older gateways refuse. */
-export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
+export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
   const names = useAlerts().data?.contacts?.map(({ name }) => name) ?? [];
   const [severity, setSeverity] = useState(rule?.severity);
   const [contacts, setContacts] = useState(rule?.contacts);
@@ -38,7 +38,7 @@ export function usePolicy(rule: AlertRule | undefined, isBattery: boolean) {
       <div class="field-row">
         <SelectField
           label="Severity"
-          value={severity ?? (isBattery ? 'warning' : 'critical')}
+          value={severity ?? (isWarning ? 'warning' : 'critical')}
           options={SEVERITIES}
           onChange={setSeverity}
         />

@@ -51,7 +51,7 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const [locations, setLocations] = useState(rule?.locations ?? []);
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
-  const policy = usePolicy(rule, kind === 'battery low');
+  const policy = usePolicy(rule, kind === 'battery low' || kind === 'site alert');
   const [devices = [], hasSites] = [useDeviceRows(), useHasSites()];
   // A site's name must not be taken for a device's label.
   const rows = isAboutSites(kind) ? [] : devices;
