@@ -40,7 +40,10 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
   // Connects to the target broker itself, since only that broker can authenticate the sender.
   const client = await connectToBroker(endpoints, broker);
   try {
-    const say = (state: DrainState): unknown => io().stdout.write(`${json ? jsonLine(id, state) : text(id, state)}\n`);
+    // The only broker has nowhere to move its sessions, and its node cannot be removed.
+    const isAlone = endpoints.brokers.length === 1;
+    const say = (state: DrainState): unknown =>
+      io().stdout.write(`${json ? jsonLine(id, state) : text(id, state, isAlone)}\n`);
     const remote = await BrokerRemote.open(client, endpoints, id, systemClock);
     let state = await remote.ask(undo ? 'undrain' : 'drain');
     say(state);
@@ -49,17 +52,18 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
         `No other broker accepts devices, so they cannot connect until \`lattice drain ${id} --undo\`.\n`,
       );
     let progressMs = systemClock.monotonicMs();
-    while (wait && !undo && (state.clientsLeft > 0 || state.sessionsLeft)) {
+    while (wait && !undo && (state.clientsLeft > 0 || (state.sessionsLeft && !isAlone))) {
       await delay(systemClock, PROGRESS_INTERVAL_MS);
       const before = state;
       state = await remote.ask('drain');
       const hasChanged = state.clientsLeft !== before.clientsLeft || state.sessionsLeft !== before.sessionsLeft;
       if (hasChanged) say(state);
-      if (hasChanged || state.obstacle === undefined) progressMs = systemClock.monotonicMs();
+      if (hasChanged || isAlone || state.obstacle === undefined) progressMs = systemClock.monotonicMs();
       if (systemClock.monotonicMs() - progressMs > BLOCKED_MS_MAX)
         throw new LatticeError('DRAIN_INCOMPLETE', `${id} cannot move its offline sessions. ${state.obstacle}`);
     }
-    if (!undo && state.sessionsLeft === undefined)
+    if (undo || isAlone) return EXIT.ok;
+    if (state.sessionsLeft === undefined)
       io().stderr.write(`${id} is too old to move the sessions of offline clients. Upgrade it before you remove it.\n`);
     if (state.clientsLeft === 0 && state.sessionsConnected)
       io().stderr.write(
@@ -133,10 +137,13 @@ function jsonLine(broker: string, { isDraining, clientsLeft, sessionsLeft }: Dra
   return JSON.stringify({ broker, isDraining, clientsLeft, sessionsLeft });
 }
 
-function text(broker: string, { isDraining, clientsLeft, sessionsLeft }: DrainState): string {
+function text(broker: string, { isDraining, clientsLeft, sessionsLeft }: DrainState, isAlone: boolean): string {
   if (!isDraining) return `${broker} is accepting clients.`;
-  if (clientsLeft === 0 && !sessionsLeft) return `${broker} is drained: no clients left. Its links stay up.`;
-  const sessions = sessionsLeft ? ` and ${counted(sessionsLeft, 'offline session')}` : '';
+  const drained = `${broker} is drained: no clients left. Its links stay up.`;
+  if (clientsLeft === 0 && !sessionsLeft) return drained;
+  if (clientsLeft === 0 && sessionsLeft && isAlone)
+    return `${drained} It is the only broker, so ${counted(sessionsLeft, 'offline session')} will stay there.`;
+  const sessions = sessionsLeft && !isAlone ? ` and ${counted(sessionsLeft, 'offline session')}` : '';
   return `${broker} is draining: ${counted(clientsLeft, 'client')}${sessions} left.`;
 }
 

@@ -39,6 +39,13 @@ describe('lattice drain', () => {
     await connect(port, credentials('device', 'd1'));
   });
 
+  it('does not wait for the offline sessions of the only broker', async () => {
+    const { data, port } = await setUp();
+    await (await connect(port, { ...credentials('device', 'd1'), clientId: 'd1', clean: false })).mqtt.endAsync();
+    const { code, stdout } = await lattice('drain', 'b1', '--wait', '--data', data);
+    expect([code, stdout]).toEqual([0, expect.stringMatching(/is drained.* 1 offline session will stay there/)]);
+  });
+
   it('warns only about the last broker', async () => {
     const { data } = await setUp();
     const { port } = await startBroker({ id: 'b2' });
