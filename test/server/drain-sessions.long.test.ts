@@ -162,6 +162,24 @@ it.each(sweep([0], [0, 1, 2]))('yields to a client that returns during the move 
   expect(await queueOf(first)).toEqual([]);
 });
 
+it.runIf(IS_FULL).each(['target', 'both'])('delivers once what an absent node owes to %s', async (owed) => {
+  const { site, first, second, clock } = await twoNodes({ args: ['--ack', 'local'] });
+  const third = await site.addNode();
+  await leaveSession(second);
+  await clock.advance(2_000);
+  const stopped = owed === 'both' ? [first, second] : [first];
+  for (const node of stopped) await node.interrupt();
+  await publish(third, 'owed');
+  await clock.advance(1_000);
+  await third.interrupt();
+  await Promise.all(stopped.map((node) => node.up()));
+  expect(await drain(first)).toMatchObject({ code: 0 });
+  await third.up();
+  await publish(third, 'later');
+  await clock.advance(5_000);
+  expect(await queueOf(first)).toEqual(['owed', 'later']);
+});
+
 describe.runIf(IS_FULL)('in processes of their own', { timeout: 300_000 }, () => {
   async function start(entry = ENTRY): Promise<[TestMesh, TestMesh]> {
     const [first, second] = [await TestMesh.prepare(), await TestMesh.prepare()];

@@ -74,6 +74,8 @@ export class Distribution {
     const delivery = createDelivery(id, message, topic, qos);
     delivery.share = share;
     if (session.move !== undefined && !isNewToMove(session.move, delivery)) return;
+    // An origin that was unreachable during a migration sends its copy afterwards.
+    if (message.source !== undefined && session.queue.hasMigrated(delivery)) return;
     applied.dropped += session.queue.push(delivery);
     applied.woken.push(session);
   }

@@ -1,6 +1,6 @@
 import { ADOPTED, adoptInto } from './adoption.ts';
 import { Deque } from './deque.ts';
-import type { Delivery, DeliveryId } from './message.ts';
+import { type Delivery, type DeliveryId, identityOf } from './message.ts';
 import { PacketIdSet } from './packet-id-set.ts';
 
 export interface QueueLimits {
@@ -28,6 +28,8 @@ export class OutboundQueue {
   readonly #bare = new PacketIdSet();
   /** Whether two deliveries ever shared a packet id, which only Aedes's persistence interface can cause. */
   #hasShared = false;
+  /** Counts the migrated deliveries held here, by deduplication id. */
+  #migrated: Map<string, number> | undefined;
   #order = 0;
   #bytes = 0;
   #dropped = 0;
@@ -89,9 +91,24 @@ export class OutboundQueue {
     return kind === 'pubcomp' ? delivery.phase === 'released' : delivery.qos === (kind === 'puback' ? 1 : 2);
   }
 
+  /** Whether the same message came with a migration, and is still queued or in flight. */
+  hasMigrated(delivery: Delivery): boolean {
+    return this.#migrated?.has(identityOf(delivery)) === true;
+  }
+
+  #countMigrated({ identity }: Delivery, change: 1 | -1): void {
+    if (identity === undefined) return;
+    this.#migrated ??= new Map();
+    const count = (this.#migrated.get(identity) ?? 0) + change;
+    if (count > 0) this.#migrated.set(identity, count);
+    else this.#migrated.delete(identity);
+    if (this.#migrated.size === 0) this.#migrated = undefined;
+  }
+
   /** Returns the number dropped at the limit. */
   push(delivery: Delivery): number {
     delivery.order = this.#order++;
+    this.#countMigrated(delivery, 1);
     (delivery.qos === 0 ? this.#volatile : this.#durable).push(delivery);
     this.#bytes += delivery.bytes;
     return this.#dropOverLimit();
@@ -100,6 +117,7 @@ export class OutboundQueue {
   /** Inserts migrated deliveries (see adoption.ts). Returns the number dropped at the limit. */
   adopt(deliveries: readonly Delivery[]): number {
     for (const { bytes } of deliveries) this.#bytes += bytes;
+    for (const delivery of deliveries) this.#countMigrated(delivery, 1);
     adoptInto(this.#durable, deliveries);
     return this.#dropOverLimit();
   }
@@ -107,6 +125,7 @@ export class OutboundQueue {
   /** Restores a migrated delivery from a checkpoint, so that later migrated ones follow it. */
   restoreAdopted(delivery: Delivery): number {
     delivery.order = ADOPTED;
+    this.#countMigrated(delivery, 1);
     this.#durable.push(delivery);
     this.#bytes += delivery.bytes;
     return this.#dropOverLimit();
@@ -118,6 +137,7 @@ export class OutboundQueue {
       const oldest = this.#volatile.shift() ?? this.#durable.shift();
       if (oldest === undefined) break;
       this.#bytes -= oldest.bytes;
+      this.#countMigrated(oldest, -1);
       dropped += 1;
     }
     this.#dropped += dropped;
@@ -139,6 +159,7 @@ export class OutboundQueue {
     this.#bytes -= next.bytes;
     this.#taken += Math.max(1 / this.#bounds.messagesMax, next.bytes / this.#bounds.bytesMax);
     if (messageId !== undefined) this.#markInflight(next, messageId);
+    else this.#countMigrated(next, -1);
     return next;
   }
 
@@ -201,7 +222,9 @@ export class OutboundQueue {
       return;
     }
     const queued = this.#durable.take((delivery) => delivery.id === id);
-    if (queued !== undefined) this.#bytes -= queued.bytes;
+    if (queued === undefined) return;
+    this.#bytes -= queued.bytes;
+    this.#countMigrated(queued, -1);
   }
 
   /** Discards the queued QoS 0 messages, which are not kept for an offline client. */
@@ -225,6 +248,7 @@ export class OutboundQueue {
 
   #complete(delivery: Delivery): void {
     this.#inflight.delete(delivery);
+    this.#countMigrated(delivery, -1);
     if (delivery.messageId !== undefined) this.#reindex(delivery.messageId);
   }
 

@@ -114,6 +114,20 @@ describe('a session that comes from another broker', () => {
     expect(queued()).toEqual(['three', 'four', 'five', 'six', 'seven', 'eight']);
   });
 
+  it('skips the copies that an absent origin sends after the move', () => {
+    const { apply, session, queued } = createState();
+    apply(begin());
+    apply(
+      moved({ identity: 'a/i/10', text: 'five', messageId: 1, phase: 'sent' }, { identity: 'a/i/12', text: 'six' }),
+    );
+    apply({ kind: 'moveEnd', ...CLIENT, from: 'a' });
+    for (const at of [5, 6, 7]) apply(fromA(at, at, `late ${at}`));
+    expect(queued()).toEqual(['five', 'six', 'late 7']);
+    const all = [...session.queue.deliveries()];
+    apply({ kind: 'acked', acks: [['c', all.map(({ id }) => id)]] });
+    expect(all.filter((each) => session.queue.hasMigrated(each))).toEqual([]);
+  });
+
   it('is not redelivered messages acknowledged during the move', () => {
     const { apply, session, queued } = createState();
     apply(begin());
