@@ -63,10 +63,7 @@ export class Vault {
       const held = this.archive.victoria ? { tags: { ...tags, data }, fields: { at } } : { tags, fields: { data } };
       return { measurement: CHUNKS, timeNs: timeNs + BigInt(at), ...held };
     });
-    // InfluxDB 1.6 can hide a measurement's newer series once all older ones are deleted, so one always stays.
-    const anchor = { tags: {}, fields: { anchor: 1 }, timeNs: timeNs - (timeNs % 3_600_000_000_000n) };
-    const anchors = this.archive.victoria ? [] : [CHUNKS, PAGES].map((measurement) => ({ measurement, ...anchor }));
-    await this.write([...anchors, ...chunks, { measurement: PAGES, tags, fields: { hash }, timeNs }], policy);
+    await this.write([...chunks, { measurement: PAGES, tags, fields: { hash }, timeNs }], policy);
   }
 
   /** Newest first. */

@@ -7,6 +7,7 @@ import {
   authorizationOf,
   HttpClient,
   localStoreAt,
+  outputOf,
   quoteIdentifier,
   ROLLUPS_PATH,
   type RollupOutcome,
@@ -100,6 +101,8 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   }
 
   async query(statement: string, signal?: AbortSignal): Promise<QuerySeries[]> {
+    const measurement = /^(?:DELETE|DROP SERIES) FROM "(\w+)"/.exec(statement)?.[1];
+    if (measurement && outputOf(this.#config).deletes === 'readings') await this.#keepIndexed(measurement, signal);
     return querySeries(await this.#post({ q: statement, db: this.database, epoch: 'ms' }, signal));
   }
 
@@ -158,6 +161,15 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   async close(): Promise<void> {
     this.#http.close();
     this.#writes.close();
+  }
+
+  /**
+   * InfluxDB 1.6 can hide a measurement's newer series once all older ones are deleted. This adds one that stays and has no data: InfluxDB
+   * indexes the point before it rejects the field `time`. Its shard, in the year 2258, does not expire.
+   */
+  async #keepIndexed(measurement: string, signal?: AbortSignal): Promise<void> {
+    const body = `${measurement} time=1 9100000000000000000`;
+    await this.#http.send({ method: 'POST', path: '/write', parameters: { db: this.database }, body }, signal);
   }
 
   #send(

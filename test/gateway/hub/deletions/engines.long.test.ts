@@ -175,8 +175,6 @@ describe('on the embedded store', () => {
 describeWithPeers('on InfluxDB', ['influxd'], () => {
   it('undoes every kind of removal, and keeps the result', async () => {
     const hub = await hubOn(await startInfluxd(), { driver: 'influx' });
-    // Without a series that stays, InfluxDB 1.6 hides the merged readings until their next write.
-    await hub.site.store.write([reading('own', START_MS, { t: 1 })]);
     await undoesEverything(hub);
     await undoesRollups(hub);
   });
