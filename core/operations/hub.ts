@@ -57,8 +57,8 @@ export const hubDeletionSchema = z.object({
   id: z.string(),
   site: name,
   kind: z
-    .enum(['delete', 'rename', 'merge', 'correction'])
-    .describe('A correction removed or replaced single readings.'),
+    .enum(['delete', 'rename', 'merge', 'correction', 'records'])
+    .describe('A correction removed or replaced single readings. `records` changed prices, limits or notes.'),
   state: z.enum(['kept', 'undoing', 'undone']),
   atMs: z.number(),
   expiresMs: z.number(),

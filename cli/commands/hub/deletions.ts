@@ -6,7 +6,9 @@ type Options = { data: string; json: boolean; site?: string; since?: string };
 
 const time = (ms?: number): string => (ms === undefined ? '–' : `${new Date(ms).toISOString().slice(0, 16)}Z`);
 const changeOf = ({ kind, devices, to }: HubDeletion): string =>
-  oneLine(`${kind} ${devices.join(', ')}${to ? ` to ${to}` : ''}`, 50);
+  kind === 'records'
+    ? 'change prices, limits or notes'
+    : oneLine(`${kind} ${devices.join(', ')}${to ? ` to ${to}` : ''}`, 50);
 
 export async function listDeletions(options: Options, site?: string): Promise<number> {
   const list = await callSite(options, HUB.deletions, { query: { site, since: options.since } });
@@ -22,7 +24,10 @@ export async function undo(options: Options, id?: string): Promise<number> {
   const result = await callSite(options, HUB.undo, { body: { id, site: options.site, since: options.since } });
   const lines = result.undone.map(
     (one) =>
-      `Undid "${changeOf(one)}" of ${one.site}. Readings restored at the hub: ${count(one.restored)} of ${count(one.readings)}.`,
+      `Undid "${changeOf(one)}" of ${one.site}. ` +
+      (one.kind === 'records'
+        ? 'Unless the site is revoked, it will send its own again.'
+        : `Readings restored at the hub: ${count(one.restored)} of ${count(one.readings)}.`),
   );
   const isShort = result.undone.some(({ restored, readings }) => restored < readings);
   if (isShort) lines.push("The others have expired, or are missing from the hub's store.");

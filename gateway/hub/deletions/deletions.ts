@@ -8,15 +8,15 @@ import type { Finding, Site } from '../../wiring/index.ts';
 import type { EditsReceiver } from '../history/receiver.ts';
 import type { ReadingsReceiver } from '../readings/receiver.ts';
 import type { Receiver, ReceiverContext, ReceiverFactory } from '../receiver.ts';
+import type { RecordsReceiver } from '../records/receiver.ts';
+import { RecordStore } from '../records/store.ts';
 import { Keeper } from './keeper.ts';
 import { concerns, type Deletion, KEEP_MS, Records } from './records.ts';
 import { revert } from './undo.ts';
 import { Vault } from './vault.ts';
 
-export const deletionsReceiver: ReceiverFactory = (site, context) => {
-  const { deletes, language } = outputOf(site.config.store);
-  return deletes || language === 'metricsql' ? new Deletions(site, context) : [];
-};
+export const deletionsReceiver: ReceiverFactory = (site, context) =>
+  outputOf(site.config.store).language ? new Deletions(site, context) : [];
 
 /** Lists, undoes and expires the deletions of connected sites. See docs/design/hub.md. */
 export class Deletions implements Receiver {
@@ -42,7 +42,9 @@ export class Deletions implements Receiver {
     ];
     this.#keeper = new Keeper(site, this.#records, this.#vault, signal);
     this.#writer = (context.receiver(SECTION.live) as ReadingsReceiver).writer;
-    this.#writer.guardOf = this.#keeper.guardOf;
+    if (outputOf(site.config.store).deletes || this.#vault.archive.victoria)
+      this.#writer.guardOf = this.#keeper.guardOf;
+    (context.receiver(SECTION.records) as RecordsReceiver).openDeletion = this.#keeper.openForRecords;
     const warn = (error: unknown) => site.log.warn({ reason: messageOf(error) }, "cannot expire sites' deletions");
     this.#timer = repeat(site.clock, HOUR_MS, () => this.sweep().catch(warn));
   }
@@ -59,23 +61,31 @@ export class Deletions implements Receiver {
   async undo(deletion: Deletion): Promise<HubDeletion & { restored: number }> {
     const [records, vault, { site, to, atMs, id }] = [this.#records, this.#vault, deletion];
     const from = { site, id: '', node: this.#site.config.id, quota: {} };
+    const [store, isRecords] = [new RecordStore(this.#site.state.shared, site), deletion.kind === 'records'];
     let restored = 0;
     await (this.#context.receiver(SECTION.edits) as EditsReceiver).rewrite(from, async (inEach, signal) => {
       const later = records.of(site).filter((one) => one.atMs > atMs && one.state !== 'undone');
       const overlaps = (one: Deletion) =>
         one.spans.some(([start, end]) => deletion.spans.some((span) => span[0] < end && span[1] > start));
-      const next = to && later.findLast((one) => concerns(one, to) && overlaps(one));
-      if (next) throw new LatticeError('USAGE', `Undo ${next.id} first: it changed ${to} after ${id}.`);
+      const next = later.findLast((one) =>
+        isRecords ? one.kind === 'records' : to && concerns(one, to) && overlaps(one),
+      );
+      if (next)
+        throw new LatticeError('USAGE', `Undo ${next.id} first: it changed ${to ?? 'the records'} after ${id}.`);
       records.update(deletion, { state: 'undoing' });
       await records.saved();
-      restored = await revert(deletion, {
-        vault,
-        signal,
-        renames: to ? [] : later.filter(({ kind, isKept }) => kind === 'rename' && isKept),
-        floorMs: await vault.archive.floorMs(this.#site.clock.wallMs()),
-        remove: (points) => inEach((editor) => editor.remove(site, points, signal)),
-        write: (points) => this.#writer.restore(from, points),
-      });
+      // A record's alert events follow the readings.
+      if (to) store.forgetMoved(deletion.devices[0] as string, to);
+      if (isRecords) store.undo(id);
+      else
+        restored = await revert(deletion, {
+          vault,
+          signal,
+          renames: to ? [] : later.filter(({ kind, isKept }) => kind === 'rename' && isKept),
+          floorMs: await vault.archive.floorMs(this.#site.clock.wallMs()),
+          remove: (points) => inEach((editor) => editor.remove(site, points, signal)),
+          write: (points) => this.#writer.restore(from, points),
+        });
       records.update(deletion, { state: 'undone' });
       await records.saved();
     });
@@ -84,11 +94,12 @@ export class Deletions implements Receiver {
 
   /** The record of an undone deletion stays, since it protects the restored readings. */
   async sweep(): Promise<void> {
-    const { cluster, clock } = this.#site;
+    const { cluster, clock, state } = this.#site;
     for (const deletion of this.list()) {
       if (deletion.isKept) await this.#keeper.audit(deletion);
       if (cluster.timeTrust.doubt() || deletion.expiresMs > clock.wallMs() || deletion.state === 'undoing') continue;
-      await this.#vault.drop(deletion);
+      if (deletion.kind === 'records') new RecordStore(state.shared, deletion.site).drop(deletion.id);
+      else await this.#vault.drop(deletion);
       if (deletion.state === 'kept') this.#records.remove(deletion);
       else this.#records.update(deletion, { isExpired: true, bytes: 0 });
     }

@@ -62,6 +62,14 @@ export class Keeper {
       ),
   });
 
+  /** The id under which the site's earlier prices, limits and notes are kept. Throws HUB_OVER_QUOTA. */
+  readonly openForRecords = (from: Sender): string => {
+    const deletion = this.#openHourly(from, 'records');
+    if (!deletion.isKept) this.audit(deletion).catch(() => {});
+    this.#records.update(deletion, { isKept: true, expiresMs: Math.floor(this.#site.clock.wallMs()) + KEEP_MS });
+    return deletion.id;
+  };
+
   async audit(deletion: Deletion): Promise<void> {
     const [log, { id, site: name, kind, devices, to, readings }] = [auditLogOf(this.#site.admin), deletion];
     if (deletion.isAudited || !log) return;
@@ -127,7 +135,6 @@ export class Keeper {
       : [];
   }
 
-  /** The prunes and overwrites of up to an hour are one deletion. */
   async #keepCorrection(from: Sender, before: Point[], added: Point[]): Promise<void> {
     const [points, { archive }, nowMs] = [[...before, ...added], this.#vault, this.#site.clock.wallMs()];
     if (points.length === 0) return;
@@ -139,15 +146,21 @@ export class Keeper {
       yield { policy: '1h', before: [], added: hours.filter((hour) => replaced.has(hourKey(hour))) };
     }
     await this.#inTurn(from, async () => {
-      const last = this.#records.of(from.site).at(-1);
-      const isOpen = last?.kind === 'correction' && last.state === 'kept' && last.atMs > nowMs - HOUR_MS;
-      const deletion = isOpen ? last : this.#open(from, [nowMs, last?.id], { kind: 'correction', devices: [] });
+      const deletion = this.#openHourly(from, 'correction');
       const [devices, isFirst] = [fewNames([...deletion.devices, ...points.map(deviceOf)]), !deletion.isKept];
       this.#records.update(deletion, { devices, names: devices });
       await this.#keep(from, deletion, pages(), this.#signal);
       // Readings do not wait for a quorum; the hourly sweep tries again.
       if (isFirst) this.audit(deletion).catch(() => {});
     });
+  }
+
+  /** The changes of up to an hour are one deletion. Those to readings must stay in order. */
+  #openHourly(from: Sender, kind: 'correction' | 'records'): Deletion {
+    const nowMs = this.#site.clock.wallMs();
+    const last = this.#records.of(from.site).findLast((one) => (one.kind === 'records') === (kind === 'records'));
+    const isOpen = last?.kind === kind && last.state === 'kept' && last.atMs > nowMs - HOUR_MS;
+    return isOpen ? last : this.#open(from, [kind, nowMs, last?.id], { kind, devices: [] });
   }
 
   #open(

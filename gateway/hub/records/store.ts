@@ -16,10 +16,12 @@ import type { Branch } from '../receiver.ts';
 
 /**
  * A site has the CRDT documents `heads` and `moved`. Each branch has `items`, a copy of the site's, and `kept`, to which the site
- * can only add.
+ * can only add. That also has the earlier items of each deletion, under `DELETION/KEY`.
  */
 const COLLECTION = 'hub-records';
 const KEPT = /^(?:event|act|move)\//;
+/** The items whose change or removal can be undone, and those whose addition can, since it too alters a past figure. */
+const UNDOABLE = { changed: /^(?:price|rule|place|note)\//, added: /^(?:price|rule)\// };
 const BYTES = { leaf: 200, branch: 50_000 };
 /** A full site loses its oldest events, but none that arrived within this time, so that a flood erases nothing. */
 const PROTECTED_MS = 400 * 86_400_000;
@@ -76,8 +78,24 @@ export class RecordStore {
     if ((this.#doc('moved')?.size ?? 0) < STATE_LIMITS.items) this.#write('moved', `${from}/${to}`, [0, '']);
   }
 
-  /** Returns the acknowledgement. Throws HUB_OVER_QUOTA before it adds anything. */
-  apply(branch: Branch, { set, range, audit, end }: RecordsSection, nowMs: number, bytesMax: number): Buffer {
+  forgetMoved(from: string, to: string): void {
+    this.#write('moved', `${from}/${to}`, undefined);
+  }
+
+  undo(deletion: string): void {
+    for (const { id } of this.heads())
+      for (const [key, saved] of this.#read(`${id}/kept`, `=${deletion}/`))
+        this.#write(`${id}/items`, key.slice(deletion.length + 1), saved[1] ? saved : undefined);
+  }
+
+  drop(deletion: string): void {
+    for (const { id } of this.heads())
+      for (const key of this.#read(`${id}/kept`, `=${deletion}/`).keys()) this.#write(`${id}/kept`, key, undefined);
+  }
+
+  /** Returns the acknowledgement. Throws HUB_OVER_QUOTA before it adds anything. `open` returns the id of a deletion. */
+  apply(branch: Branch, section: RecordsSection, nowMs: number, bytesMax: number, open?: () => string): Buffer {
+    const { set, range, audit, end } = section;
     const heads = this.heads();
     const known = heads.find(({ id }) => id === branch.id);
     const head: Head = { cursor: START, covered: [], ...known, ...branch, rank: (heads.at(-1)?.rank ?? 0) + 1 };
@@ -122,18 +140,25 @@ export class RecordStore {
       known ? 0 : BYTES.branch,
     );
     if (addedBytes > 0 && this.#bytes(heads) + addedBytes > bytesMax) {
-      if (this.#expire(heads, nowMs - PROTECTED_MS))
-        return this.apply(branch, { set, range, audit, end }, nowMs, bytesMax);
+      if (this.#expire(heads, nowMs - PROTECTED_MS)) return this.apply(branch, section, nowMs, bytesMax, open);
       throw new LatticeError(
         'HUB_OVER_QUOTA',
         `The alert events and notes of ${this.site} fill their room at the hub. Raise --series-max there.`,
       );
     }
+    const removed = [...before.keys()].filter((key) => !after.has(key));
+    const undoable = [...changed.map(([key]) => key), ...removed].filter((key) =>
+      UNDOABLE[before.has(key) ? 'changed' : 'added'].test(key),
+    );
+    const deletion = known?.whole && undoable.length > 0 && open?.();
+    for (const key of deletion ? undoable : [])
+      if (!this.#has(`${head.id}/kept`, `${deletion}/${key}`))
+        kept.set(`${deletion}/${key}`, before.get(key) ?? [0, '']);
     // The head comes first, so that all of a branch is counted, and last, so that it never claims more than is there.
     if (!known) this.#save({ ...branch, rank: head.rank, cursor: START, covered: [] });
     for (const [key, saved] of kept) this.#write(`${head.id}/kept`, key, saved);
     for (const [key, saved] of changed) this.#write(`${head.id}/items`, key, saved);
-    for (const key of before.keys()) if (!after.has(key)) this.#write(`${head.id}/items`, key, undefined);
+    for (const key of removed) this.#write(`${head.id}/items`, key, undefined);
     this.#save(head);
     return Buffer.concat([digest, Buffer.from(JSON.stringify(head.cursor))]);
   }

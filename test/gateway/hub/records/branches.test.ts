@@ -45,7 +45,13 @@ function startHub(bytesMax = 1e6) {
     const set = items.flatMap(Object.entries);
     const digest = digestOf(set.map(([key, item]) => hashOf(key, JSON.stringify(item)))).readUInt32BE();
     const end = { digest, cursor: 0, sequence: date, sinceMs: 0, ...more };
-    store.apply(branch, recordsSectionSchema.parse({ set, range: ['', LAST_KEY], end }), clock.nowMs, bytesMax);
+    store.apply(
+      branch,
+      recordsSectionSchema.parse({ set, range: ['', LAST_KEY], end }),
+      clock.nowMs,
+      bytesMax,
+      () => 'd1',
+    );
   }
   async function read(device = 'room', site = 'shop') {
     const records = recordsOf(storeOf(site), { clock, timeZone: 'UTC', device() {} } as never);
@@ -139,6 +145,18 @@ it('keeps an event that the site drops, changes or moves without its readings', 
   send(9, FIRST, [event(5), event(6)]);
   send(13, FIRST, [event(6, 'shed'), RENAME, note(7)]);
   expect(await read()).toMatchObject({ events: [5, 6], logs: { notes: { entries: [{ text: 'a b' }] } } });
+});
+
+it('restores the items from before a deletion, until that is dropped', async () => {
+  const { send, read, store } = startHub();
+  send(9, FIRST, [note(6), settings(1, 8)]);
+  for (const amount of [2, 3]) send(10, FIRST, [note(7), settings(amount, 99)]);
+  store.undo('d1');
+  expect(await read()).toMatchObject({ notes: [6, 7], cost: 30, limits: [{ value: 8 }] });
+  send(11, FIRST, []);
+  store.drop('d1');
+  store.undo('d1');
+  expect(await read()).toMatchObject({ notes: [], cost: null });
 });
 
 it('says what is missing', async () => {
