@@ -9,7 +9,7 @@ import type { Command } from '../../arguments/lattice-command.ts';
 import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
 
 /** Commands whose --data is always a local folder. */
-const LOCAL_COMMANDS = ['up', 'serve', 'restore', 'config', 'service', 'chaos'];
+const LOCAL_COMMANDS = ['up', 'serve', 'restore', 'config', 'service', 'chaos', 'site separate'];
 
 export function addLoginCommands(program: Command): void {
   program
@@ -67,7 +67,8 @@ Examples:
 export function followsContext(command: Commander): boolean {
   let top = command;
   while (top.parent?.parent) top = top.parent;
-  return !LOCAL_COMMANDS.includes(top.name()) && command.options.some(({ long }) => long === '--data');
+  const isLocal = [top.name(), `${top.name()} ${command.name()}`].some((name) => LOCAL_COMMANDS.includes(name));
+  return !isLocal && command.options.some(({ long }) => long === '--data');
 }
 
 function chosenContext(program: Commander): string | undefined {
