@@ -71,4 +71,36 @@ describe.runIf(spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).statu
     },
     200_000,
   );
+
+  it('tells a site of 0.4.0 that is invited again from one that is reinstalled', async () => {
+    const nodes = [await prepareNode(), await prepareNode(), await prepareNode()] as const;
+    const [hub, first, second] = nodes;
+    onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.destroy()))));
+    for (const site of [first, second]) {
+      site.entry = join(folder, 'dist/lattice.js');
+      site.configure({ gateway: { uplink: { intervalMs: 500 } } });
+    }
+    await Promise.all(nodes.map((node) => node.up()));
+    const reaches = (values: number[]) =>
+      patiently(async () =>
+        expect((await rows(hub, "SELECT v FROM reading WHERE site = 'shop'")).map(([, v]) => v)).toEqual(values),
+      );
+    async function connectAndSend(site: typeof hub, values: number[]): Promise<void> {
+      const { token } = await patiently(() => hub.json('hub invite shop --replace'));
+      await patiently(() => call(site, 'POST', '/hub/uplink', { token }));
+      const { username, password } = site.endpoints;
+      const { client } = await connectTo(site, { username, password });
+      await client.publishAsync('mesh/v1/home/meter/state', JSON.stringify({ v: values.at(-1) }), { qos: 1 });
+      await client.endAsync();
+      await reaches(values);
+    }
+    await connectAndSend(first, [1]);
+    await first.cli('hub backfill');
+    await connectAndSend(first, [1, 2]);
+    expect(hub.stderr).not.toContain('reinstalled');
+    await connectAndSend(second, [1, 2, 3]);
+    expect(hub.stderr).toContain('reinstalled');
+    await call(second, 'POST', '/data/delete', { device: ['meter'], dryRun: false });
+    await reaches([1, 2]);
+  }, 200_000);
 });

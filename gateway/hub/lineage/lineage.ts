@@ -49,7 +49,7 @@ export class Lineage implements Receiver {
     const ack = claim && encodeAdmission(claims.admit(member, node, claim, evidence));
     const { id, installation, others } = claims.branches.current as Branch;
     if (before !== undefined && id !== before) {
-      this.#site.log.info({ site, installation }, 'a site was restored or reinstalled');
+      this.#site.log.warn({ site, installation }, 'a site was restored or reinstalled');
       // A failing disk must not hold up the site's alerts. The next claim would start this branch again.
       await this.#flush().catch(() => {});
     }

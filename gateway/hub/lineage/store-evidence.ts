@@ -1,15 +1,16 @@
 import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { ALL_TIME } from '../../../core/history/index.ts';
 import { HOUR_MS, requestSchema, TOKENS } from '../../../core/hub/history.ts';
 import { SECTION, type Section } from '../../../core/hub/sections.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import { waitAtMost } from '../../../core/time/index.ts';
+import { type Span, waitAtMost } from '../../../core/time/index.ts';
 import { Archive } from '../../archive/archive.ts';
 import type { Site } from '../../wiring/index.ts';
-import { ALWAYS } from '../history/editor.ts';
 import type { Member } from '../members.ts';
 import type { Evidence } from './claims.ts';
 
+const ALWAYS: Span = [0, ALL_TIME.toMs];
 const QUERY_TIMEOUT_MS = 5_000;
 /** A site of 0.4.0 that has a history presents its last token within this time of connecting again. */
 const TOKEN_WAIT_MS = 10_000;

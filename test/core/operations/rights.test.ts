@@ -50,6 +50,7 @@ POST /hub/uplink admin console hub.connect
 DELETE /hub/uplink admin console hub.disconnect
 GET /hub/uplink reader console
 GET /hub/uplink/history reader console
+POST /hub/uplink/check admin
 POST /hub/uplink/history admin console hub.backfill
 GET /jobs reader console
 POST /jobs/:name/run operator console job.run
