@@ -32,6 +32,8 @@ export class Holder implements HeldCopies {
   readonly #options: HolderOptions;
   readonly #receivers = new Map<string, Receiver>();
   readonly #ended = new Set<CopyFiles>();
+  /** The other holders' last beats before a copy ended. They may understate the length of those holders' copies. */
+  readonly #staleBeats = new WeakMap<CopyFiles, Beat[]>();
   readonly #entries = new WeakMap<CopyFiles, Entry>();
   readonly #users = new Map<string, (copy: Copy) => void>();
   /** Still announced, so that a holder that was offline does not repeat the users' work. */
@@ -62,13 +64,17 @@ export class Holder implements HeldCopies {
   }
 
   receiverOf(origin: string, files?: CopyFiles): Receiver {
-    const { disk, network, log } = this.#options;
+    const { disk, network, peers, log } = this.#options;
     return getOrCreate(this.#receivers, origin, () => {
       const create: ReceiverOptions['create'] = async (journal, from) => {
         if (this.#ended.size < ENDED_MAX) return disk.create({ origin, ...journal, isEnded: false }, from);
         throw new LatticeError('LOG_FULL', `${ENDED_MAX} copies of lost journals are still being recovered.`);
       };
-      const onEnded = (ended: CopyFiles): void => void this.#ended.add(ended);
+      const onEnded = (ended: CopyFiles): void => {
+        const beats = peers.beats().flatMap(([id, beat]) => (id === origin ? [] : beat));
+        this.#staleBeats.set(ended, beats);
+        this.#ended.add(ended);
+      };
       const receiver = new Receiver({
         origin,
         files,
@@ -150,6 +156,7 @@ export class Holder implements HeldCopies {
     const isEnded = (): boolean => this.#ended.has(files);
     const receivers = this.#receivers;
     const rivals = (): { end: number; holder: string }[] => this.#rivalsOf(copy);
+    const awaitsBeat = (): boolean => peers.beats().some(([, beat]) => this.#staleBeats.get(files)?.includes(beat));
     const copy: Copy = {
       origin: label.origin,
       get incarnation() {
@@ -169,6 +176,7 @@ export class Holder implements HeldCopies {
         return log.gaps.some(({ toPosition }) => toPosition >= log.firstPosition) ? undefined : label.holders;
       },
       get isLongest() {
+        if (awaitsBeat()) return false;
         return !rivals().some(({ end, holder }) => end > copy.end || (end === copy.end && holder < brokerId));
       },
       get isConfirmed() {

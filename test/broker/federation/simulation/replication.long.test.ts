@@ -224,3 +224,26 @@ describe('copies', () => {
     await until(site, () => holders().join() === 'b,c', 5_000);
   });
 });
+
+it('one holder has the longest copy of a journal that is replaced between two beats', async () => {
+  for (let phaseMs = 0; phaseMs < 500; phaseMs += 100) {
+    const site = await started(3);
+    site.isRecovering = false;
+    await site.mesh.run(phaseMs);
+    // The preferred holder misses the last record.
+    site.mesh.silence('a', 'b');
+    site.publish('a');
+    await until(site, () => site.heldBy('c', 'a').size > site.heldBy('b', 'a').size, 1_000);
+    site.kill('a');
+    site.mesh.mend('a', 'b');
+    await site.revive('a', 'wipe');
+    const longest = new Set<string>();
+    for (let ms = 0; ms < 2_000; ms += 10) {
+      await site.mesh.run(10);
+      for (const id of ['b', 'c'])
+        for (const copy of site.replication(id).holder.list())
+          if (copy.state === 'ended' && copy.isLongest) longest.add(id);
+    }
+    expect([...longest]).toEqual(['c']);
+  }
+});
