@@ -54,6 +54,8 @@ export interface FederationPort {
   renewIncarnation(): Promise<void>;
   /** After a rollback, the records below this position are from the earlier copy, and must not be delivered again. */
   readonly rolledBackUntil?: number;
+  /** The journal's end at the first start since a peer was last linked. Default: its end at this start. */
+  readonly unlinkedFrom?: number;
 
   /** Distinct filters of connected clients and persistent sessions, without `$SYS`. */
   localFilters(): Iterable<string>;

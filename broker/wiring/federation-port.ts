@@ -42,6 +42,7 @@ export class BrokerFederationPort implements FederationPort {
   gate: FederationPort['gate'];
   commandsUntil = 0;
   rolledBackUntil = 0;
+  unlinkedFrom?: number;
   readonly #renewIncarnation: () => Promise<string>;
   #incarnation: string;
   readonly #store: BrokerStore;

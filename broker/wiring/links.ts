@@ -10,6 +10,7 @@ import { BrokerFederationPort } from './federation-port.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
 import type { BrokerReplication, ReplicationHooks } from './replication.ts';
 import { dropRolledBackQueues } from './rolled-back-queues.ts';
+import { markUnlinked } from './unlinked-mark.ts';
 
 /** The connections to the other brokers. */
 export interface Links extends BrokerPart {
@@ -37,23 +38,25 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
       hooks.publishOwn(meshTopic(site, brokerId, 'linkgap'), Buffer.from(JSON.stringify(gap)), { qos: 1, onRefused }),
   });
   const pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
-  const startEnd = store.log.nextPosition;
+  const unlinked = markUnlinked(context);
   const port = new BrokerFederationPort({
     ...context,
     renewIncarnation: () => {
       // Reset the feed epoch too: a peer has seen a newer journal than this one, so feed offsets would be reused.
       store.state.feed.epoch = undefined;
-      port.rolledBackUntil = startEnd;
-      dropRolledBackQueues(context, startEnd);
+      port.rolledBackUntil = unlinked.from;
+      dropRolledBackQueues(context, unlinked.from);
       return renewIncarnation(config.dataDir, random);
     },
     pacer,
     shares,
     noteGap: (to, cause, count) => gaps.note(to, cause, count),
   });
+  port.unlinkedFrom = unlinked.from;
   if (context.replicate !== undefined) port.gate = { onAdvanced: () => {} };
   const limits = { backlogAgeMsMax: links.backlogAgeMsMax };
   const federation: LinkFederation = federate({ port, config: links, siteKey, clock, random, log, limits });
+  federation.onReachableChanged(unlinked.clear);
   const replication = context.replicate?.(federation, port, hooks);
   return {
     port,

@@ -37,6 +37,8 @@ export class Outflow {
   #hasUnknownPeers: boolean | undefined;
   /** The journal's end at startup. No peer can have received more from earlier runs. */
   readonly #foundUntil: number;
+  /** If the journal proves to be an earlier copy, that copy ended here. */
+  readonly #copyEnd: number;
   /** The highest position sent to any forgotten destination, in case it returns. */
   #forgottenUntil = 0;
 
@@ -44,6 +46,7 @@ export class Outflow {
     this.#options = options;
     this.#journal = options.port.journal;
     this.#foundUntil = this.#journal.nextPosition;
+    this.#copyEnd = options.port.unlinkedFrom ?? this.#foundUntil;
     this.#ages = new AgeMarks(options.limits.backlogAgeMsMax);
     const { clock, onFailed } = options;
     const { signal } = this.#aborter;
@@ -99,8 +102,8 @@ export class Outflow {
     const furthest = this.#options.port.gate === undefined ? destination.furthest : this.#journal.nextPosition;
     if (acceptedUntil > Math.max(this.#foundUntil, this.#forgottenUntil, furthest)) {
       // The peer is ahead of this journal, which must have been rolled back. Ignore its position, which would skip new records,
-      // and skip only the records that existed at startup, which it already has.
-      destination.dropBelow(this.#foundUntil);
+      // and skip only the records of the earlier copy, which it already has.
+      destination.dropBelow(this.#copyEnd);
       this.dropRolledBack();
       this.#options.onRollback(node);
       return;
@@ -119,10 +122,10 @@ export class Outflow {
     this.wake();
   }
 
-  /** Drops the backlog found at startup. Peers cannot detect duplicates from a new incarnation, and would repeat old commands. */
+  /** Drops the earlier copy's backlog. Peers cannot detect duplicates from a new incarnation, and would repeat old commands. */
   dropRolledBack(): void {
     for (const each of this.#destinations.values())
-      if (!each.isLive) this.#drop(each, 'age', each.dropBelow(this.#foundUntil));
+      if (!each.isLive) this.#drop(each, 'age', each.dropBelow(this.#copyEnd));
   }
 
   #sendAgain(destination: Destination, isNews: boolean, nowMs: number): void {

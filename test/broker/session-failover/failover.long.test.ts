@@ -63,6 +63,31 @@ const logged = (site: Site, text: string): Promise<void> =>
     expect([...site.brokers.values()].flatMap(({ log }) => log.map(({ msg }) => msg)).join()).toContain(text),
   );
 
+it('a rolled-back broker keeps what it queued alone, also across a restart', async () => {
+  const site = await Site.start(['a', 'b']);
+  const { dataDir } = site.at('a');
+  await subscribeAndLeave(site.at('a'), 'near');
+  const far = await connect(site.at('b').port, kept('far'));
+  await far.mqtt.subscribeAsync('t/#', { qos: 2 });
+  await publish(site.at('a'), 't/a', 'old');
+  await copyFolder(dataDir, `${dataDir}-backup`);
+  await publish(site.at('a'), 't/a', ...'abcdefghijklmnopqrstuvwxyz');
+  await eventually(() => expect(far.payloads()).toContain('z'));
+  site.isolate();
+  await site.at('a').stop();
+  await rm(dataDir, { recursive: true });
+  await copyFolder(`${dataDir}-backup`, dataDir);
+  await site.boot('a');
+  await publish(site.at('a'), 't/a', 'alone');
+  await site.at('a').stop();
+  await site.revive();
+  await publish(site.at('a'), 't/a', 'end');
+  await eventually(() => expect(far.payloads()).toContain('end'));
+  expect(far.payloads().slice(-3)).toEqual(['z', 'alone', 'end']);
+  const near = await connect(site.at('a').port, kept('near'));
+  await eventually(() => expect(near.payloads()).toEqual(['alone', 'end']));
+}, 40_000);
+
 describe('with replicated acknowledgements', () => {
   it.each([[['a', 'b', 'c']], [['a', 'b']]])(
     'sessions and wills survive a crash and a return: %j',
