@@ -30,6 +30,8 @@ const shardSchema = z.object({
   offsets: z.object({ settled: count, end: count }),
   /** The stored readings that have a sequence number, and how many of those may be retries. */
   numbered: z.object({ stored: count, uncertain: count }).optional(),
+  /** At most this many stored readings without one are from messages that the broker's previous journal had too. */
+  carried: count.optional(),
 });
 
 /** One journal of one broker. The counts of an `unreachable` or `lost` journal are the last known. */
@@ -96,7 +98,7 @@ export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'distinc
   unknown: boolean;
   /**
    * Device retries that `counts` includes under `stored` instead of `duplicates`. An upper bound if gateways have lost their
-   * record of seen sequence numbers.
+   * record of seen sequence numbers, or have read a rolled-back journal again.
    */
   storedRetries: number;
 }
@@ -128,7 +130,14 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
     counts.stored += replayed;
   }
   const unknown = origins.some(({ state, recovered }) => state !== 'up' && !recovered);
-  return { counts, unknown, storedRetries: storedRetries(journals, views), origins, devices, gaps };
+  return {
+    counts,
+    unknown,
+    storedRetries: storedRetries(journals, views) + recounted(journals),
+    origins,
+    devices,
+    gaps,
+  };
 }
 
 /**
@@ -145,6 +154,22 @@ function storedRetries(journals: readonly OriginDelivery[], views: readonly Deli
     retries += Math.max(0, Math.min(sum('stored') - distinct, sum('uncertain')));
   }
   return retries;
+}
+
+/** An upper bound on the readings that were counted as stored both before and after a journal's rollback. */
+function recounted(journals: readonly OriginDelivery[]): number {
+  const parts = journals.flatMap(({ broker, state, shards = [] }) =>
+    shards.map((each) => ({ ...each, broker, state })),
+  );
+  let total = 0;
+  for (const part of parts) {
+    if (!part.carried) continue;
+    const earlier = parts.filter(
+      (each) => each !== part && each.state === 'lost' && each.broker === part.broker && each.shard === part.shard,
+    );
+    total += Math.min(part.carried, sumDelivery(earlier).stored);
+  }
+  return total;
 }
 
 export function sumDelivery(parts: readonly { counts: DeliveryCounts }[]): DeliveryCounts {

@@ -1,8 +1,9 @@
 import { cpSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../support/eventually.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
-import { sweep } from '../support/tier.ts';
+import { IS_FULL, sweep } from '../support/tier.ts';
 import { connect, mqttLogin, storedLevels } from './served-node.ts';
 
 const PUMP = { clientId: 'pump', clean: false };
@@ -59,7 +60,7 @@ const CASES = [
 
 it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $name', async (given) => {
   const { count, at, leads, isAlone, args = [] } = given;
-  const { nodes, clock } = await startSite({ nodes: count, args });
+  const { nodes } = await startSite({ nodes: count, args });
   const [node, peer] = [nodes[at], nodes[(at + 1) % count]] as [TestNode, TestNode];
   await eventually(() => hasRoles(node, count));
   const guest = await node.json('user add guest');
@@ -69,8 +70,6 @@ it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $na
   await report(node, 1);
   await node.cli('kv put mode old');
   const rollBack = await image(node);
-  // The peers learn from heartbeats which of them now holds the journal's copy.
-  await clock.advance(3_000);
 
   await eventually(() => node.cli('kv put mode new'));
   await publish(node, 'pump/set', 'OFF');
@@ -100,11 +99,29 @@ it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $na
   await eventually(() => node.cli('kv put written later'));
   await eventually(() => hasRoles(node, count));
   for (const each of nodes) await eventually(async () => expect(await storedLevels(each)).toEqual([1, 2, 3, 4, 5, 6]));
-  expect(await mqttLogin(node, guest)).not.toBe(0);
+  // A node that started alone gets the accounts once its broker has linked, which is independent of Raft.
+  await eventually(async () => expect(await mqttLogin(node, guest)).not.toBe(0));
   await eventually(async () => expect(await node.cli('device list')).toContain('tank'));
   // Nobody knows what only the lost folder held.
   await eventually(async () => {
     for (const each of [node, peer]) await each.cli('gap ack --all');
-    await node.cli('status');
+    const { delivery, storeLacks } = await node.json('status');
+    expect({ storeLacks, ...delivery.counts }).toMatchObject({ storeLacks: 0, dropped: 0, queued: 0 });
+    if (!delivery.unknown) expect(delivery.counts.stored).toBeGreaterThanOrEqual(6);
   });
+});
+
+it.runIf(IS_FULL)('rejoins by the printed remedies, without `gateway add`', async () => {
+  const { nodes } = await startSite({ nodes: 3 });
+  const [peer, , node] = nodes as [TestNode, TestNode, TestNode];
+  await eventually(() => hasRoles(node, 3));
+  for (const isEmptied of [false, true]) {
+    await eventually(() => node.cli('gateway remove gateway-3'));
+    await node.interrupt();
+    if (isEmptied) rmSync(join(node.dataDir, 'gateway-3', 'consensus'), { recursive: true });
+    await node.up();
+    await eventually(() => peer.cli(`kv put emptied ${isEmptied}`));
+    await eventually(() => hasRoles(node, 3));
+    await eventually(() => node.cli('gateway transfer gateway-3'));
+  }
 });

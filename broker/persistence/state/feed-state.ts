@@ -57,7 +57,8 @@ export class FeedState {
       this.epoch = record.epoch;
       for (const [site, cursors] of this.consumers) {
         const reset = ({ shard, offset }: FeedCursor): FeedCursor => {
-          return { shard, offset: Math.min(offset, this.received[shard]!), counts: {} };
+          const carriedEnd = this.received[shard]!;
+          return { shard, offset: Math.min(offset, carriedEnd), counts: carriedEnd > 0 ? { carriedEnd } : {} };
         };
         this.consumers.set(site, cursors.map(reset));
       }

@@ -187,7 +187,11 @@ export class Delivery {
   }
 
   status(owns: (shard: number) => boolean): DeliveryStatus {
-    return { ...this.#lists(), origins: this.journals.all.map((journal) => originOf(journal, owns)) };
+    const { all } = this.journals;
+    const successors = all.filter(({ partitions }) => partitions.some(({ carried }) => carried !== undefined));
+    const isContinued = (journal: Journal): boolean =>
+      successors.some((each) => each !== journal && each.broker === journal.broker);
+    return { ...this.#lists(), origins: all.map((journal) => originOf(journal, owns, isContinued(journal))) };
   }
 
   snapshot(until?: number): DeliverySnapshot {
@@ -205,18 +209,20 @@ function keyOf({ site, device, outcome, code }: Pick<DeviceOutcome, 'site' | 'de
 
 const lossId = (journal: Pick<Journal, 'broker' | 'epoch'>): string => `${journalId(journal)}/lost`;
 
-function originOf(journal: Journal, owns: (shard: number) => boolean): OriginDelivery {
+function originOf(journal: Journal, owns: (shard: number) => boolean, isContinued: boolean): OriginDelivery {
   const { broker, epoch, state, partitions, hasCopies, isRecovered = false } = journal;
   const recovery = state !== 'up' && (hasCopies || isRecovered) && { recovered: isRecovered };
   const shards = partitions.flatMap((partition) => {
-    const { shard, settledOffset, received } = partition;
+    const { shard, settledOffset, received, carried } = partition;
     const { counts, unread, numbered } = partition.totals(owns(shard));
     if (!isReadable(journal)) {
       counts.queued -= unread;
-      counts.dropped += unread;
+      // After a rollback their fate is unknown: the next epoch may have them, or their gateway has forgotten that it stored them.
+      if (isContinued) counts.received -= unread;
+      else counts.dropped += unread;
     }
     const offsets = { settled: settledOffset, end: received };
-    return received + counts.received === 0 ? [] : [{ shard, counts, offsets, numbered }];
+    return received + counts.received === 0 ? [] : [{ shard, counts, offsets, numbered, carried }];
   });
   return { broker, incarnation: epoch, state, ...recovery, counts: sumDelivery(shards), shards };
 }

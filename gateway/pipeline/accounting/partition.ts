@@ -14,11 +14,26 @@ const OUTCOMES = [
   'plain',
   /** Readings with a sequence number that may be counted twice: by another gateway too, or by this one before a restart. */
   'uncertain',
+  /** An offset, set by the broker: the messages below it are from its previous epoch, as after a rollback. */
+  'carriedEnd',
+  /** At most this many `plain` readings came from those messages, and so may be counted in both epochs. */
+  'carried',
 ] as const;
 export type Outcomes = Record<(typeof OUTCOMES)[number], number>;
 
 function noOutcomes(): Outcomes {
-  return { stored: 0, duplicates: 0, rejected: 0, dropped: 0, lost: 0, overwritten: 0, plain: 0, uncertain: 0 };
+  return {
+    stored: 0,
+    duplicates: 0,
+    rejected: 0,
+    dropped: 0,
+    lost: 0,
+    overwritten: 0,
+    plain: 0,
+    uncertain: 0,
+    carriedEnd: 0,
+    carried: 0,
+  };
 }
 
 function sum(...parts: Record<string, number>[]): Outcomes {
@@ -95,6 +110,12 @@ export class Partition {
     return this.#best().cursor.offset;
   }
 
+  /** The stored readings that the previous epoch may have counted too. Undefined if none of its messages were kept. */
+  get carried(): number | undefined {
+    const { carriedEnd, carried } = this.#best().cursor.counts;
+    return carriedEnd > 0 ? carried : undefined;
+  }
+
   /** Whether another gateway has committed beyond `offset`. */
   get isOvertaken(): boolean {
     return this.#committed.offset > this.offset;
@@ -164,6 +185,7 @@ export class Partition {
   settle(position: number): void {
     while (this.#pending[0] !== undefined && this.#pending[0].to <= position) {
       const { offset, counts } = this.#pending.shift() as Stretch;
+      if (this.#settled.offset < this.#settled.counts.carriedEnd) counts.carried = counts.plain;
       this.#settled = { offset, counts: sum(this.#settled.counts, counts) };
     }
   }
