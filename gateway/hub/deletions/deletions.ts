@@ -96,7 +96,7 @@ export class Deletions implements Receiver {
   async sweep(): Promise<void> {
     const { cluster, clock, state } = this.#site;
     for (const deletion of this.list()) {
-      if (deletion.isKept) await this.#keeper.audit(deletion);
+      if (deletion.isKept) await this.#keeper.audit(deletion, true);
       if (cluster.timeTrust.doubt() || deletion.expiresMs > clock.wallMs() || deletion.state === 'undoing') continue;
       if (deletion.kind === 'records') new RecordStore(state.shared, deletion.site).drop(deletion.id);
       else await this.#vault.drop(deletion);

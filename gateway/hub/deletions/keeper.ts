@@ -2,11 +2,12 @@ import { hash as digest } from 'node:crypto';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { assertRoom, freeBytesOf, keepBytesFor } from '../../../core/files/index.ts';
 import { msOf } from '../../../core/history/index.ts';
-import { byKey, HOUR_MS, hashOf, keyOf } from '../../../core/hub/history.ts';
+import { byKey, DAY_MS, HOUR_MS, hashOf, keyOf } from '../../../core/hub/history.ts';
 import { printable } from '../../../core/hub/readings.ts';
 import { QUOTA_DEFAULTS } from '../../../core/operations/hub.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
+import type { Span } from '../../../core/time/index.ts';
 import { delay, inBuckets, union } from '../../../core/time/index.ts';
 import { auditLogOf } from '../../api/index.ts';
 import { auditedTransaction } from '../../cluster/audit-log/index.ts';
@@ -49,11 +50,23 @@ export class Keeper {
 
   readonly guardOf = (from: Sender): Guard => ({
     beforeEdit: (id, edit, signal) => this.#inTurn(from, () => this.#beforeEdit(from, hashOf(id), edit, signal)),
+    expectList: (id, devices, range) => {
+      const about = { kind: 'delete', edit: hashOf(id), devices: fewNames(devices) } as const;
+      if (!this.#records.undone(from.site).some(({ edit }) => edit === about.edit))
+        this.#records.update(this.#open(from, about.edit, about), { range });
+    },
     beforeWrite: (points, onRead) => this.#beforeWrite(from, points, onRead),
     beforeRemove: async (points) => {
       const undone = this.#records.undone(from.site);
       const gone = points.filter((point) => !undone.some((one) => includes(one, point)));
-      return this.#keepCorrection(from, gone, []).then(() => gone);
+      const sinceMs = this.#site.clock.wallMs() - DAY_MS;
+      const listing = this.#records
+        .of(from.site)
+        .filter(({ state, range, atMs }) => state === 'kept' && range && atMs > sinceMs);
+      const causeOf = (point: Point) =>
+        listing.findLast((one) => includes({ ...one, spans: [one.range as Span] }, point));
+      for (const [cause, own] of Map.groupBy(gone, causeOf)) await this.#keepCorrection(from, own, [], cause?.id);
+      return gone;
     },
     shared: () =>
       inBuckets(
@@ -70,13 +83,24 @@ export class Keeper {
     return deletion.id;
   };
 
-  async audit(deletion: Deletion): Promise<void> {
-    const [log, { id, site: name, kind, devices, to, readings }] = [auditLogOf(this.#site.admin), deletion];
-    if (deletion.isAudited || !log) return;
-    const details = { name, id, kind, devices: devices.join().slice(0, 500), ...(to && { to }), readings };
-    this.#records.update(deletion, {
-      isAudited: (await auditedTransaction(log, { act: 'hub.deletion', details })).succeeded,
-    });
+  /** A deletion that can still grow gets an entry without a count. The hourly sweep adds one with the total. */
+  async audit(deletion: Deletion, isSweep = false): Promise<void> {
+    const [log, { id, site: name, kind, devices, to, readings, range, audited }] = [
+      auditLogOf(this.#site.admin),
+      deletion,
+    ];
+    const total = isSweep || (kind !== 'correction' && !range) ? readings : 'open';
+    if (!log || audited === total) return;
+    const details = {
+      name,
+      id,
+      kind,
+      devices: devices.join().slice(0, 500),
+      ...(to && { to }),
+      ...(total !== 'open' && { readings }),
+    };
+    if ((await auditedTransaction(log, { act: 'hub.deletion', details })).succeeded)
+      this.#records.update(deletion, { audited: total });
   }
 
   async #beforeEdit(from: Sender, editHash: number, edit: Edit, signal: AbortSignal): Promise<boolean> {
@@ -86,14 +110,21 @@ export class Keeper {
     // A retry continues its deletion, also that of a move whose end follows the clock.
     const previous = records.of(site).findLast((one) => one.edit !== undefined && one.edit !== editHash);
     const identity = [previous?.id, editHash, edit.atMs > this.#site.clock.wallMs() ? { ...edit, atMs: 'now' } : edit];
-    const deletion = this.#open(from, identity, { kind: edit.kind, edit: editHash, ...about });
+    const deletion = this.#open(from, edit.kind === 'delete' ? editHash : identity, {
+      kind: edit.kind,
+      edit: editHash,
+      ...about,
+    });
     // An earlier attempt may have changed the rollups.
-    const isRetry = deletion.isKept && (await vault.list(deletion)).length > 0;
+    const [{ parts = [] }, part] = [deletion, edit.fromMs ?? 0];
+    const isRetry = parts.includes(part) && (await vault.list(deletion)).length > 0;
     const expiringMs = isRetry ? undefined : await vault.archive.floorMs(this.#site.clock.wallMs() + KEEP_MS);
     for (const one of records.of(site))
       if (edit.kind !== 'delete' && concerns(one, edit.from))
         records.update(one, { names: fewNames([...one.names, edit.to]) });
     await this.#keep(from, deletion, pagesOfEdit(vault, site, edit, expiringMs), signal);
+    records.update(deletion, { parts: [...new Set([...parts, part])] });
+    await records.saved();
     await this.audit(deletion);
     return true;
   }
@@ -135,7 +166,8 @@ export class Keeper {
       : [];
   }
 
-  async #keepCorrection(from: Sender, before: Point[], added: Point[]): Promise<void> {
+  /** `cause` is the id of the deletion for which the site has listed the readings. */
+  async #keepCorrection(from: Sender, before: Point[], added: Point[], cause?: string): Promise<void> {
     const [points, { archive }, nowMs] = [[...before, ...added], this.#vault, this.#site.clock.wallMs()];
     if (points.length === 0) return;
     const [hours, replaced] = [await this.#hoursExpiredAt(nowMs + KEEP_MS, points), new Set(added.map(hourKey))];
@@ -146,9 +178,10 @@ export class Keeper {
       yield { policy: '1h', before: [], added: hours.filter((hour) => replaced.has(hourKey(hour))) };
     }
     await this.#inTurn(from, async () => {
-      const deletion = this.#openHourly(from, 'correction');
+      const deletion =
+        this.#records.of(from.site).find(({ id }) => id === cause) ?? this.#openHourly(from, 'correction');
       const [devices, isFirst] = [fewNames([...deletion.devices, ...points.map(deviceOf)]), !deletion.isKept];
-      this.#records.update(deletion, { devices, names: devices });
+      if (deletion.kind === 'correction') this.#records.update(deletion, { devices, names: devices });
       await this.#keep(from, deletion, pages(), this.#signal);
       // Readings do not wait for a quorum; the hourly sweep tries again.
       if (isFirst) this.audit(deletion).catch(() => {});

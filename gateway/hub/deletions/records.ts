@@ -14,9 +14,14 @@ export interface Deletion extends HubDeletion {
   edit?: number;
   /** The devices, and the names that they have had since. */
   names: string[];
+  /** Set if the site lists some of the readings in this range afterwards. */
+  range?: [fromMs: number, toMs: number];
+  /** Where the parts of the edit start that have been copied. */
+  parts?: number[];
   /** Whether the copy is complete. */
   isKept?: boolean;
-  isAudited?: boolean;
+  /** The number of readings in its last audit entry. */
+  audited?: number | 'open';
   isExpired?: boolean;
 }
 

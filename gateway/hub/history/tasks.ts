@@ -171,6 +171,8 @@ export class HistoryTasks {
     if (devices.length === 0) return;
     const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
     for (const count of days.values()) caller.charge(count);
+    if (given.kind === 'delete' && minus([[given.fromMs, given.toMs]], spans).length > 0)
+      caller.expectList?.(id, devices, [given.fromMs, given.toMs]);
     for (const [fromMs, toMs] of spans) {
       const edit: HubEdit =
         given.kind === 'delete' ? { ...given, devices, fromMs, toMs } : { ...given, fromMs, atMs: toMs - 1 };

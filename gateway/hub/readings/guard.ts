@@ -6,6 +6,8 @@ import type { Span } from '../../../core/time/index.ts';
 export interface Guard {
   /** Call it under the site's lock, with each edit as the editors get it. Resolves with false if the operator has undone it. */
   beforeEdit(id: string, edit: PointEdit & { fromMs?: number | undefined }, signal: AbortSignal): Promise<boolean>;
+  /** Call it first for a deletion that leaves some of its readings for the site to list. */
+  expectList(id: string, devices: string[], range: Span): void;
   /** Resolves with the readings that may be removed. */
   beforeRemove(points: Point[]): Promise<Point[]>;
   /** Resolves with the readings that may be written. */
