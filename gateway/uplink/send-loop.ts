@@ -183,7 +183,8 @@ export class SendLoop {
     const waitMs = code === 'HUB_REVOKED' ? INTERVALS.revoked * intervalMs : backoffMs(count, random, bounds);
     const failure = { code, reason, count: count + 1, retryMs: clock.monotonicMs() + waitMs };
     this.#failures.set(of, failure);
-    if (isReported(failure) && !(before && isReported(before))) log.warn({ code, reason }, 'cannot send to the hub');
+    if (isReported(failure) && !(before?.code === code && isReported(before)))
+      log.warn({ code, reason }, 'cannot send to the hub');
   }
 }
 

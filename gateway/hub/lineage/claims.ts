@@ -127,7 +127,10 @@ export class Claims {
   /** A restored or moved site looks like a copy, until the admitted nodes have had time to call and have not. */
   #refusalOf({ name }: Enrolment, claim: Claim, since: number): LatticeError | undefined {
     if (this.#highest('position') > since)
-      return new LatticeError('HUB_COPY', `This is a copy of ${name}. The hub accepts data only from the original.`);
+      return new LatticeError(
+        'HUB_COPY',
+        `This is a copy of ${name}. The hub accepts data only from the original. For a site of its own, stop it and run \`lattice site separate\`.`,
+      );
     const [issued, nowMs] = [this.#highest('issued'), this.#clock.monotonicMs()];
     if (this.#quiet.issued !== issued) this.#quiet = { issued, sinceMs: nowMs };
     const waitedMs = nowMs - this.#quiet.sinceMs;

@@ -78,7 +78,9 @@ export class Lineage implements Receiver {
   problemsOf(site: string): string[] {
     const { rival } = this.#claimsOf(site);
     if (rival === 'waiting') return [`A restored, moved or copied machine calls as ${site}, and is being checked.`];
-    return rival ? [`A second copy of ${site} is running, and its data is refused.`] : [];
+    return rival
+      ? [`A second copy of ${site} has called, and was refused. Stop it, and run \`lattice site separate\` there.`]
+      : [];
   }
 
   findings(): Finding[] {

@@ -21,9 +21,9 @@ export async function evidenceOf(site: Site, member: Member, sections: readonly 
   const series = { tags: { site: [member.name] }, measurement: TOKENS };
   // Otherwise it has been sending to this hub under 0.4.0.
   const isNew = ageMs < HOUR_MS;
-  // A new hub may use the external store of an old one.
-  const mayInherit = isNew && !outputOf(site.config.store).isEmbedded;
-  const hasPast = !!member.replaces || (mayInherit && (await ask(site, (all) => all.count(series, ALWAYS))) !== 0);
+  // The replaced invitation may never have been used, and a new hub may have the external store of an old one.
+  const mayHavePast = !!member.replaces || (isNew && !outputOf(site.config.store).isEmbedded);
+  const hasPast = mayHavePast && (await ask(site, (all) => all.devices(member.name)))?.length !== 0;
   if (!hasPast || sections[0]?.kind === SECTION.claim) return { isNew, hasPast };
   const body = asBuffer(sections.find(({ kind }) => kind === SECTION.edits)?.body ?? new Uint8Array());
   const request = tryParseJson(body.toString('utf8', 0, body.indexOf('\n')), requestSchema);

@@ -50,6 +50,8 @@ export interface Plan {
   /** The ranges to compare now, and in the next round. */
   due: Span[];
   again: Span[];
+  /** More ranges to compare now: those before `fromMs` in which live readings were sent. */
+  early?: Span[];
   differing: Span[];
   accepted: Span[];
   /** Where the hub has all of the site's readings, and rightly more. */
@@ -66,6 +68,7 @@ export function newPlan(id: string, fromMs: number, site: string, log: EditLog):
     unfinished: [],
     due: [],
     again: [],
+    early: [],
     differing: [],
     accepted: [],
     shared: [],
@@ -173,8 +176,9 @@ export class Reconciler {
     // An edit that waits for a lost node has been applied to the other stores.
     const isReady = status
       ? status.state === 'done' || (status.state === 'waiting' && status.passes > 0)
-      : this.plan.due.length > 0;
-    if (isReady) await (edit ? this.#sendEdit(edit) : this.#compareNewest()).catch(ignoreOutdated);
+      : this.plan.due.length + (this.plan.early?.length ?? 0) > 0;
+    const compare = (): Promise<void> => (this.plan.due.length > 0 ? this.#compareNewest() : this.#compareEarly());
+    if (isReady) await (edit ? this.#sendEdit(edit) : compare()).catch(ignoreOutdated);
     return isReady;
   }
 
@@ -281,6 +285,19 @@ export class Reconciler {
     const differing = await this.#repair(windows, isWanted);
     plan.differing = union(minus(plan.differing, windows.filter(isWanted)), differing);
     plan.due = minus(plan.due, [[fromMs, due[1]]]);
+  }
+
+  async #compareEarly(): Promise<void> {
+    const [{ plan }, { archive }] = [this, this.#options];
+    const span = overlap(plan.early?.[0] as Span, [0, plan.fromMs]);
+    for await (const [fromMs, toMs] of archive.pages({ tags: { site: plan.tags } }, span)) {
+      const windows: Span[] = [];
+      for (let ms = bucketStart(fromMs, HOUR_MS); ms < toMs; ms += HOUR_MS)
+        windows.push(overlap([ms, ms + HOUR_MS], [fromMs, toMs]));
+      const differing = await this.#repair(windows, () => true);
+      plan.differing = union(minus(plan.differing, windows), differing);
+    }
+    plan.early?.shift();
   }
 
   /** Resolves with the windows that still differ. One that is not wanted is only pruned. */

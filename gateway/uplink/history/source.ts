@@ -16,9 +16,10 @@ import { Outbox } from './outbox.ts';
 import { newPlan, type Plan, Reconciler, spanOf, wrongSpanOf } from './reconciler.ts';
 import type { Retiming } from './window.ts';
 
-const NOTES = '=n.';
+const [NOTES, EARLY] = ['=n.', '=early.'];
 /** In send intervals: between rounds, before a round after a change, and the age up to which readings may be in flight. */
 const INTERVALS = { round: 60, soon: 3, inFlight: 2 };
+const EARLY_UNSAVED_MAX = 1_000;
 const RETIMINGS_KEPT = 64;
 const [SAVE_MS, SETTLE_MS, FLUSH_TIMEOUT_MS] = [5_000, 5_000, 10_000];
 
@@ -63,6 +64,7 @@ export class HistorySource implements Source {
   readonly #stops: (() => void)[] = [];
   /** The edits that this node knew at its last request. */
   #edits: readonly Edit[];
+  readonly #early: Span[] = [];
   #term = new AbortController();
   #woken = new AbortController();
   #running: Promise<void> = Promise.resolve();
@@ -99,6 +101,7 @@ export class HistorySource implements Source {
 
   async next(bytesMax: number): Promise<Outgoing | undefined> {
     this.#recheckLateEdits();
+    this.#saveEarly();
     // A comparison would find the readings that the buffer is about to send.
     if (this.#context.source<Source & { counts(): ReadingCounts }>(SECTION.live)?.counts().backlog) return undefined;
     return this.outbox.take(false, bytesMax);
@@ -117,6 +120,17 @@ export class HistorySource implements Source {
   async backfill(fromMs: number): Promise<void> {
     this.#note((notes) => ({ fromMs: Math.max(0, Math.min(fromMs, notes.fromMs ?? fromMs)) }));
     await this.#site.state.shared.flushed(FLUSH_TIMEOUT_MS);
+  }
+
+  /** Notes that a reading is being sent with a timestamp from before the connection, so that a restored hub gets it again. */
+  noteEarly(atMs: number): void {
+    if (this.#early.push([Math.floor(atMs), Math.floor(atMs) + 1]) >= EARLY_UNSAVED_MAX) this.#saveEarly();
+  }
+
+  #saveEarly(): void {
+    const added = minus(this.#early.splice(0), [[this.#plan.fromMs, ALL_TIME.toMs]]);
+    const leaf = EARLY + this.#site.config.id;
+    if (added.length > 0) this.#doc.write(leaf, union(this.#doc.read<Span[]>(leaf) ?? [], added));
   }
 
   /** Starts a round that looks for changes in all days, as after an import. */
@@ -241,6 +255,10 @@ export class HistorySource implements Source {
           const doubtedMs = plan.isInDoubt ? clock.wallMs() + 1 : 0;
           if (plan.isInDoubt) {
             await delay(clock, Math.min(SETTLE_MS, intervalMs), signal);
+            plan.early = union(
+              this.#doc.entries<Span[]>(EARLY).flatMap(([, spans]) => spans),
+              [],
+            );
             reconciler.recheck([[plan.comparedMs, Math.floor(doubtedMs)]]);
           }
           plan.tags = [...new Set([...plan.tags, ...this.#site.devices.ofAllSites().map(({ site }) => site)])].slice(
@@ -258,7 +276,7 @@ export class HistorySource implements Source {
         }
         const hasWorked = await reconciler.step();
         [failures, plan.fault] = [0, undefined];
-        if (plan.due.length === 0) plan.isSending = false;
+        if (plan.due.length === 0 && !plan.early?.length) plan.isSending = false;
         if (hasWorked) continue;
         if (plan.again.length > 0)
           roundMs = Math.min(roundMs, clock.monotonicMs() + INTERVALS.soon * intervalMs + 1_000);
@@ -284,6 +302,7 @@ export class HistorySource implements Source {
     if (plan.id !== id) {
       // Under the same name, a new or restored hub gets all that the last one had. A plan of 0.4.0 has no name.
       const isSameName = plan.name ? plan.name === name : plan.token !== undefined && (await reconciler.probe());
+      for (const [leaf] of isSameName ? [] : this.#doc.entries(EARLY)) this.#doc.write(leaf, undefined);
       if (!isSameName) Object.assign(plan, this.#newPlan);
       else if (plan.token === undefined) reconciler.startOver();
       else plan.isInDoubt = true;

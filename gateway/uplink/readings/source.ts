@@ -127,6 +127,8 @@ export class ReadingsSource implements Source {
   #pointOf(reading: StampedReading): Point | undefined {
     const { filter } = this.#site.fleet;
     const point = filter.pointOf(filter.concerns(reading, reading.tsMs) ? filter.withReceipt(reading) : reading);
+    if (reading.tsMs < this.#context.connectedMs)
+      this.#context.source<HistorySource>(SECTION.digests)?.noteEarly(reading.tsMs);
     return point.measurement === MEASUREMENTS.reading ? pointForHub(this.#site.config.site, point) : undefined;
   }
 

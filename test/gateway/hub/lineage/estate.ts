@@ -74,9 +74,13 @@ export class Estate {
     return copy;
   }
 
-  async publish(node: TestNode, device: string, energy: number): Promise<void> {
+  async publish(node: TestNode, device: string, energy: number, ts?: number): Promise<void> {
     const client = await connect(node, node.endpoints);
-    await client.publishAsync(`mesh/v1/home/${device}/state`, JSON.stringify({ energy }), { qos: 1 });
+    await client.publishAsync(
+      `mesh/v1/home/${device}/state`,
+      JSON.stringify({ energy, ...(ts && { ts, tq: 'sync' }) }),
+      { qos: 1 },
+    );
     await client.endAsync();
     await eventually(async () => expect((await rowsOf(node)).map((row) => row[2])).toContain(energy));
   }

@@ -111,4 +111,30 @@ it('admits a joining node, and restores a site of two nodes as one', async () =>
   const restored = await estate.restore(backup, await estate.machine());
   await restored.cli('data delete --device meter --yes');
   expect(await atHub()).toEqual(all.slice(old.length));
+
+  const { deletions } = await estate.hub.json('hub deletions');
+  expect(deletions).toMatchObject([{ kind: 'delete', readings: old.length }]);
+  await estate.hub.cli('hub undo', deletions[0].id);
+  expect(await atHub()).toEqual(all);
+});
+
+it('takes an unused invitation for no installation, and refills only the earlier readings that were sent', async () => {
+  const estate = await Estate.start();
+  const [shop, nowMs] = [await estate.install(), estate.clock.wallMs()];
+  await shop.cli('price set electricity 0.5 --currency EUR --from 2030-01-01');
+  await estate.import(shop, [['private', nowMs - 2 * HOUR_MS, 1]]);
+  await estate.hub.cli('hub invite shop');
+  await estate.invite(shop, 'shop');
+  for (const energy of [10, 20]) await estate.publish(shop, 'meter', energy, nowMs - 3 * HOUR_MS + energy * 60_000);
+  const sent = (await rowsOf(shop)).slice(1);
+  expect(sent.map(([, atMs]) => atMs < nowMs)).toEqual([true, true]);
+  await eventually(async () =>
+    expect(await estate.hub.json('data consumption --site shop --cost --every 1d --from 2030-03-04')).toMatchObject({
+      cost: 5,
+    }),
+  );
+  await estate.hub.destroy();
+  estate.hub = await estate.install();
+  await estate.invite(shop, 'shop');
+  await eventually(async () => expect(await rowsOf(estate.hub, 'shop')).toEqual(sent));
 });
