@@ -183,7 +183,8 @@ export class SiteDirectory {
     if (problems.length > 0 || alerts.some(({ severity }) => severity !== 'info')) health = 'warning';
     if (alerts.some(({ severity, isSilenced }) => severity === 'critical' && !isSilenced)) health = 'alert';
     if (isStale) health = state === 'connected' ? 'silent' : state;
-    const worst = alerts[0] && `${alerts[0].text}${alerts[0].value === undefined ? '' : ' (when it fired)'}`;
+    const needsAsOf = alerts[0]?.value !== undefined && !alerts[0].text.endsWith('(when the alert fired)');
+    const worst = alerts[0] && `${alerts[0].text}${needsAsOf ? ' (when it fired)' : ''}`;
     const headline = health === 'alert' ? worst : (problems[0] ?? worst);
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
     return {

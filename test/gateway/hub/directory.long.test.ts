@@ -43,6 +43,13 @@ it('rates a site by its worst fact, and never as OK without a current state', ()
   expect(site()).toMatchObject({ health: 'warning', offline: 1, headline: 'Cold [2Jroom is not reporting.' });
   hub.report('shop', { 'alert/1': ALERT });
   expect(site()).toMatchObject({ health: 'alert', devices: 0, headline: 'Too warm' });
+  for (const [text, added] of [
+    ['9 °C', ' (when it fired)'],
+    ['9 °C (when the alert fired)', ''],
+  ]) {
+    hub.report('shop', { 'alert/1': { ...ALERT, value: 9, text } });
+    expect(site().headline).toBe(`${text}${added}`);
+  }
   expect(hub.report('shop', { 'alert/1': { ...ALERT, sinceMs: 1e300 } })).toBe(true);
   expect(site()).toMatchObject({ health: 'warning', headline: expect.stringContaining('cannot read') });
   hub.report('shop');
