@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import type { Scope } from '../../core/auth/index.ts';
-import { codeOf, LatticeError } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
   type ExportEvent,
   type ExportRequest,
@@ -145,6 +145,10 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
       if (event.type === 'end') event.warnings.push(...[api, ...readers].flatMap(({ warnings = [] }) => [...warnings]));
       yield event;
     }
+  } catch (cause) {
+    // A name may match nothing only because the site's readings have not arrived.
+    if (!api.warnings?.length || !messageOf(cause).startsWith('No stored ')) throw cause;
+    throw new LatticeError(codeOf(cause), [messageOf(cause), ...api.warnings].join(' '), { cause });
   } finally {
     for (const reader of readers) reader.close();
   }

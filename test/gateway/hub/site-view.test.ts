@@ -42,12 +42,12 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
     }));
     await store.write(points);
   }
-  async function consumption(site?: string) {
+  async function consumption(site?: string, metric?: string[]) {
     const authorization = `Basic ${btoa(`${OPERATOR.username}:${OPERATOR.password}`)}`;
     const response = await fetch(`${hub.url}/data/export`, {
       method: 'POST',
       headers: { authorization, 'content-type': 'application/json' },
-      body: JSON.stringify({ site, every: '1d', onlyCounters: true }),
+      body: JSON.stringify({ site, metric, every: '1d', onlyCounters: true }),
     });
     const events = (await response.text())
       .trim()
@@ -75,6 +75,7 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
     timeZone: 'Asia/Tokyo',
     warnings: ['shop has yet to send 7 readings.', problems[0]],
   });
+  expect(JSON.stringify(await consumption('shop', ['gas']))).toMatch(/No stored counter.*shop has yet to send 7/);
 
   vi.spyOn(features.get(alerts)!.service!, 'limitsOf').mockResolvedValue([{ operator: '>', value: 2, rule: 'warm' }]);
   const request = { device: 'room', metric: 'temperature', month: new Date(START_MS).toISOString().slice(0, 7) };
