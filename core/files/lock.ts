@@ -1,4 +1,5 @@
-import { open, readdir, readFile } from 'node:fs/promises';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { open, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errnoOf, LatticeError } from '../errors/index.ts';
 import { removeIfThere } from './atomic-write.ts';
@@ -8,6 +9,8 @@ import { removeIfThere } from './atomic-write.ts';
  * Of two simultaneous contenders at least one sees the other, so both never proceed (both may fail; a supervisor restarts them).
  *
  * Names are never reused, so any process can remove a dead process's file without the race that a single lock file has.
+ *
+ * The file holds its folder's device and inode, which a copy of the folder does not share. An empty file counts in any folder.
  *
  * Processes in another container or on another host are not detected.
  */
@@ -25,11 +28,14 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
     throw lockedError(directory, process.pid);
   }
   try {
+    // A full disk must not prevent locking.
+    await writeFile(path, identityOf(directory)).catch(() => {});
     for (const other of await readdir(directory)) {
       const match = LOCK_NAME.exec(other);
       if (match === null || other === name) continue;
       const pid = Number(match[1]);
-      if (match[3] === boot && (await isAlive(pid, Number(match[2])))) throw lockedError(directory, pid);
+      if (match[3] === boot && !isCopied(directory, other) && (await isAlive(pid, Number(match[2]))))
+        throw lockedError(directory, pid);
       await removeIfThere(join(directory, other));
     }
   } catch (error) {
@@ -37,6 +43,29 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
     throw error;
   }
   return () => removeIfThere(path);
+}
+
+/** Whether a process has locked this very folder and not unlocked it; it may have died since. False if the folder is unreadable. */
+export function hasLock(directory: string): boolean {
+  try {
+    return readdirSync(directory).some((name) => LOCK_NAME.test(name) && !isCopied(directory, name));
+  } catch {
+    return false;
+  }
+}
+
+function identityOf(directory: string): string {
+  const { dev, ino } = statSync(directory, { bigint: true });
+  return `${dev}:${ino}\n`;
+}
+
+function isCopied(directory: string, name: string): boolean {
+  try {
+    const identity = readFileSync(join(directory, name), 'latin1');
+    return /^\d+:\d+\n$/.test(identity) && identity !== identityOf(directory);
+  } catch {
+    return false;
+  }
 }
 
 function lockedError(directory: string, pid: number): LatticeError {

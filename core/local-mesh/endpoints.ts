@@ -1,7 +1,8 @@
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
+import { hasLock, readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
 import { hostPort } from '../net/index.ts';
 import { trustCa } from '../tls/index.ts';
 import { storeEndpointSchema } from './store-endpoint.ts';
@@ -101,10 +102,20 @@ export async function saveEndpoints(dataDir: string, endpoints: Endpoints): Prom
   await writeProtectedFile(endpointsPath(dataDir), `${JSON.stringify(endpoints, null, 2)}\n`);
 }
 
-/** Throws UNREACHABLE if no mesh has run in the folder, or CONFIG_UNREADABLE. */
-export function loadEndpoints(dataDir: string): Endpoints {
+/** Until a copy of a data folder is started, its mesh.json has the original's addresses. A copy of that file alone is only a login. */
+function refuseCopy(dataDir: string, original: string): void {
+  if (original === dataDir || !existsSync(join(dataDir, 'secrets.json')) || hasLock(dataDir) || !hasLock(original))
+    return;
+  throw new LatticeError('UNREACHABLE', `${dataDir} is a copy of ${original}, and has not been started.`, {
+    remedy: `For the original, use --data ${original}. To make the copy a site of its own, run \`lattice site separate\` on it.`,
+  });
+}
+
+/** Throws UNREACHABLE if no mesh has run in the folder or it is an unstarted copy of a running one, or CONFIG_UNREADABLE. */
+export function loadEndpoints(dataDir: string, { allowsCopy = false } = {}): Endpoints {
   try {
     const endpoints = endpointsSchema.parse(JSON.parse(readProtectedFileSync(endpointsPath(dataDir)).toString()));
+    if (!allowsCopy) refuseCopy(dataDir, endpoints.dataDir);
     trustEndpoints(endpoints);
     return endpoints;
   } catch (cause) {

@@ -7,10 +7,10 @@ import type { Random } from '../../../core/random/index.ts';
 export const DAMAGES = ['flip', 'truncate'] as const;
 export type DamageKind = (typeof DAMAGES)[number];
 
-/** The folder's non-empty files as relative paths, grouped so that names differing only in numbers and hashes are together. */
+/** The folder's non-empty data files as relative paths, grouped so that names differing only in numbers and hashes are together. */
 export function filesByKind(dataDir: string): Map<string, string[]> {
   const files = readdirSync(dataDir, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
+    .filter((entry) => entry.isFile() && !entry.name.startsWith('lock-'))
     .map((entry) => join(entry.parentPath, entry.name))
     .filter((path) => statSync(path).size > 0)
     .map((path) => relative(dataDir, path));

@@ -129,7 +129,7 @@ async function install(options: InstallOptions): Promise<void> {
 function floatingFiles(service: string, dataDir: string, options: InstallOptions): ServiceFile[] {
   if (!existsSync(join(dataDir, 'mesh.json'))) return [];
   // The service's user can write mesh.json, and root runs the result. So take only an address and a port, which the schema checks.
-  const { floatingAddress: address, listen = LOOPBACK, brokers } = loadEndpoints(dataDir);
+  const { floatingAddress: address, listen = LOOPBACK, brokers } = loadEndpoints(dataDir, { allowsCopy: true });
   const broker = brokers.find(({ isRemote }) => !isRemote);
   if (address === undefined || broker === undefined) return [];
   const { interfaces = ipv4Addresses() } = options;

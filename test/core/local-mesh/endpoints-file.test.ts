@@ -1,8 +1,9 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type Endpoints, EndpointsFile, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { lockDirectory, startOf } from '../../../core/files/index.ts';
+import { type Endpoints, EndpointsFile, loadEndpoints, saveEndpoints } from '../../../core/local-mesh/index.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -15,6 +16,30 @@ function endpoints(pid: number): Endpoints {
   const account = { username: 'operator', password: 'p' };
   return { ready: true, brokers: [], gateways: [], store, console: '', ...account, site: 'home', dataDir: directory };
 }
+
+it('tells a copy of a running folder from another path to it', async () => {
+  const at = (name: string): string => join(directory, name);
+  const dataDir = at('original');
+  mkdirSync(dataDir);
+  await lockDirectory(dataDir);
+  // Hands the lock to another live process.
+  const own = readdirSync(dataDir)[0]!;
+  const other = own.replace(/\d+-\d+/, `${process.ppid}-${await startOf(process.ppid)}`);
+  renameSync(join(dataDir, own), join(dataDir, other));
+  writeFileSync(join(dataDir, 'secrets.json'), '{}');
+  await saveEndpoints(dataDir, { ...endpoints(1), dataDir });
+
+  cpSync(dataDir, at('copy'), { recursive: true });
+  expect(() => loadEndpoints(at('copy'))).toThrow(`is a copy of ${dataDir}`);
+  await lockDirectory(at('copy'));
+  expect(loadEndpoints(at('copy')).site).toBe('home');
+
+  for (const alias of [symlinkSync, renameSync]) {
+    alias(dataDir, at(alias.name));
+    expect(loadEndpoints(at(alias.name)).site).toBe('home');
+    await expect(lockDirectory(at(alias.name))).rejects.toMatchObject({ code: 'DATA_LOCKED' });
+  }
+});
 
 describe('EndpointsFile', () => {
   it('ends with the last state when many are saved at once', async () => {
