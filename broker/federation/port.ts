@@ -56,6 +56,8 @@ export interface FederationPort {
   readonly rolledBackUntil?: number;
   /** The journal's end at the first start since a peer was last linked. Default: its end at this start. */
   readonly unlinkedFrom?: number;
+  /** The incarnation that peers last saw, if a start has replaced it since, as after a power cut. */
+  readonly former?: { incarnation: string; onRollback: (peer: string) => void } | undefined;
 
   /** Distinct filters of connected clients and persistent sessions, without `$SYS`. */
   localFilters(): Iterable<string>;

@@ -101,6 +101,7 @@ export class Streams {
       neighbourOf,
       onData: (frame, index, { filters, counters }) => this.inflow.onFrame(frame, index, filters, counters),
       onAck: (ack) => {
+        if (ack.incarnation === port.former?.incarnation) this.outflow.onFormerAck(ack.destination, ack.position + 1);
         if (ack.incarnation !== port.incarnation) return;
         this.outflow.onAck(ack.destination, ack.position + 1, ack.isRewind);
       },

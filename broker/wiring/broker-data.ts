@@ -12,7 +12,7 @@ import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { FederationOptions, LinkFederation } from '../federation/index.ts';
 import { DrainMark } from '../load-balancing/index.ts';
 import { followRetainedAccounts, restrictStoredSessions } from '../mqtt/auth/index.ts';
-import { BrokerStore, checkCheckpointFormat, openIncarnation } from '../persistence/journal/index.ts';
+import { BrokerStore, checkCheckpointFormat, openIncarnation, readIncarnation } from '../persistence/journal/index.ts';
 import { unknownRecordFormat } from '../persistence/state/index.ts';
 import { clientIdOf, sessionKey } from '../session-migration/index.ts';
 import { AccountCopy } from './account-copy.ts';
@@ -42,6 +42,8 @@ export interface BrokerData {
   /** Follows the account records in the store. */
   authenticator: Authenticator;
   incarnation: string;
+  /** The journal's incarnation before this start. */
+  foundIncarnation: string | undefined;
   drainMark: DrainMark;
   wasDraining: boolean;
   /** Only with `ack: replicated`, so that its code is not loaded otherwise. */
@@ -123,11 +125,15 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDeps): Pr
       ? clientId
       : sessionKey(username, clientIdOf(clientId)),
   );
+  const foundIncarnation = store.isJournalNew
+    ? undefined
+    : await readIncarnation(config.dataDir).catch(() => undefined);
   const incarnation = await openIncarnation(config.dataDir, random, store.isJournalNew || durableLog.isTailCut);
   const drainMark = new DrainMark(config.dataDir);
   const replicate =
     config.ack === 'replicated'
       ? await (await import('./replication.ts')).openReplication(config, { ...deps, store, logOptions, bounds })
       : undefined;
-  return { store, authenticator, incarnation, drainMark, wasDraining: await drainMark.isSet(), replicate };
+  const wasDraining = await drainMark.isSet();
+  return { store, authenticator, incarnation, foundIncarnation, drainMark, wasDraining, replicate };
 }

@@ -40,6 +40,7 @@ export class BrokerFederationPort implements FederationPort {
   readonly brokerId: string;
   readonly noteGap: (to: string, cause: string, count: number) => void;
   gate: FederationPort['gate'];
+  former: FederationPort['former'];
   commandsUntil = 0;
   rolledBackUntil = 0;
   unlinkedFrom?: number;

@@ -39,13 +39,16 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
   });
   const pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
   const unlinked = markUnlinked(context);
+  const dropEarlierCopy = (): void => {
+    // Reset the feed epoch too: a peer has seen a newer journal than this one, so feed offsets would be reused.
+    store.state.feed.epoch = undefined;
+    port.rolledBackUntil = unlinked.from;
+    dropRolledBackQueues(context, unlinked.from);
+  };
   const port = new BrokerFederationPort({
     ...context,
     renewIncarnation: () => {
-      // Reset the feed epoch too: a peer has seen a newer journal than this one, so feed offsets would be reused.
-      store.state.feed.epoch = undefined;
-      port.rolledBackUntil = unlinked.from;
-      dropRolledBackQueues(context, unlinked.from);
+      dropEarlierCopy();
       return renewIncarnation(config.dataDir, random);
     },
     pacer,
@@ -53,6 +56,13 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
     noteGap: (to, cause, count) => gaps.note(to, cause, count),
   });
   port.unlinkedFrom = unlinked.from;
+  if (unlinked.incarnation && unlinked.incarnation !== port.incarnation) {
+    const onRollback = (node: string): void => {
+      log.warn({ code: 'JOURNAL_OLDER', node }, 'a peer has received records beyond the end of this journal');
+      dropEarlierCopy();
+    };
+    port.former = { incarnation: unlinked.incarnation, onRollback };
+  }
   if (context.replicate !== undefined) port.gate = { onAdvanced: () => {} };
   const limits = { backlogAgeMsMax: links.backlogAgeMsMax };
   const federation: LinkFederation = federate({ port, config: links, siteKey, clock, random, log, limits });

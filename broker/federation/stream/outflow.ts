@@ -15,6 +15,8 @@ const REWIND_PAUSE_MS = 50;
 const REWIND_PAUSE_MS_MAX = 30_000;
 const ASK_INTERVAL_MS = 500;
 const CURSOR_PREFIX = 'to-';
+/** A cheap disk can lose its last synced records in a power cut. Only a greater loss counts as a rollback. */
+const CUT_RECORDS_MAX = 10_000;
 
 /**
  * Streams locally published messages from the journal, in order, to each broker that wants them. A destination's cursor follows
@@ -41,6 +43,8 @@ export class Outflow {
   readonly #copyEnd: number;
   /** The highest position sent to any forgotten destination, in case it returns. */
   #forgottenUntil = 0;
+  /** The destinations that have reported their position in the former incarnation. */
+  readonly #checked = new WeakSet<Destination>();
 
   constructor(options: OutflowOptions) {
     this.#options = options;
@@ -100,7 +104,7 @@ export class Outflow {
     if (destination === undefined || destination.path === '') return;
     // With replication, the peer may have taken more records from a copy, whose holder detects a rollback.
     const furthest = this.#options.port.gate === undefined ? destination.furthest : this.#journal.nextPosition;
-    if (acceptedUntil > Math.max(this.#foundUntil, this.#forgottenUntil, furthest)) {
+    if (acceptedUntil > Math.max(this.#sentBeforeStart(destination), this.#forgottenUntil, furthest)) {
       // The peer is ahead of this journal, which must have been rolled back. Ignore its position, which would skip new records,
       // and skip only the records of the earlier copy, which it already has.
       destination.dropBelow(this.#copyEnd);
@@ -120,6 +124,24 @@ export class Outflow {
       }
     }
     this.wake();
+  }
+
+  /** A destination reports its position in the former incarnation. This tells an image of a running broker from a power cut. */
+  onFormerAck(node: string, acceptedUntil: number): void {
+    const destination = this.#destinations.get(node);
+    if (destination === undefined || this.#checked.has(destination)) return;
+    this.#checked.add(destination);
+    if (acceptedUntil > this.#sentBeforeStart(destination) + CUT_RECORDS_MAX) {
+      destination.dropBelow(this.#copyEnd);
+      this.dropRolledBack();
+      this.#options.port.former?.onRollback(node);
+    }
+    this.#ask(destination);
+  }
+
+  /** The most that earlier runs can have sent. Runs without a link sent nothing, unless the cursor says otherwise. */
+  #sentBeforeStart({ acked }: Destination): number {
+    return acked > this.#copyEnd ? this.#foundUntil : this.#copyEnd;
   }
 
   /** Drops the earlier copy's backlog. Peers cannot detect duplicates from a new incarnation, and would repeat old commands. */
@@ -261,12 +283,13 @@ export class Outflow {
   }
 
   #ask(destination: Destination): void {
-    const { clock, routes, outlet } = this.#options;
+    const { clock, routes, outlet, port } = this.#options;
     const hop = routes().nextHop(destination.node);
     if (hop === undefined) return;
     destination.asked(clock.monotonicMs());
     const destinations = [{ node: destination.node, from: 0 }];
-    outlet.send(hop, { ...headerOf(this.#options), start: 0, until: 0, destinations, messages: [] });
+    const { incarnation } = this.#checked.has(destination) ? port : (port.former ?? port);
+    outlet.send(hop, { ...headerOf(this.#options), incarnation, start: 0, until: 0, destinations, messages: [] });
   }
 
   #begin(destination: Destination, acceptedUntil: number): void {

@@ -14,8 +14,12 @@ const FILE = 'incarnation';
  */
 export async function openIncarnation(directory: string, random: Random, renew: boolean): Promise<string> {
   await mkdir(directory, { recursive: true });
-  const saved = renew ? undefined : await loadMirrored(join(directory, FILE), String, { isPlain: true });
-  return saved !== undefined && INCARNATION.test(saved.trim()) ? saved.trim() : renewIncarnation(directory, random);
+  return (renew ? undefined : await readIncarnation(directory)) ?? renewIncarnation(directory, random);
+}
+
+export async function readIncarnation(directory: string): Promise<string | undefined> {
+  const saved = await loadMirrored(join(directory, FILE), String, { isPlain: true });
+  return saved !== undefined && INCARNATION.test(saved.trim()) ? saved.trim() : undefined;
 }
 
 /** Once this resolves, no later start uses an earlier incarnation. */

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { cp, rm } from 'node:fs/promises';
+import { appendFile, cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
@@ -63,30 +63,71 @@ const logged = (site: Site, text: string): Promise<void> =>
     expect([...site.brokers.values()].flatMap(({ log }) => log.map(({ msg }) => msg)).join()).toContain(text),
   );
 
-it('a rolled-back broker keeps what it queued alone, also across a restart', async () => {
+it.each([1, 60])(
+  'a rolled-back broker keeps %i queued alone, also across a restart',
+  async (count) => {
+    const alone = Array.from({ length: count }, (_, nth) => `alone ${nth}`);
+    const site = await Site.start(['a', 'b']);
+    const { dataDir } = site.at('a');
+    await subscribeAndLeave(site.at('a'), 'near');
+    const far = await connect(site.at('b').port, kept('far'));
+    await far.mqtt.subscribeAsync('t/#', { qos: 2 });
+    await publish(site.at('a'), 't/a', 'old');
+    await copyFolder(dataDir, `${dataDir}-backup`);
+    await publish(site.at('a'), 't/a', ...'abcdefghijklmnopqrstuvwxyz');
+    await eventually(() => expect(far.payloads()).toContain('z'));
+    site.isolate();
+    await site.at('a').stop();
+    await rm(dataDir, { recursive: true });
+    await copyFolder(`${dataDir}-backup`, dataDir);
+    await site.boot('a');
+    await publish(site.at('a'), 't/a', ...alone);
+    await site.at('a').stop();
+    await site.revive();
+    await publish(site.at('a'), 't/a', 'end');
+    await eventually(() => expect(far.payloads()).toContain('end'));
+    expect(far.payloads().slice(-count - 2)).toEqual(['z', ...alone, 'end']);
+    const near = await connect(site.at('a').port, kept('near'));
+    await eventually(() => expect(near.payloads()).toEqual([...alone, 'end']));
+  },
+  40_000,
+);
+
+it.each([
+  { name: 'a power cut keeps the queues', lost: 0, queued: ['ON'] },
+  { name: 'a power cut that loses synced records keeps the queues', lost: 200, queued: ['ON'] },
+  { name: 'an image of a running broker drops its old commands', lost: 10_200, queued: [] },
+])('$name', { timeout: 60_000 }, async ({ lost, queued }) => {
   const site = await Site.start(['a', 'b']);
   const { dataDir } = site.at('a');
   await subscribeAndLeave(site.at('a'), 'near');
-  const far = await connect(site.at('b').port, kept('far'));
-  await far.mqtt.subscribeAsync('t/#', { qos: 2 });
-  await publish(site.at('a'), 't/a', 'old');
-  await copyFolder(dataDir, `${dataDir}-backup`);
-  await publish(site.at('a'), 't/a', ...'abcdefghijklmnopqrstuvwxyz');
-  await eventually(() => expect(far.payloads()).toContain('z'));
+  const far = await connect(site.at('b').port);
+  await far.mqtt.subscribeAsync(['t/#', 'last'], { qos: 1 });
+  await publish(site.at('a'), 't/a', 'ON');
+  await copyFolder(dataDir, `${dataDir}-image`);
+  const { mqtt } = await connect(site.at('a').port);
+  for (let sent = 0; sent < lost; sent += 200)
+    await Promise.all(Array.from({ length: 200 }, () => mqtt.publishAsync('other', 'x', { qos: 1, retain: true })));
+  if (lost > 0) await publish(site.at('a'), 'last', 'last');
+  await eventually(() => expect(far.payloads()).toContain(lost > 0 ? 'last' : 'ON'));
   site.isolate();
   await site.at('a').stop();
   await rm(dataDir, { recursive: true });
-  await copyFolder(`${dataDir}-backup`, dataDir);
+  await copyFolder(`${dataDir}-image`, dataDir);
+  // A torn write has the same effect as a reboot with the journal open.
+  const segment = readdirSync(join(dataDir, 'journal')).findLast((name) => name.endsWith('.log'));
+  await appendFile(join(dataDir, 'journal', segment as string), 'torn');
   await site.boot('a');
   await publish(site.at('a'), 't/a', 'alone');
   await site.at('a').stop();
   await site.revive();
   await publish(site.at('a'), 't/a', 'end');
-  await eventually(() => expect(far.payloads()).toContain('end'));
-  expect(far.payloads().slice(-3)).toEqual(['z', 'alone', 'end']);
+  await eventually(() => expect(far.payloads().slice(-2)).toEqual(['alone', 'end']));
   const near = await connect(site.at('a').port, kept('near'));
-  await eventually(() => expect(near.payloads()).toEqual(['alone', 'end']));
-}, 40_000);
+  await eventually(() => expect(near.payloads()).toContain('end'));
+  expect(near.payloads()).toEqual([...queued, 'alone', 'end']);
+  if (queued.length === 0) expect(far.payloads()).toEqual(['ON', 'last', 'alone', 'end']);
+});
 
 describe('with replicated acknowledgements', () => {
   it.each([[['a', 'b', 'c']], [['a', 'b']]])(
