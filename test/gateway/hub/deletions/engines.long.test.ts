@@ -61,7 +61,11 @@ async function hubOn(server: { url: string; stop(): Promise<unknown> }, more: ob
       }),
     prune: (count: number) =>
       rewrite(from, async (inEach, signal) => {
-        const gone = await guard.beforeRemove((await read()).slice(0, count));
+        // VictoriaMetrics returns its series in any order.
+        const sorted = (await read()).sort(
+          (a, b) => a.tags['device']!.localeCompare(b.tags['device']!) || Number(a.timeNs - b.timeNs),
+        );
+        const gone = await guard.beforeRemove(sorted.slice(0, count));
         if (gone.length > 0) await inEach((editor) => editor.remove('shop', gone, signal));
       }),
     undoAll: async () => (await call(HUB.undo, { site: 'shop', since: '1d' })).undone,

@@ -3,6 +3,7 @@ import { HOUR_MS } from '../../../../core/hub/history.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import type { TestNode } from '../../../support/in-process/index.ts';
 import { SEED } from '../../../support/seed.ts';
+import { IS_FULL } from '../../../support/tier.ts';
 import { Estate, type Row, reachesState, rowsOf } from './estate.ts';
 
 /* Each reading has a value of its own, by which the model follows it through renames. */
@@ -22,7 +23,7 @@ interface Shop extends Contents {
   kept: Map<number, { row: Row; installation: number }>;
 }
 
-const SEEDS = process.env['LATTICE_TEST_FULL'] ? [0, 1, 2, 3] : [0];
+const SEEDS = IS_FULL ? [0, 1, 2, 3] : [0];
 
 it.each(SEEDS.map((at) => 4 * SEED + at))(
   'keeps the history of three sites through repairs at either end, seed %i',

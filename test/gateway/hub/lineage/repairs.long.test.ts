@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { HOUR_MS } from '../../../../core/hub/history.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { lattice } from '../../../support/mesh.ts';
+import { IS_FULL } from '../../../support/tier.ts';
 import { Estate, type Row, reachesState, rowsOf } from './estate.ts';
 
 /** A shop whose meter has used 235 kWh in 48 readings. */
@@ -137,4 +138,22 @@ it('takes an unused invitation for no installation, and refills only the earlier
   estate.hub = await estate.install();
   await estate.invite(shop, 'shop');
   await eventually(async () => expect(await rowsOf(estate.hub, 'shop')).toEqual(sent));
+});
+
+it.runIf(IS_FULL)('tells a copy from the original at each node of a hub', async () => {
+  const { estate, shop, old, atHub } = await withShop();
+  const first = estate.hub;
+  for (const _ of [2, 3]) estate.hub = await estate.install('--join', (await first.json('token create')).token);
+  await estate.invite(shop, 'shop');
+  await atHub();
+  const copy = await estate.copy(shop);
+  await estate.hub.interrupt();
+  estate.hub = first;
+  await shop.up();
+  await copy.up();
+  await estate.publish(copy, 'meter', 1);
+  await estate.publish(shop, 'meter', 999);
+  await reachesState(copy, 'copy');
+  await copy.interrupt();
+  expect(await atHub()).toEqual([...old, ['meter', expect.any(Number), 999]]);
 });
