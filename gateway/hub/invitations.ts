@@ -5,9 +5,8 @@ import { formatToken, idOf, newSecret } from '../../core/hub/token.ts';
 import { hostOf, isLoopback, tlsUrl, withHost } from '../../core/net/index.ts';
 import { HUB } from '../../core/operations/hub.ts';
 import { adminAccess } from '../api/index.ts';
-import type { Site } from '../wiring/index.ts';
+import { openNoisePins, type Site } from '../wiring/index.ts';
 import { Members } from './members.ts';
-import { openNoisePins } from './noise-pins.ts';
 
 const URLS_MAX = 8;
 

@@ -7,8 +7,7 @@ import { type Credential, credentialOf, credentialSchema, parseToken } from '../
 import { HUB, HUB_KEYS, type UplinkStatus } from '../../core/operations/hub.ts';
 import { adminAccess, auditLogOf } from '../api/index.ts';
 import { auditedTransaction } from '../cluster/audit-log/index.ts';
-import { openNoisePins } from '../hub/noise-pins.ts';
-import type { Site } from '../wiring/index.ts';
+import { openNoisePins, type Site } from '../wiring/index.ts';
 import type { SourceFactory } from './source.ts';
 import { Uplink } from './uplink.ts';
 

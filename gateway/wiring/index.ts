@@ -6,6 +6,7 @@ export { holdsFloatingAddress } from './floating.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { listen } from './http.ts';
 export { noteLateWrite } from './late-writes.ts';
+export { openNoisePins } from './noise-pins.ts';
 export { type OnDemand, onDemand } from './on-demand.ts';
 export { Readings } from './readings.ts';
 export { Site } from './site.ts';

@@ -1,5 +1,5 @@
 import type { NoisePins } from '../../core/hub/handshake.ts';
-import type { Site } from '../wiring/index.ts';
+import type { Site } from './site.ts';
 
 const FLUSH_TIMEOUT_MS = 2_000;
 const placeOf = (key: 'nodes' | 'pins', id: string) => ({ collection: 'hub-noise', key, leaf: `=${id}` });
