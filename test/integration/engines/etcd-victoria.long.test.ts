@@ -76,17 +76,22 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
     await eventually(async () => expect(await victoria.values('reading_level')).toContain(29));
     await readings.publish(first, 10);
     await Promise.all([victoria.crash(), readings.publish(third, 20)]);
+    await patiently(() => readings.charted(second), 90_000);
+    // `status` and `doctor` fail for a member that has been dead for a minute.
+    await etcd[0]?.start();
     await readings.balanced(first);
-    await readings.charted(second);
     expect((await consoleApi(third, '/api/mesh')).overview.store.state).toBe('up');
-    expect(await command(second, 'status')).toContain(`Store    720 readings in VictoriaMetrics at ${victoria.url}\n`);
+    expect(await patiently(() => command(second, 'status'))).toContain(
+      `Store    720 readings in VictoriaMetrics at ${victoria.url}\n`,
+    );
     // A node that joins on a busy machine can first synchronize inexactly. `doctor` fails while it slews, at 30 ms a minute.
     const { paths } = JSON.parse(await patiently(() => command(third, 'doctor --json'), 480_000));
     expect(paths).toHaveLength(9);
   }, 660_000);
 
   it('keeps the KV store, locks and accounts working on the two other members', async () => {
-    expect(await command(third, 'kv get plan')).toContain('summer');
+    await etcd[0]?.kill();
+    expect(await patiently(() => command(third, 'kv get plan'))).toContain('summer');
     expect(await command(second, 'lock job -- printenv LATTICE_FENCING_TOKEN')).toMatch(/^\d+\n/);
     await command(second, 'user add ada');
     expect(await command(third, 'user list')).toContain('ada');

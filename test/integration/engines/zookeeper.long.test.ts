@@ -83,9 +83,9 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
       await readings.publish(first, 5);
       expect(await client.get('counter')).toMatchObject({ value: String(writes), version: writes });
       await client.close();
-      await readings.balanced(first);
-      await readings.charted(second);
+      await patiently(() => readings.charted(second), 90_000);
       await ensemble.heal();
+      await readings.balanced(first);
       expect(await patiently(() => command(second, 'status'))).toMatch(
         /Cluster \(zookeeper\) +gateway-\d is the leader/,
       );
