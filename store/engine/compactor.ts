@@ -46,6 +46,8 @@ export class Compactor {
   #compacting: Promise<void> = Promise.resolve();
   /** The last flush's error; cleared by a successful flush. */
   #failure: LatticeError | undefined;
+  /** The wait before a failed flush is retried. */
+  #backoff: { end: AbortController; ended: Promise<void> } | undefined;
   seals = 0;
   compactions = 0;
   /** Sweeps that are queued or running. They may be using space that the reserve has lent. */
@@ -82,6 +84,11 @@ export class Compactor {
   async seal(): Promise<void> {
     this.#state.freeze();
     const last = this.#state.points.frozen.at(-1) as Batch;
+    if (this.#failure !== undefined) {
+      // Space may have been freed since, so the caller gets the outcome of a new attempt.
+      this.#backoff?.end.abort();
+      await this.#backoff?.ended;
+    }
     while (this.#state.points.frozen.includes(last)) {
       this.#start();
       await this.#turn;
@@ -171,6 +178,7 @@ export class Compactor {
   /** Safe at any time: unflushed points are in the write-ahead log, and an aborted merge leaves its inputs intact. */
   async close(): Promise<void> {
     this.#closing.abort();
+    this.#backoff?.end.abort();
     await this.#options.compactor.abandon();
     await this.#sealing;
     await this.#compacting;
@@ -192,7 +200,10 @@ export class Compactor {
       const turn = this.#sealOne(points.frozen[0] as Batch);
       this.#turn = turn;
       await turn;
-      if (this.#failure !== undefined) await delay(this.#options.clock, RETRY_MS, this.#closing.signal);
+      if (this.#failure === undefined || this.#closing.signal.aborted) continue;
+      const end = new AbortController();
+      this.#backoff = { end, ended: delay(this.#options.clock, RETRY_MS, end.signal) };
+      await this.#backoff.ended;
     }
     // Cleared synchronously, so that a batch queued before this promise settles starts a new flush.
     this.#sealing = undefined;

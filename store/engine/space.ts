@@ -18,7 +18,6 @@ export class Space implements StoreSpace {
   readonly #parts: Parts;
   #flushedLogBytes = 0;
   #isDeleting = false;
-  #isSweepDue = true;
   onDeletion: (() => void) | undefined;
 
   constructor(parts: Parts) {
@@ -50,12 +49,10 @@ export class Space implements StoreSpace {
     await this.#flushLog();
     if (this.#isDeleting) {
       // A deletion has many steps. Waiting for a pause rewrites each file once.
-      [this.#isDeleting, this.#isSweepDue] = [false, true];
+      this.#isDeleting = false;
       return this.onDeletion?.();
     }
-    const isSweepDue = this.#isSweepDue;
-    this.#isSweepDue = false;
-    if (isSweepDue && (await reserve.isDiskLow())) await compactor.sweep();
+    if (await reserve.isDiskLow()) await compactor.sweep();
     if (compactor.activeSweeps > 0) return;
     const fileBytesMax = state.points.files.reduce((max, { file }) => Math.max(max, file.bytes), 0);
     await reserve.refill(state.points.fileBytes + log.bytes, fileBytesMax);

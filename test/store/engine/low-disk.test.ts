@@ -56,3 +56,13 @@ test("a merge that does not fit does not hold up another policy's", async () => 
   await engine.check();
   expect(chunkFiles(disk.folder)).toHaveLength(4 + 1);
 });
+
+test('a flush that failed on a full disk succeeds as soon as there is space', async () => {
+  const { disk, engine } = await setUp();
+  await engine.createDatabase('db');
+  await engine.write({ database: 'db', body: Buffer.from('m v=1 1'), stampUnitNs: 1n });
+  disk.fill();
+  await expect(engine.compact()).rejects.toThrow('no space left');
+  disk.repair();
+  expect(await engine.compact()).toMatchObject({ points: 1 });
+});
