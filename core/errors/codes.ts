@@ -561,7 +561,7 @@ export const ERROR_CODES = {
   },
   JOB_RUNNING: {
     what: 'The job is already running; runs cannot overlap.',
-    remedy: 'Retry when `lattice jobs` shows that it has finished.',
+    remedy: 'Add --wait to `lattice jobs run`, or retry when `lattice jobs` shows that it has finished.',
   },
   JOBS_ELSEWHERE: {
     what: "Jobs run on the site's leader, and this gateway is not the leader.",

@@ -3,6 +3,7 @@ import { operation } from '../gateway-client/index.ts';
 import {
   clockStatusSchema,
   gatewayStatusSchema,
+  jobsViewSchema,
   SHARD_WEIGHT_MAX,
   shardsViewSchema,
   timeTargetSchema,
@@ -52,7 +53,10 @@ export const GATEWAY = {
     body: weight,
     response: weight.extend({ gateway: z.string() }),
   }),
-  jobs: operation('GET /jobs', 'List scheduled jobs with their last and next runs.', { console: true }),
+  jobs: operation('GET /jobs', 'List scheduled jobs with their last and next runs.', {
+    console: true,
+    response: jobsViewSchema,
+  }),
   runJob: operation('POST /jobs/:name/run', 'Start a job without waiting for it. Leader only.', {
     console: true,
     audit: 'job.run',

@@ -152,6 +152,7 @@ export {
   entityStateTopic,
   HOME_ASSISTANT_STATUS_TOPIC,
 } from './home-assistant.ts';
+export { type JobRecord, type JobsView, jobRecordSchema, jobsViewSchema } from './jobs.ts';
 export { KEY_OFFER_TOPIC, type KeyOffer, keyOfferSchema, releaseKeyStatement } from './key-offer.ts';
 export {
   appendRuns,

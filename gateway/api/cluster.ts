@@ -1,7 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
-import type { ClockStatus, ShardsView, TimeTarget } from '../../core/protocol/index.ts';
-import type { JobsView } from '../jobs/scheduler/index.ts';
+import type { ClockStatus, JobsView, ShardsView, TimeTarget } from '../../core/protocol/index.ts';
 import { notFound } from './errors.ts';
 import type { Route } from './router.ts';
 

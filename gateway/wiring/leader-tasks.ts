@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import type { Registry } from 'prom-client';
-import type { GatewayStatus } from '../../core/protocol/index.ts';
+import type { GatewayStatus, JobsView } from '../../core/protocol/index.ts';
 import { outputOf } from '../../core/store-client/index.ts';
 import type { Clock, TimeTrust } from '../../core/time/index.ts';
 import { type AuditAuthor, enrolInBackground, siteRootKey } from '../cluster/audit-log/index.ts';
@@ -14,7 +14,6 @@ import {
   fillJobMetrics,
   type Job,
   JobRunner,
-  type JobsView,
   jobsView,
   readJobRecords,
   StoreRepairs,

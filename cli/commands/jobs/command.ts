@@ -13,7 +13,7 @@ Examples:
   $ lattice jobs
   $ lattice jobs run rollups`);
   meshOptions(jobs.command('list', { isDefault: true }))
-    .description('list jobs with their schedule, last run and next run')
+    .description('list jobs with their schedule, last run, next run and progress')
     .details(`
 Schedules are cron expressions in UTC, under \`jobs\` in the gateway configuration. The leader runs them and catches
 up on missed runs. Exit code 1 if any job's last run failed.
@@ -27,9 +27,10 @@ Examples:
     .run(async (options) => (await load()).listJobs(options));
   meshOptions(jobs.command('run <name>'))
     .description('run a job and wait for it to finish')
+    .option('--wait', 'if the job is already running, wait for that run and then start another')
     .option('--timeout-s <n>', 'seconds to wait; the job continues after a timeout', whole(1, 86_400), 600)
     .details(
-      '\nExit code 1 when the run has failed.\n\nExamples:\n  $ lattice jobs run rollups\n  $ lattice jobs run ledger-verify --json',
+      '\nExit code 1 when the run has failed.\n\nExamples:\n  $ lattice jobs run rollups\n  $ lattice jobs run consumption --wait\n  $ lattice jobs run ledger-verify --json',
     )
     .run(async (options, name) => (await load()).runJob({ ...options, name }));
 }

@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { duration, table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
+import type { JobsView } from '../../../core/protocol/index.ts';
 import { hasPolicies } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { type JobsView, jobsViewSchema } from '../../../gateway/jobs/scheduler/index.ts';
 import { engineAdvice, externalStoreError } from '../../clients/external-store.ts';
 import { printJson } from '../../clients/site.ts';
 
@@ -15,7 +15,13 @@ interface Options {
   data: string;
   json: boolean;
 }
-type Run = NonNullable<JobsView['jobs'][number]['last']>;
+interface RunOptions extends Options {
+  name: string;
+  timeoutS: number;
+  wait?: boolean | undefined;
+}
+type JobView = JobsView['jobs'][number];
+type Run = NonNullable<JobView['last']>;
 
 const POLL_MS = 250;
 
@@ -31,15 +37,37 @@ export async function listJobs({ data, json }: Options): Promise<number> {
 }
 
 /** Throws UNREACHABLE, COORDINATION_UNAVAILABLE and the leader's errors. */
-export async function runJob({ data, json, name, timeoutS }: Options & { name: string; timeoutS: number }) {
+export async function runJob({ data, json, name, timeoutS, wait }: RunOptions) {
   const endpoints = loadEndpoints(resolve(data));
   const engineJob = engineJobs(endpoints).find((job) => job === name);
   if (engineJob !== undefined) throw externalStoreError(endpoints.store, engineJob);
   const { leader } = await readJobs(endpoints);
   const at = endpoints.gateways.find(({ id }) => id === leader);
   if (at === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The gateways have no leader.');
-  const { startedAtMs } = await callGateways(endpoints, GATEWAY.runJob, { at, params: { name } });
-  const last = await endOf(endpoints, { name, startedAtMs, leader, timeoutMs: timeoutS * 1_000 });
+  const endMs = systemClock.monotonicMs() + timeoutS * 1_000;
+  const start = () =>
+    callGateways(endpoints, GATEWAY.runJob, { at, params: { name } }).catch((error) =>
+      wait && codeOf(error) === 'JOB_RUNNING' ? undefined : Promise.reject(error),
+    );
+  // A run in progress may have missed the latest changes, so another follows it.
+  let begun = await start();
+  let last: Run | undefined;
+  let shown: string | undefined;
+  while (systemClock.monotonicMs() < endMs) {
+    const view = await readJobs(endpoints);
+    const job = view.jobs.find((one) => one.name === name);
+    if (begun && job?.last && job.last.startedAtMs >= begun.startedAtMs) last = job.last;
+    if (last !== undefined) break;
+    if (view.leader !== leader)
+      throw new LatticeError('JOBS_ELSEWHERE', `The run was aborted because ${leader} lost leadership.`);
+    const progress = progressOf(job?.running);
+    if (progress && progress !== shown && !json) io().stderr.write(`${name}: ${progress}\n`);
+    shown = progress;
+    await delay(systemClock, POLL_MS);
+    if (job?.running === undefined) begun ??= await start();
+  }
+  if (last === undefined)
+    throw new LatticeError('COORDINATION_TIMEOUT', `${name} is still running; check \`lattice jobs\`.`);
   if (json) printJson({ name, ...last });
   else io().stdout.write(`${name} ${last.outcome} after ${duration(last.durationMs)}: ${last.detail ?? 'done'}\n`);
   return last.outcome === 'succeeded' ? EXIT.ok : EXIT.failed;
@@ -51,7 +79,7 @@ export function jobsTable({ leader, jobs }: JobsView): string {
     ...[name, schedule, at(last?.startedAtMs), last?.gateway ?? '-'],
     last === undefined ? '-' : duration(last.durationMs),
     running === undefined ? (last?.outcome ?? '-') : 'running',
-    ...[at(nextDueMs), leader ?? 'no leader', last?.detail ?? ''],
+    ...[at(nextDueMs), leader ?? 'no leader', progressOf(running) ?? last?.detail ?? ''],
   ]);
   return table(
     ['JOB', 'SCHEDULE', 'LAST RUN (UTC)', 'GATEWAY', 'DURATION', 'RESULT', 'NEXT RUN (UTC)', 'LEADER', 'DETAIL'],
@@ -64,26 +92,10 @@ function engineJobs({ store }: Endpoints): ('rollups' | 'retention')[] {
 }
 
 function readJobs(endpoints: Endpoints): Promise<JobsView> {
-  return callGateways(endpoints, { ...GATEWAY.jobs, response: jobsViewSchema });
+  return callGateways(endpoints, GATEWAY.jobs);
 }
 
-interface Begun {
-  name: string;
-  startedAtMs: number;
-  leader: string | undefined;
-  timeoutMs: number;
-}
-
-async function endOf(endpoints: Endpoints, { name, startedAtMs, leader, timeoutMs }: Begun): Promise<Run> {
-  const endMs = systemClock.monotonicMs() + timeoutMs;
-  while (systemClock.monotonicMs() < endMs) {
-    const view = await readJobs(endpoints);
-    const last = view.jobs.find((job) => job.name === name)?.last;
-    if (last !== undefined && last.startedAtMs >= startedAtMs) return last;
-    if (view.leader !== leader) {
-      throw new LatticeError('JOBS_ELSEWHERE', `The run was aborted because ${leader} lost leadership.`);
-    }
-    await delay(systemClock, POLL_MS);
-  }
-  throw new LatticeError('COORDINATION_TIMEOUT', `${name} is still running; check \`lattice jobs\`.`);
+function progressOf(running: JobView['running']): string | undefined {
+  const progress = running?.progress;
+  return progress && `${progress.done} of ${progress.total} ${progress.what}`;
 }

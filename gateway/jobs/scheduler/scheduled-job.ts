@@ -1,12 +1,12 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { FencingToken } from '../../../core/protocol/index.ts';
+import type { FencingToken, JobRecord } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type Clock, OnDemandTimer, type Timer } from '../../../core/time/index.ts';
 import { type Coordinator, fencedTransaction, retrying } from '../../cluster/coordination/index.ts';
-import { type JobRecord, jobKey, jobRecordIn } from './record.ts';
+import { jobKey, jobRecordIn } from './record.ts';
 import type { Schedule } from './schedule.ts';
-import type { Job, JobCounters } from './types.ts';
+import type { Job, JobContext, JobCounters } from './types.ts';
 
 /** Tolerance for clock differences between gateways and for timers that fire early. */
 const EARLY_MS = 500;
@@ -16,6 +16,8 @@ const FAILURES_MAX = 3;
 /** A failed job is retried after this time regardless of its schedule, or after ten times its duration if that is longer. */
 const RETRY_MS = 60_000;
 const RETRY_DURATIONS = 10;
+/** Progress is saved at most this often, so a short run saves none. */
+const PROGRESS_MS = 5_000;
 
 export interface ScheduledJobDeps {
   coordinator: Pick<Coordinator, 'get' | 'transaction'>;
@@ -146,7 +148,7 @@ export class ScheduledJob {
     const start = { startedAtMs, gateway, fencingToken: fence.token };
     try {
       await this.#save({ ...this.#record, running: start });
-      const end = await this.#job.run({ fence, signal, log, isAskedFor }).then(
+      const end = await this.#runWithProgress({ fence, signal, log, isAskedFor }, start).then(
         (detail) => ({ outcome: 'succeeded' as const, detail }),
         (error: unknown) => ({ outcome: 'failed' as const, detail: messageOf(error), code: codeOf(error) }),
       );
@@ -168,6 +170,26 @@ export class ScheduledJob {
       } else if (!signal.aborted) {
         log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to save a job result');
       }
+    }
+  }
+
+  async #runWithProgress(context: JobContext, start: NonNullable<JobRecord['running']>): Promise<string | undefined> {
+    let running = start;
+    let saving: Promise<void> | undefined;
+    const timer = new OnDemandTimer(this.#deps.clock, PROGRESS_MS, () => {
+      // A failure shows when the result is saved.
+      saving = this.#save({ ...this.#record, running }).catch(() => {});
+      return saving;
+    });
+    const progress = (done: number, total: number, what: string): void => {
+      running = { ...start, progress: { done, total, what } };
+      timer.arm();
+    };
+    try {
+      return await this.#job.run({ ...context, progress });
+    } finally {
+      timer.cancel();
+      await saving;
     }
   }
 

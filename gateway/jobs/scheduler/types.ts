@@ -20,6 +20,8 @@ export interface JobContext {
   log: Logger;
   /** Whether the run was requested manually rather than scheduled. */
   isAskedFor: boolean;
+  /** Reports how far a long run has come, as in `progress(3, 40, 'days')`. It may be called at any rate. */
+  progress?: ((done: number, total: number, what: string) => void) | undefined;
 }
 
 /** Counts of job runs by outcome, since this gateway started. */

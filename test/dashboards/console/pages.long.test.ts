@@ -32,6 +32,7 @@ const PAGES = [
   ['/topics', 'main >> text=/\\bmesh\\b/'],
   ['/alerts', 'table[aria-label="Alert history"]'],
   ['/cluster', '.shard-map'],
+  ['/cluster/jobs', 'tbody >> text=Summarizing readings'],
   ['/cluster/dead-letters', '.payload'],
   ['/cluster/audit-log', 'tbody tr'],
 ] as const;

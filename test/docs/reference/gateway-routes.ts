@@ -17,7 +17,6 @@ import type { CopiesReport } from '../../../gateway/devices/artifacts/artifacts.
 import { desiredSchema } from '../../../gateway/devices/desired-config/desired.ts';
 import type { RolledOut } from '../../../gateway/devices/multi-site/roll-out.ts';
 import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
-import { jobsViewSchema } from '../../../gateway/jobs/scheduler/view.ts';
 import { type Api, outline, type Route } from './api.ts';
 
 const device = outline<DeviceEntry>({
@@ -72,7 +71,6 @@ const RESPONSES = new Map<Operation, z.ZodType>([
       sources: 'array',
     }),
   ],
-  [STATE.jobs, jobsViewSchema],
   [DEVICES.list, z.array(device)],
   [DEVICES.get, device],
   [ARTIFACTS.chunk, z.unknown()],

@@ -2,9 +2,10 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { jobsTable } from '../../../cli/commands/jobs/jobs.ts';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { type JobRecord, jobsViewSchema } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
-import { type JobRecord, jobsView, jobsViewSchema } from '../../../gateway/jobs/scheduler/index.ts';
+import { jobsView } from '../../../gateway/jobs/scheduler/index.ts';
 
 const START_MS = Date.UTC(2030, 0, 1, 3);
 const run = { startedAtMs: START_MS, gateway: 'g2', fencingToken: 4 };

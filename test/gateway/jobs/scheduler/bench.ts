@@ -1,13 +1,8 @@
 import { pino } from 'pino';
+import type { JobRecord } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { type Clock, VirtualClock } from '../../../../core/time/index.ts';
-import {
-  type Job,
-  type JobContext,
-  type JobRecord,
-  JobRunner,
-  readJobRecords,
-} from '../../../../gateway/jobs/scheduler/index.ts';
+import { type Job, type JobContext, JobRunner, readJobRecords } from '../../../../gateway/jobs/scheduler/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 
 export const SCOPE = 'home/leader';

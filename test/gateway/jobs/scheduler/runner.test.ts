@@ -32,6 +32,27 @@ describe('the jobs of a site', () => {
     expect(a.counters).toEqual({ succeeded: 1, failed: 0, cutShort: 0, overlapped: 0, madeUp: 0, fenced: 0 });
   });
 
+  it('save the latest progress of a long run, and none after its end', async () => {
+    const a = bench.gateway('a');
+    await a.lead(3);
+    a.runner.runNow('tidy');
+    await settled();
+    const run = bench.runs[0]!;
+    const runningAfter = async (ms: number) => {
+      bench.clock.advance(ms);
+      await settled();
+      return (await bench.record())?.running;
+    };
+    for (const done of [1, 2]) run.progress?.(done, 9, 'days');
+    expect(await runningAfter(4_000)).not.toHaveProperty('progress');
+    expect(await runningAfter(1_000)).toMatchObject({ gateway: 'a', progress: { done: 2, total: 9, what: 'days' } });
+    run.progress?.(8, 9, 'days');
+    run.succeed();
+    await settled();
+    run.progress?.(9, 9, 'days');
+    expect(await runningAfter(10_000)).toBeUndefined();
+  });
+
   it('are retried after a failure, and unhealthy from the third in a row until one succeeds, whoever leads', async () => {
     const [a, b] = [bench.gateway('a'), bench.gateway('b')];
     await a.lead(3);

@@ -9,6 +9,7 @@ import { AuditLog } from './audit-log.tsx';
 import { Backups } from './backups.tsx';
 import { Clocks } from './clocks.tsx';
 import { DeadLetters } from './dead-letters.tsx';
+import { Jobs } from './jobs.tsx';
 import { Losses } from './losses.tsx';
 import { Nodes } from './nodes.tsx';
 import { Rollouts } from './rollouts.tsx';
@@ -18,6 +19,7 @@ const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: 
   { path: OVERVIEW_URL, label: 'Overview', parts: [MeshOverview] },
   { path: '/cluster', label: 'Components', parts: [Nodes, Clocks, Shards] },
   { path: '/topics', label: 'Topics', parts: [Topics] },
+  { path: '/cluster/jobs', label: 'Jobs', parts: [Jobs] },
   { path: '/cluster/rollouts', label: 'Rollouts', parts: [Rollouts] },
   { path: '/cluster/dead-letters', label: 'Dead letters', parts: [Losses, DeadLetters] },
   { path: '/cluster/backups', label: 'Backups', parts: [Backups] },
