@@ -7,6 +7,8 @@ export interface Summary {
   sum: number;
   count: number;
   last: number;
+  /** The most readings in one of its minutes, if the store has counted them. */
+  peakCount?: number;
   /** Set if its readings probably came in bursts. */
   hasBursts?: boolean;
 }

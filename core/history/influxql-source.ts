@@ -1,10 +1,9 @@
 import { messageOf } from '../errors/index.ts';
-import { quoteIdentifier, type Series } from '../store-client/index.ts';
+import { quoteIdentifier, type ReadScan, type Series } from '../store-client/index.ts';
 import { bucketStart } from '../time/index.ts';
-import { type FieldRow, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
+import { columnSource, type PlainSource } from './column-source.ts';
+import { type FieldRow, PAGE_STEPS, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 
-/** Steps per query. Even at several readings a second, this many hours stay below the store's `queryPointsMax`. */
-const STEPS_MAX = 1_000;
 const DAYS_MAX = 40;
 const DAY_MS = 86_400_000;
 
@@ -15,6 +14,7 @@ export function influxQlSource(
   query: (text: string) => Promise<Series[]>,
   site: string,
   hasRollups: boolean,
+  readScan?: ReadScan,
 ): SurveySource {
   // The policies of rollups do not exist until rollups have run.
   const all = (statement: string): Promise<Series[]> =>
@@ -32,7 +32,7 @@ export function influxQlSource(
     return ((await run(`SELECT ${columns.join(',')} ${from(scan)} AND ${times} ${rest}`))?.values ?? []) as FieldRow[];
   };
   const firstMs = async (scan: Scan): Promise<number | undefined> => (await select(scan, 'LIMIT 1'))[0]?.[0];
-  async function* steps(scan: Scan, stepMs: number, stepsMax = STEPS_MAX): AsyncGenerator<FieldRow[]> {
+  async function* steps(scan: Scan, stepMs: number, stepsMax = PAGE_STEPS): AsyncGenerator<FieldRow[]> {
     const columns = ['min', 'max', 'sum', scan.level ? 'sum' : 'count', 'last'].map(
       (part, at) => `${part}(${quoteIdentifier(scan.fields[scan.level ? at : 0] ?? '')})`,
     );
@@ -59,7 +59,7 @@ export function influxQlSource(
     }
     return found;
   }
-  return {
+  const plain: PlainSource = {
     hasRollups,
     firstMs,
     steps,
@@ -106,4 +106,5 @@ export function influxQlSource(
       )[0]?.[0];
     },
   };
+  return readScan ? columnSource(plain, readScan, site) : plain;
 }

@@ -13,6 +13,8 @@ export interface Scan extends TimeRange {
 
 /** A page has about this many values, which limits an export's memory and how long it blocks the event loop. */
 export const PAGE_VALUES = 2_000;
+/** A page spans this many steps. Even at several readings a second, this many hours stay below the store's `queryPointsMax`. */
+export const PAGE_STEPS = 1_000;
 export const READING = MEASUREMENTS.reading;
 
 /** One site's stored readings. Methods reject as those of EngineReader do. */
@@ -28,7 +30,7 @@ export interface Source {
   firstMs(scan: Scan): Promise<number | undefined>;
   /** The time of the last value above zero, or of the last value if the store cannot filter. */
   lastPositiveMs(scan: Scan): Promise<number | undefined>;
-  /** Pages of minimum, maximum, sum, count and last value for each step, if the store can compute them. */
+  /** Pages of minimum, maximum, sum, count and last value for each step, if the store can compute them. `peakCount` may follow. */
   steps?(scan: Scan, stepMs: number): AsyncGenerator<FieldRow[]>;
 }
 

@@ -1,4 +1,5 @@
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { STEP_PARTS } from '../store-client/index.ts';
 import { bucketStart } from '../time/index.ts';
 import type { Summary } from './aggregate.ts';
 import { ALL_TIME, type TimeRange } from './selection.ts';
@@ -10,21 +11,30 @@ export interface FieldRange extends TimeRange {
 }
 type Tier = FieldRange & { level?: RollupLevel | undefined };
 
-const PARTS = ['min', 'max', 'sum', 'count', 'last'] as const;
 const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 
 const levelsOf = (source: Source): RollupLevel[] => (source.hasRollups ? ROLLUP_LEVELS : []);
 const scanOf = (tier: Tier): Scan => ({
   ...tier,
-  fields: tier.level ? PARTS.map((part) => rollupField(tier.field, part)) : [tier.field],
+  fields: tier.level ? STEP_PARTS.map((part) => rollupField(tier.field, part)) : [tier.field],
 });
 
 /** A field's history, oldest first, each time from the finest data that is left. With `stepMs`, the store may aggregate readings. */
-export async function* summariesOf(source: Source, range: FieldRange, stepMs?: number): AsyncGenerator<Summary[]> {
-  for (const tier of await tiersOf(source, range)) {
-    const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
-    yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
-  }
+export function summariesOf(source: Source, range: FieldRange, stepMs?: number): AsyncGenerator<Summary[]> {
+  return summaryReader(source, range)(range, stepMs);
+}
+
+/** `summariesOf` for many ranges of one field. A part of the range read last shares its tiers, which take several queries to find. */
+export function summaryReader(source: Source, { device, field }: FieldRange) {
+  let known: (TimeRange & { tiers: Tier[] }) | undefined;
+  return async function* (range: TimeRange, stepMs?: number): AsyncGenerator<Summary[]> {
+    if (known === undefined || range.fromMs < known.fromMs || range.toMs > known.toMs)
+      known = { ...range, tiers: await tiersOf(source, { ...range, device, field }) };
+    for (const tier of known.tiers) {
+      const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
+      yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
+    }
+  };
 }
 
 /** A field's whole history by UTC day. `widthMs` is that of the rollups that are left; a day with several widths has a summary for each. */
@@ -83,7 +93,11 @@ async function* read(source: Source, tier: Tier, stepMs?: number): AsyncGenerato
 }
 
 function summariesIn(rows: FieldRow[], widthMs: number): Summary[] {
-  return (rows as [number, number, ...number[]][]).map(([timeMs, min, max = min, sum = min, count = 1, last = max]) => {
+  return (rows as [number, number, ...number[]][]).map((row) => {
+    const { 0: timeMs, 1: min } = row;
+    if (row.length === 2) return { timeMs, widthMs, min, max: min, sum: min, count: 1, last: min };
+    const { 2: max = min, 3: sum = min, 4: count = 1, 5: last = max, 6: peakCount } = row;
+    if (peakCount && widthMs > 0) return { timeMs, widthMs, min, max, sum, count, last, peakCount };
     return { timeMs, widthMs, min, max, sum, count, last };
   });
 }

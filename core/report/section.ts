@@ -37,9 +37,11 @@ export async function sectionOf(series: Series, history: History): Promise<Secti
   const summarizedUntilMs = new Map<number, number>();
   let [knownMs, pauseMs] = [series.fromMs, 5 * MINUTE_MS];
   for await (const stretches of stretchesOf(history.source, series, history.nowMs, stepMs)) {
-    for (const { min, max, widthMs, ...span } of stretches) {
+    for (const span of stretches) {
+      const { min, max, widthMs } = span;
       if (span.toMs - span.fromMs <= pauseMsMax) pauseMs = span.toMs - span.fromMs;
-      const [fromMs, heldUntilMs] = [Math.max(span.fromMs, series.fromMs), Math.min(span.toMs, series.toMs)];
+      const fromMs = Math.max(span.fromMs, series.fromMs);
+      const heldUntilMs = Math.min(span.toMs, series.toMs);
       const toMs = Math.min(heldUntilMs, span.fromMs + pauseMs);
       if (fromMs < heldUntilMs) for (const check of checks) check.add({ fromMs, toMs: heldUntilMs, min, max });
       if (fromMs >= toMs) continue;
@@ -47,7 +49,11 @@ export async function sectionOf(series: Series, history: History): Promise<Secti
       const band = bands.at(-1);
       if (band === undefined || fromMs > knownMs || fromMs >= band.fromMs + HOUR_MS)
         bands.push({ fromMs, toMs, min, max });
-      else Object.assign(band, { toMs, min: Math.min(band.min, min), max: Math.max(band.max, max) });
+      else {
+        band.toMs = toMs;
+        band.min = Math.min(band.min, min);
+        band.max = Math.max(band.max, max);
+      }
       if (widthMs > 0) summarizedUntilMs.set(widthMs, toMs);
       knownMs = Math.max(knownMs, toMs);
     }
@@ -88,7 +94,7 @@ function limitCheck(limit: Limit, unit: Conversion): { result: CheckedLimit; add
     value === limit.value ? limit.operator.endsWith('=') : value > limit.value === isUpper;
   let open: Excursion | undefined;
   const add = ({ fromMs, toMs, min, max }: Band): void => {
-    const [worst, best] = isUpper ? [max, min] : [min, max];
+    const worst = isUpper ? max : min;
     if (!isBeyond(worst)) return;
     if (open === undefined || fromMs > open.toMs) {
       open = { fromMs, toMs: fromMs, peak: unit.show(worst), isEstimated: false };
@@ -97,7 +103,7 @@ function limitCheck(limit: Limit, unit: Conversion): { result: CheckedLimit; add
     result.totalMs += toMs - open.toMs;
     open.toMs = toMs;
     open.peak = Math[isUpper ? 'max' : 'min'](open.peak, unit.show(worst));
-    open.isEstimated ||= !isBeyond(best);
+    open.isEstimated ||= !isBeyond(isUpper ? min : max);
   };
   const addDuring = (stretch: Band): void => {
     for (const [from, to] of limit.during ?? []) {

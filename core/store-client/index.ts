@@ -12,6 +12,7 @@ export {
   unescapeName,
   unquoteString,
 } from './escape.ts';
+export { decodeFrame, encodeFrame } from './frame.ts';
 export { createReader, readBuckets, readHistory } from './history.ts';
 export {
   type Answer,
@@ -47,6 +48,16 @@ export {
   rollupResponseSchema,
 } from './rollups.ts';
 export { ROW_HEAD, type RowDeclaration, type RowField, type RowWrite } from './rows.ts';
+export {
+  type ReadScan,
+  requestScan,
+  SCAN_PATH,
+  SCAN_VALUES_MAX,
+  type ScanPage,
+  type ScanRequest,
+  STEP_PARTS,
+  scanRequestSchema,
+} from './scan.ts';
 export {
   authorizationOf,
   mainStoreSchema,

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { isMeshName, MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { outputOf } from './descriptors.ts';
 import { quoteIdentifier } from './escape.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
 import { responseSchema, type Series } from './query.ts';
@@ -15,6 +16,7 @@ import {
   type ReadTarget,
   rollupMeasurement,
 } from './reader.ts';
+import { type ReadScan, requestScan, SCAN_VALUES_MAX, STEP_PARTS } from './scan.ts';
 import { type StoreDeps, withoutLogin } from './target.ts';
 
 /** The number of readings that were deleted on purpose, with a sequence number and in all. */
@@ -33,15 +35,56 @@ export class InfluxQlReader implements EngineReader {
   readonly #target: ReadTarget;
   readonly #url: string;
   readonly #http: HttpClient;
+  #canScan: boolean;
 
   constructor(target: ReadTarget, deps: StoreDeps) {
     this.#target = target;
+    this.#canScan = outputOf(target).isEmbedded === true;
     const url = target.queryUrl ?? target.url;
     this.#url = withoutLogin(url);
     this.#http = new HttpClient({ ...target, url }, deps);
   }
 
-  async buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]> {
+  readonly scan: ReadScan = async (request) => {
+    if (!this.#canScan) return undefined;
+    const page = await requestScan({ ...request, database: this.#target.database }, async (sent) => {
+      const answer = await this.#http.exchange(sent).catch((cause) => Promise.reject(unreachableAt(this.#url, cause)));
+      // A second attempt would count against the login limit.
+      if (answer.status === 401) checkStatus(this.#url, answer);
+      this.#canScan = answer.status !== 403 && answer.status !== 404;
+      return answer;
+    });
+    for (const text of page?.warnings ?? []) this.warnings.add(text);
+    return page;
+  };
+
+  async buckets(range: MetricRange, stepMs: number, level?: RollupLevel): Promise<Bucket[]> {
+    const { site, device, metric, measurement } = range;
+    const fields = level ? STEP_PARTS.map((part) => rollupField(metric, part)) : [metric];
+    const request = { site, device, fields, level, stepMs, toMs: range.toMs + 1, valuesMax: SCAN_VALUES_MAX };
+    const buckets: Bucket[] = [];
+    for (let { fromMs } = range; fromMs < request.toMs; ) {
+      const page = measurement === MEASUREMENTS.reading && (await this.scan({ ...request, fromMs }));
+      if (!page) return this.#queryBuckets(range, stepMs, level);
+      const [times, mins, maxs, sums, counts, lasts] = page.columns;
+      times?.forEach((startMs, at) => {
+        const count = counts![at]!;
+        const bucket = {
+          startMs,
+          mean: sums![at]! / count,
+          count,
+          min: mins![at]!,
+          max: maxs![at]!,
+          last: lasts![at]!,
+        };
+        buckets.push(level ? { ...bucket, level } : bucket);
+      });
+      fromMs = page.nextMs ?? request.toMs;
+    }
+    return buckets;
+  }
+
+  async #queryBuckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]> {
     const rest = `${whereOf(range)} GROUP BY time(${bucketMs}ms) fill(none)`;
     const field = quoteIdentifier(range.metric);
     const measurement = quoteIdentifier(range.measurement);

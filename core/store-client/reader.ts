@@ -3,6 +3,7 @@ import type { RollupLevel } from '../protocol/index.ts';
 import { outputOf } from './descriptors.ts';
 import type { Answer, HttpTarget } from './http-client.ts';
 import type { Series } from './query.ts';
+import type { ReadScan } from './scan.ts';
 import type { StoreConfig } from './target.ts';
 
 export type ReadTarget = HttpTarget & Pick<StoreConfig, 'driver' | 'database' | 'bucket' | 'org' | 'queryUrl'>;
@@ -56,6 +57,7 @@ export interface EngineReader {
   retentionMs(): Promise<number | undefined>;
   /** Runs InfluxQL, with times in epoch ms; absent if the engine has another language. */
   query?(statement: string): Promise<Series[]>;
+  scan?: ReadScan;
   close(): void;
 }
 
@@ -67,7 +69,7 @@ export function hasPolicies(store: Parameters<typeof outputOf>[0]): boolean {
 export const rollupMeasurement = (level: RollupLevel): string => `rollup_${level}`;
 
 /** Throws for the statuses that mean the same on every engine. */
-export function checkStatus(url: string, { status }: Answer): void {
+export function checkStatus(url: string, { status }: Pick<Answer, 'status'>): void {
   if (status === 401 || status === 403) throw new LatticeError('STORE_AUTH', `${url} returned HTTP ${status}.`);
   if (status >= 500 || status === 429) throw new LatticeError('STORE_UNREACHABLE', `${url} returned HTTP ${status}.`);
 }

@@ -19,9 +19,10 @@ import { bulkWork } from '../../core/process/index.ts';
 import { type DeviceLabel, type MetricSetting, statedKindOf } from '../../core/protocol/index.ts';
 import {
   createReader,
+  type EngineReader,
   hasPolicies,
   MetricsQlReader,
-  type Series,
+  type ReadScan,
   type StoreConfig,
 } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -92,18 +93,22 @@ export function openSource({ site, store, clock }: StoreAccess): {
   const readers = [...urls].map((url) => createReader({ ...store, url, timeoutMs }, { clock }));
   let current = 0;
   // Any store of a group can serve the whole query, so an export survives the failure of the one that it started with.
-  const query = async (text: string, attempts = readers.length): Promise<Series[]> => {
+  const ask = async <T>(read: (reader?: EngineReader) => T, attempts = readers.length): Promise<Awaited<T>> => {
     try {
-      return (await readers[current]?.query?.(text)) ?? [];
+      return await read(readers[current]);
     } catch (error) {
       if (attempts <= 1 || codeOf(error) !== 'STORE_UNREACHABLE') throw error;
       current = (current + 1) % readers.length;
-      return query(text, attempts - 1);
+      return ask(read, attempts - 1);
     }
   };
+  const query = async (text: string) => (await ask((reader) => reader?.query?.(text))) ?? [];
+  const scan: ReadScan = (request) => ask((reader) => reader?.scan?.(request));
   const [first] = readers;
   const source =
-    first instanceof MetricsQlReader ? metricsQlSource(first, site) : influxQlSource(query, site, hasPolicies(store));
+    first instanceof MetricsQlReader
+      ? metricsQlSource(first, site)
+      : influxQlSource(query, site, hasPolicies(store), scan);
   return { source, readers };
 }
 

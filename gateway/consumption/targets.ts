@@ -109,7 +109,7 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
   };
   return {
     name: member ?? store.name,
-    source: influxQlSource(query, site, hasPolicies(config)),
+    source: influxQlSource(query, site, hasPolicies(config), async (request) => side?.scan?.(request, signal)),
     isVolatile: false,
     keptFromMs: side && rollupKeepMs && Math.floor(context.clock.wallMs() - rollupKeepMs['1h']),
     read,

@@ -5,6 +5,9 @@ import {
   HttpClient,
   type HttpRequest,
   type RawAnswer,
+  requestScan,
+  type ScanPage,
+  type ScanRequest,
   type StoreConfig,
   type StoreDeps,
 } from '../../core/store-client/index.ts';
@@ -78,6 +81,11 @@ export class RemoteMember implements Member {
 
   ends(request: EndsRequest, warn: Warn): Promise<(EndPoint | undefined)[]> {
     return this.#ask('ends', request, (bytes) => decodeEnds(bytes.toString('utf8')), { warn });
+  }
+
+  /** Undefined also if the member fails. */
+  scan(request: ScanRequest): Promise<ScanPage | undefined> {
+    return requestScan({ ...request, isOwn: true }, (sent) => this.#watched(this.#http, sent)).catch(() => undefined);
   }
 
   change(change: GroupChange): Promise<void> {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
+import { decodeFrame, encodeFrame } from '../../core/store-client/index.ts';
 import { type Column, toEraTime, toTimeNs } from '../engine/index.ts';
 import type { EndPoint, VectorWindow } from '../influxql/index.ts';
-import { decodeFrame, encodeFrame } from './frame.ts';
 import type { FoldCall, FoldsAnswer, SeriesPoints } from './member.ts';
 
 /* Encoders and decoders for numeric responses, in the format of frame.ts. */

@@ -185,6 +185,12 @@ export class SharedMeasurement implements RemoteMeasurement {
     return ends;
   }
 
+  /** The member to read a series from, if one is enough. */
+  holderOf({ id }: Series): Member | undefined {
+    const [first, second] = this.#sourcesOf(id);
+    return first === undefined || second !== undefined ? undefined : this.#member(first);
+  }
+
   get #loaded(): SharedSeries {
     if (this.#shared !== undefined) return this.#shared;
     throw new LatticeError('INTERNAL', `The series of ${this.name} were not loaded.`);

@@ -1,17 +1,19 @@
 import type { Logger } from 'pino';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Placement } from '../../core/store-client/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import type { Placement, ScanPage, ScanRequest } from '../../core/store-client/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { Engine, Loss, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { executeStatement, type QueryContext, type Statement, type StatementResult } from '../influxql/index.ts';
+import { scan, scanTargetOf } from '../scan/index.ts';
 import { sourcesByPart } from './completeness.ts';
 import { GroupEngine } from './group-engine.ts';
 import { heal } from './heal.ts';
 import { HintedHandoff } from './hinted-handoff.ts';
 import type { GroupChange, Member, Place, Schema } from './member.ts';
 import { OwnMember } from './own-member.ts';
-import { MemberOffline } from './remote-member.ts';
-import type { PartSources } from './shared-measurement.ts';
+import { MemberOffline, RemoteMember } from './remote-member.ts';
+import type { PartSources, SharedMeasurement } from './shared-measurement.ts';
 import { type SharedSeries, shareSeries } from './shared-series.ts';
 import { isWanted } from './sources.ts';
 import { LineSplitter } from './split-lines.ts';
@@ -89,6 +91,17 @@ export class StoreGroup {
         hold(-gathered);
       }
     }
+  }
+
+  /** A page from the member that a statement would read. Undefined if it takes a statement, which also handles failures. */
+  async scan(request: ScanRequest): Promise<ScanPage | undefined> {
+    const schemas = await this.#schemas(true);
+    if (this.#faultOf(schemas) !== undefined) return undefined;
+    const all = await this.#open((name) => name === MEASUREMENTS.reading, schemas).catch(() => undefined);
+    const target = all && scanTargetOf(all, request);
+    if (!target?.series) return all && scan(all, request);
+    const holder = (target.measurement as SharedMeasurement).holderOf(target.series);
+    return holder instanceof RemoteMember ? holder.scan(request) : holder && scan(this.#options.engine, request);
   }
 
   /** A view of all the group's data as one store. Throws STORE_PARTS_AWAY. */

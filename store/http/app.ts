@@ -14,6 +14,7 @@ import { metricsRoute } from './metrics.ts';
 import { normalizeContentType, parametersOf } from './parameters.ts';
 import { queryRoutes } from './query.ts';
 import { rollupRoute } from './rollups.ts';
+import { scanRoute } from './scan.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
 import { writeRoutes } from './write.ts';
 
@@ -59,6 +60,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   const room = new BodyBudget(quotasOf(app).of('writes', deps.limits.writeQueueBytesMax));
   writeRoutes(app, deps, room);
   queryRoutes(app, deps);
+  scanRoute(app, deps);
   maintenanceRoutes(app, deps);
   rollupRoute(app, deps);
   eraseRoute(app, deps);

@@ -7,7 +7,7 @@ export type { EndPoint, RemoteMeasurement } from './remote.ts';
 export type { ResultSeries, ResultValue, StatementResult } from './result.ts';
 export { INTERRUPTED, type QueryStats, RunningQueries, type RunningQuery } from './running-queries.ts';
 export { scopeFilter } from './scope.ts';
-export { endOf } from './select/index.ts';
+export { endOf, seriesWithTag } from './select/index.ts';
 export { BYTES, rowBytes } from './sizes.ts';
 export { zoneOffsetNs } from './time-zone.ts';
 export {

@@ -18,7 +18,14 @@ const RULES = {
   store: {
     admit: ['GET /ping', 'GET /health', 'GET /query', 'POST /query'],
     refuse: [
-      ...['GET /metrics', 'GET /store/export', 'GET /store/damage', 'GET /store/size', 'GET /store/space'],
+      ...[
+        'GET /metrics',
+        'GET /store/export',
+        'POST /store/scan',
+        'GET /store/damage',
+        'GET /store/size',
+        'GET /store/space',
+      ],
       ...posts('', 'write api/v2/write'),
       ...posts('/store', 'backup check compact damage/accept erase rollups space'),
       ...posts('/store/group', 'schema series columns folds ends change write behind complete'),

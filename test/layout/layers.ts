@@ -44,7 +44,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['problems'],
     ['features'],
   ],
-  store: [['engine'], ['influxql'], ['group', 'rollups'], ['http'], ['local']],
+  store: [['engine'], ['influxql'], ['scan'], ['group', 'rollups'], ['http'], ['local']],
   cli: [['arguments', 'clients'], ['views'], ['commands']],
 };
 

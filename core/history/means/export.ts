@@ -1,7 +1,7 @@
 import type { Periods } from '../periods.ts';
 import type { Source } from '../source.ts';
-import { type FieldRange, summariesOf } from '../summaries.ts';
-import { COARSE_STEP_MS, type ReadSummaries, timelineOf } from './timeline.ts';
+import { type FieldRange, summaryReader } from '../summaries.ts';
+import { COARSE_STEP_MS, timelineOf } from './timeline.ts';
 import { MINUTE_MS, type PeriodMean, weightedMeans } from './weighted.ts';
 
 /** Up to this many readings are weighted one by one. The store summarizes more. */
@@ -14,7 +14,7 @@ export async function* exportMeans(
   periods: Periods,
   nowMs: number,
 ): AsyncGenerator<PeriodMean> {
-  const read: ReadSummaries = (range, stepMs) => summariesOf(source, { ...series, ...range }, stepMs);
+  const read = summaryReader(source, series);
   const stepMs = (await isLarge(source, series)) ? Math.min(periods.stepMs, COARSE_STEP_MS) : undefined;
   yield* weightedMeans(
     timelineOf(read, series, { stepMs, minutesMax: Number.POSITIVE_INFINITY }),

@@ -27,13 +27,13 @@ export interface Hold {
 
 /** Whether the rate of readings changes around a summary, so that its own are probably not evenly spaced. */
 export function isUneven(all: readonly Summary[], at: number): boolean {
-  const { timeMs, widthMs, count, hasBursts } = all[at] as Summary;
-  if (hasBursts) return true;
-  return [all[at - 1], all[at + 1]].some(
-    (other) =>
-      other?.widthMs === widthMs &&
-      (Math.abs(other.timeMs - timeMs) > widthMs || Math.abs(other.count - count) > Math.max(1, count / 10)),
-  );
+  const own = all[at] as Summary;
+  return own.hasBursts || (at > 0 && hasOtherRate(own, all[at - 1])) || hasOtherRate(own, all[at + 1]);
+}
+
+function hasOtherRate({ timeMs, widthMs, count }: Summary, other: Summary | undefined): boolean {
+  if (other?.widthMs !== widthMs) return false;
+  return Math.abs(other.timeMs - timeMs) > widthMs || Math.abs(other.count - count) > Math.max(1, count / 10);
 }
 
 /** Pages must be in order of time. Memory is limited to a page and the summaries near it. */
@@ -83,7 +83,7 @@ function holdEndMs(all: Summary[], at: number, nowMs: number): number {
 /** A plug that reports only on change is silent while its load is off, so an idle reading holds for up to a day. */
 function idleEndMs(all: Summary[], at: number, nowMs: number): number | undefined {
   const { timeMs, last, max } = all[at] as Summary;
-  const load = Math.max(all[at - 1]?.max ?? 0, max, all[at + 1]?.max ?? 0);
+  const load = Math.max(at > 0 ? all[at - 1]!.max : 0, max, all[at + 1]?.max ?? 0);
   if (load <= LOAD_MIN || Math.abs(last) > IDLE_SHARE * load) return undefined;
   return Math.min(all[at + 1]?.timeMs ?? nowMs, timeMs + IDLE_MS_MAX);
 }

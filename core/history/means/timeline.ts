@@ -65,10 +65,10 @@ async function markBursts(read: ReadSummaries, page: Summary[], stepMs = 0): Pro
   if (stepMs <= MINUTE_MS) return;
   const even = page.filter(({ widthMs, min, max }, at) => widthMs === stepMs && min < max && !isUneven(page, at));
   if (even.length === 0) return;
-  const { timeMs, count } = even.reduce((one, other) => (other.count > one.count ? other : one));
-  const minutes = await readWithin(read, { fromMs: timeMs, toMs: timeMs + stepMs }, MINUTE_MS);
+  const { timeMs, count, peakCount = 0 } = even.reduce((one, other) => (other.count > one.count ? other : one));
+  const minutes = peakCount ? [] : await readWithin(read, { fromMs: timeMs, toMs: timeMs + stepMs }, MINUTE_MS);
   const evenCountMax = 1 + (BURST_FACTOR * count * MINUTE_MS) / stepMs;
-  if (minutes.some((minute) => minute.widthMs <= MINUTE_MS && minute.count > evenCountMax))
+  if (peakCount > evenCountMax || minutes.some((minute) => minute.widthMs <= MINUTE_MS && minute.count > evenCountMax))
     for (const step of even) step.hasBursts = true;
 }
 

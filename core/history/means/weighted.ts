@@ -42,8 +42,10 @@ export async function* weightedMeans(
       if (timeMs >= range.fromMs && timeMs < range.toMs) {
         if (open === undefined || timeMs >= open.toMs) {
           if (open !== undefined) yield meanOf(open);
+          const { fromMs, toMs } = periods.at(timeMs);
           open = {
-            ...periods.at(timeMs),
+            fromMs,
+            toMs,
             min,
             max,
             sum: 0,
@@ -71,10 +73,9 @@ export async function* weightedMeans(
 /** A summary counts with its mean for its width, and then with its last value. */
 function integrate(totals: Totals, { summary, untilMs, isUneven, isAssumed }: Hold): void {
   const { timeMs, widthMs, min, max, sum, count, last } = summary;
-  const overlapMs = (fromMs: number, toMs: number): number =>
-    Math.max(0, Math.min(toMs, untilMs, totals.toMs) - Math.max(fromMs, totals.fromMs));
   const endMs = timeMs + widthMs;
-  const [ownMs, heldMs] = [overlapMs(timeMs, endMs), overlapMs(endMs, untilMs)];
+  const ownMs = Math.max(0, Math.min(endMs, untilMs, totals.toMs) - Math.max(timeMs, totals.fromMs));
+  const heldMs = Math.max(0, Math.min(untilMs, totals.toMs) - Math.max(endMs, totals.fromMs));
   totals.integral += (sum / count - totals.base) * ownMs + (last - totals.base) * heldMs;
   totals.coveredMs += ownMs + heldMs;
   totals.excess += (max - min) * ownMs - SPREAD_SHARE_MAX * (Math.abs(sum / count) * ownMs + Math.abs(last) * heldMs);

@@ -12,7 +12,10 @@ import {
   ROLLUPS_PATH,
   type RollupOutcome,
   type RollupRequest,
+  requestScan,
   rollupResponseSchema,
+  type ScanPage,
+  type ScanRequest,
   type StoreConfig,
   type StoreDeps,
   type WriteDeferral,
@@ -104,6 +107,12 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     const measurement = /^(?:DELETE|DROP SERIES) FROM "(\w+)"/.exec(statement)?.[1];
     if (measurement && outputOf(this.#config).deletes === 'readings') await this.#keepIndexed(measurement, signal);
     return querySeries(await this.#post({ q: statement, db: this.database, epoch: 'ms' }, signal));
+  }
+
+  async scan(request: Omit<ScanRequest, 'database'>, signal?: AbortSignal): Promise<ScanPage | undefined> {
+    if (!outputOf(this.#config).isEmbedded) return undefined;
+    const whole = { ...request, database: this.database, isOwn: 'own' in this.#own };
+    return requestScan(whole, (sent) => this.#http.exchange(sent, signal));
   }
 
   async readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]> {

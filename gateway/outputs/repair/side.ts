@@ -1,4 +1,5 @@
 import type { FencingToken, Point } from '../../../core/protocol/index.ts';
+import type { ScanPage, ScanRequest } from '../../../core/store-client/index.ts';
 import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.ts';
 
 /** A source or target of repair: an embedded store or InfluxDB. */
@@ -6,6 +7,8 @@ export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'cl
   readonly database: string;
   /** Like `query`, but with ns timestamps and exact integers. */
   readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]>;
+  /** A page of one device's numbers; undefined if they need `query`. */
+  scan?(request: Omit<ScanRequest, 'database'>, signal?: AbortSignal): Promise<ScanPage | undefined>;
   /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
   /** Notifies a group member that it has caught up with the others. */

@@ -4,4 +4,5 @@ export { FieldReader } from './field-reader.ts';
 export { prefetched } from './measurement.ts';
 export { type Selection, select, withSelection } from './select.ts';
 export type { Row } from './table.ts';
+export { seriesWithTag } from './tag-index.ts';
 export { NO_TAGS, sortedKeys, subsetOf, type Tags } from './tags.ts';

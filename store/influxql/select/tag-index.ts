@@ -29,8 +29,11 @@ export function candidatesOf(measurement: Measurement, expr: Expr | undefined, f
   }
   const exact = op === '=~' && right.type === 'regex' ? EXACT.exec(right.regex.pattern())?.[1] : undefined;
   const value = op === '=' && right.type === 'string' ? right.value : exact?.replaceAll('\\', '');
-  if (!value || !isTag(left, fields)) return all;
-  const found = tagKeysIn(all).includes(left.name) ? indexFor(all, left.name).get(value) : undefined;
+  return value && isTag(left, fields) ? seriesWithTag(all, left.name, value) : all;
+}
+
+export function seriesWithTag(all: readonly Series[], tag: string, value: string): readonly Series[] {
+  const found = tagKeysIn(all).includes(tag) ? indexFor(all, tag).get(value) : undefined;
   if (!Array.isArray(found)) return found === undefined ? [] : [found];
   return found.length === all.length ? all : found.sort(byKey).slice();
 }

@@ -25,7 +25,7 @@ const NS_PER_MS = 1_000_000n;
  * those from raw readings, apart from summation order.
  */
 export function partsOf(
-  measurement: Measurement,
+  measurement: Pick<Measurement, 'rollups'>,
   calls: readonly VectorCall[],
   range: FoldRange,
   grid: Grid | undefined,

@@ -5,7 +5,7 @@ import { REPORTS } from '../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
-import { storeDamageSchema } from '../../../core/store-client/index.ts';
+import { scanRequestSchema, storeDamageSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { endBody, inviteForm, inviteQuery } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
@@ -114,6 +114,7 @@ const STORE: Api = {
       'Roll up changed readings, and report the time for retention.',
       rollupRequestSchema,
     ),
+    'POST /store/scan': internal("Read a page of a device's numbers as binary columns.", scanRequestSchema),
     'GET /store/size': internal("This store's share of the rows of readings, from its index."),
     'GET /store/space': internal("The free space on this store's disk."),
     'POST /store/space': internal('Release a part of the reserve if the disk is full.'),

@@ -1,7 +1,7 @@
 const WORD_BYTES = 8;
 
 /*
- * The response format between stores: a u32 header length, a JSON header, then columns of doubles with the header's `lengths`.
+ * A store's binary response: a u32 header length, a JSON header, then columns of doubles with the header's `lengths`.
  * Doubles are in native byte order, assumed little-endian.
  */
 export function encodeFrame(header: object, columns: readonly Float64Array[]): Buffer {

@@ -1,0 +1,61 @@
+import { nextTurn } from '../collections/index.ts';
+import { type ReadScan, SCAN_VALUES_MAX } from '../store-client/index.ts';
+import { type FieldRow, PAGE_STEPS, PAGE_VALUES, type Scan, type SurveySource } from './source.ts';
+
+const DAY_MS = 86_400_000;
+
+export type PlainSource = SurveySource & Required<Pick<SurveySource, 'steps'>>;
+
+/** Reads numbers from the embedded store as binary columns. `plain` serves everything else, and whatever the store declines. */
+export function columnSource(plain: PlainSource, read: ReadScan, site: string): SurveySource {
+  /** Requests grow, since many callers stop early. */
+  async function* pages(scan: Scan, rest: SurveySource['rows'], valuesMax: number, stepMs?: number) {
+    const { device, fields, level, toMs } = scan;
+    for (let { fromMs } = scan; fromMs < toMs && fields.length > 0; ) {
+      const page = await read({ site, device, fields, level, fromMs, toMs, stepMs, valuesMax });
+      if (page === undefined) return yield* rest({ ...scan, fromMs });
+      const [length, pageRows] = [page.columns[0]?.length ?? 0, Math.ceil(PAGE_VALUES / fields.length)];
+      for (let from = 0; from < length; from += pageRows) {
+        if (from > 0) await nextTurn();
+        yield rowsOf(page.columns, from, Math.min(length, from + pageRows));
+      }
+      [fromMs, valuesMax] = [page.nextMs ?? toMs, Math.min(SCAN_VALUES_MAX, 4 * valuesMax)];
+    }
+  }
+  /** Pages end where those of `plain` do, because a mean looks for bursts page by page. */
+  async function* steps(scan: Scan, stepMs: number, rest = plain.steps): AsyncGenerator<FieldRow[]> {
+    const page: FieldRow[] = [];
+    for await (const rows of pages(scan, (left) => rest(left, stepMs), SCAN_VALUES_MAX / 4, stepMs)) {
+      for (const row of rows) {
+        if (page.length > 0 && row[0] >= page[0]![0] + PAGE_STEPS * stepMs) yield page.splice(0);
+        page.push(row);
+      }
+    }
+    if (page.length > 0) yield page;
+  }
+  return {
+    ...plain,
+    steps,
+    days: (scan) => steps(scan, DAY_MS, plain.days),
+    rows: (scan) => pages(scan, plain.rows, 2 * PAGE_VALUES),
+    async firstMs(scan) {
+      const { device, fields, level, fromMs, toMs } = scan;
+      const page = fromMs < toMs && (await read({ site, device, fields, level, fromMs, toMs, valuesMax: 1 }));
+      if (!page) return plain.firstMs(scan);
+      return page.columns[0]?.[0] ?? plain.firstMs({ ...scan, fromMs: page.nextMs ?? toMs });
+    },
+  };
+}
+
+function rowsOf(columns: Float64Array[], from: number, to: number): FieldRow[] {
+  const [times, a, b, c, d, e, f] = columns;
+  const rows: FieldRow[] = [];
+  for (let at = from; at < to; at++) {
+    // Literals of numbers, for single fields and steps, are several times faster to build.
+    if (columns.length === 2) rows.push([times![at]!, a![at]!]);
+    else if (columns.length === 7 && !Number.isNaN(a![at]! + b![at]! + c![at]! + d![at]! + e![at]! + f![at]!))
+      rows.push([times![at]!, a![at]!, b![at]!, c![at]!, d![at]!, e![at]!, f![at]!]);
+    else rows.push(columns.map((column) => (Number.isNaN(column[at]) ? null : column[at])) as FieldRow);
+  }
+  return rows;
+}

@@ -1,0 +1,49 @@
+/* One page of a device's numbers, straight from the engine's columns. It is read without a pause, so it is small and consistent. */
+import { MEASUREMENTS, rollupField } from '../../core/protocol/index.ts';
+import { type ScanPage, type ScanRequest, STEP_PARTS } from '../../core/store-client/index.ts';
+import type { Engine, Measurement, Series } from '../engine/index.ts';
+import { partsOf, seriesWithTag } from '../influxql/index.ts';
+import { PageBuilder } from './page-builder.ts';
+
+const NS_PER_MS = 1_000_000n;
+
+/** What a request reads, if anything. Undefined if it needs InfluxQL: for text, booleans, or a device with several series. */
+export function scanTargetOf(
+  engine: Engine,
+  { database: name, level, site, device, fields }: ScanRequest,
+): { measurement?: Measurement; series?: Series | undefined } | undefined {
+  const database = engine.database(name);
+  const measurement = (level ? database?.policy(level) : database?.defaultPolicy)?.measurement(MEASUREMENTS.reading);
+  if (measurement === undefined) return database && engine.damage.losses().length === 0 ? {} : undefined;
+  const found = seriesWithTag(measurement.series(), 'device', device).filter(({ tags }) => tags.get('site') === site);
+  const isNumeric = fields.every((field) => /float|integer/.test(measurement.fields.get(field)?.type ?? 'float'));
+  return isNumeric && found.length <= 1 ? { measurement, series: found[0] } : undefined;
+}
+
+/** Undefined if the request needs InfluxQL. */
+export function scan(engine: Engine, request: ScanRequest): ScanPage | undefined {
+  const target = scanTargetOf(engine, request);
+  if (target === undefined) return undefined;
+  const { measurement, series } = target;
+  const range = { fromNs: BigInt(request.fromMs) * NS_PER_MS, toNs: BigInt(request.toMs) * NS_PER_MS - 1n };
+  const page = new PageBuilder(request);
+  const [field, { stepMs, level }] = [measurement?.fields.get(request.fields[0] as string), request];
+  if (measurement && series) {
+    // Minute rollups are no cheaper to read than most sensors' readings.
+    const hourly = { rollups: () => measurement.rollups().filter((rollup) => rollup.level === '1h') };
+    const grid = { lengthNs: BigInt(stepMs ?? 1) * NS_PER_MS, offsetNs: 0n };
+    const parts = field && !level ? partsOf(hourly, [{ name: 'last', field, size: 0 }], range, grid) : undefined;
+    for (const { rollup, ...part } of parts ?? [{ ...range, rollup: undefined }]) {
+      const source = rollup?.measurement ?? measurement;
+      const names = rollup && field ? STEP_PARTS.map((each) => rollupField(field.name, each)) : request.fields;
+      const [own, ids] = [source.find(series.key), names.map((name) => source.fields.get(name)?.id)];
+      if (!own || page.nextMs !== undefined || ids.every((id) => id === undefined)) continue;
+      for (const run of source.runs(own, { ...part, descending: false })) {
+        if (!page.add(run, ids)) return undefined;
+        if (page.nextMs !== undefined) break;
+      }
+    }
+  }
+  const warnings = measurement?.warnings?.(range, series ? [series] : []) ?? [];
+  return { columns: page.columns(), nextMs: page.nextMs, rowsRead: page.rowsRead, warnings };
+}
