@@ -58,6 +58,8 @@ export interface LinkFederation extends Federation {
   reconnect?(peer: string, reason: string): void;
   /** Starts a new incarnation, because the peer has records that this journal lacks. */
   onRollback?(peer: string): void;
+  /** Drops the backlogs below `copyEnd`, which the peer `witness` has proved to be from an earlier copy of the journal. */
+  dropRolledBack?(witness: string, copyEnd: number): void;
   /** The incarnation that a broker last advertised. */
   incarnationOf?(node: string): string | undefined;
   /** The bound address; undefined if not listening. */
@@ -159,6 +161,10 @@ class LinkedFederation implements LinkFederation {
 
   onRollback(peer: string): void {
     this.#node.onRollback(peer);
+  }
+
+  dropRolledBack(witness: string, copyEnd: number): void {
+    this.#node.dropRolledBack(witness, copyEnd);
   }
 
   get #configured(): string[] {

@@ -190,6 +190,10 @@ export class FederationNode {
     this.#ownIncarnation.renew(node);
   }
 
+  dropRolledBack(witness: string, copyEnd: number): void {
+    this.#streams.outflow.dropRolledBack(witness, copyEnd);
+  }
+
   /** Resolves once every received batch has been stored or rejected. */
   async stop(): Promise<void> {
     this.#isStopped = true;

@@ -58,6 +58,8 @@ export interface FederationPort {
   readonly unlinkedFrom?: number;
   /** The incarnation that peers last saw, if a start has replaced it since, as after a power cut. */
   readonly former?: { incarnation: string; onRollback: (peer: string) => void } | undefined;
+  /** Called before the response, so that a datagram sent now reaches the origin before its stream starts. */
+  readonly onPositionQuery?: ((origin: string) => void) | undefined;
 
   /** Distinct filters of connected clients and persistent sessions, without `$SYS`. */
   localFilters(): Iterable<string>;

@@ -43,7 +43,8 @@ export class BrokerFederationPort implements FederationPort {
   former: FederationPort['former'];
   commandsUntil = 0;
   rolledBackUntil = 0;
-  unlinkedFrom?: number;
+  unlinkedFrom: number;
+  onPositionQuery: FederationPort['onPositionQuery'];
   readonly #renewIncarnation: () => Promise<string>;
   #incarnation: string;
   readonly #store: BrokerStore;
@@ -66,6 +67,7 @@ export class BrokerFederationPort implements FederationPort {
     this.#messageRouter = messageRouter;
     this.#pacer = options.pacer;
     this.#shares = shares;
+    this.unlinkedFrom = store.log.nextPosition;
     // Assume that other brokers may want any record from before this start.
     this.#unwantedFrom = store.log.nextPosition;
     // Persistent and clean sessions have separate indexes. Report a filter only when neither had it before, or neither has it

@@ -9,6 +9,7 @@ import type { Session } from '../persistence/state/index.ts';
 import { BrokerFederationPort } from './federation-port.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
 import type { BrokerReplication, ReplicationHooks } from './replication.ts';
+import { createRollbackWitness } from './rollback-witness.ts';
 import { dropRolledBackQueues } from './rolled-back-queues.ts';
 import { markUnlinked } from './unlinked-mark.ts';
 
@@ -39,16 +40,20 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
   });
   const pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
   const unlinked = markUnlinked(context);
-  const dropEarlierCopy = (): void => {
+  const dropEarlierCopy = (end: number): void => {
     // Reset the feed epoch too: a peer has seen a newer journal than this one, so feed offsets would be reused.
     store.state.feed.epoch = undefined;
-    port.rolledBackUntil = unlinked.from;
-    dropRolledBackQueues(context, unlinked.from);
+    port.rolledBackUntil = Math.max(port.rolledBackUntil, end);
+    dropRolledBackQueues(context, end);
   };
-  const port = new BrokerFederationPort({
+  const onRollback = (node: string, end = port.unlinkedFrom): void => {
+    log.warn({ code: 'JOURNAL_OLDER', node }, 'a peer has seen records beyond the end of this journal');
+    dropEarlierCopy(end);
+  };
+  const port: BrokerFederationPort = new BrokerFederationPort({
     ...context,
     renewIncarnation: () => {
-      dropEarlierCopy();
+      dropEarlierCopy(port.unlinkedFrom);
       return renewIncarnation(config.dataDir, random);
     },
     pacer,
@@ -56,17 +61,16 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
     noteGap: (to, cause, count) => gaps.note(to, cause, count),
   });
   port.unlinkedFrom = unlinked.from;
-  if (unlinked.incarnation && unlinked.incarnation !== port.incarnation) {
-    const onRollback = (node: string): void => {
-      log.warn({ code: 'JOURNAL_OLDER', node }, 'a peer has received records beyond the end of this journal');
-      dropEarlierCopy();
-    };
+  if (unlinked.incarnation && unlinked.incarnation !== port.incarnation)
     port.former = { incarnation: unlinked.incarnation, onRollback };
-  }
   if (context.replicate !== undefined) port.gate = { onAdvanced: () => {} };
   const limits = { backlogAgeMsMax: links.backlogAgeMsMax };
   const federation: LinkFederation = federate({ port, config: links, siteKey, clock, random, log, limits });
   federation.onReachableChanged(unlinked.clear);
+  const witness = createRollbackWitness(context, port, federation, (peer, end) => {
+    federation.dropRolledBack?.(peer, end);
+    onRollback(peer, end);
+  });
   const replication = context.replicate?.(federation, port, hooks);
   return {
     port,
@@ -74,17 +78,22 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
     replication,
     shares,
     async start() {
+      await witness.start?.();
       replication?.start();
       await federation.start().catch((error: unknown) => {
         throw links.listen === undefined ? error : listenError(error, links.listen.host, links.listen.port);
       });
     },
     health: () => ({ links: federation.states(), streams: federation.streams(), replication: replication?.state() }),
-    tick: () => gaps.flush(),
+    tick() {
+      gaps.flush();
+      witness.tick?.();
+    },
     halt: () => pacer.stop(),
     async stop() {
       await replication?.stop();
       await federation.stop();
+      await witness.stop?.();
       gaps.flush();
     },
   };

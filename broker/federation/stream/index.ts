@@ -1,4 +1,5 @@
 export { messagesAt } from './addressing.ts';
+export { AgeMarks } from './age-marks.ts';
 export { FollowedTopics } from './followed-topics.ts';
 export { groupBy, partOf } from './frame.ts';
 export { Inflow } from './inflow.ts';

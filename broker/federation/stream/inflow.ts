@@ -45,6 +45,7 @@ export class Inflow {
   onFrame(frame: DataFrame, index: number, filters: LinkFilters, counters: LinkCounters): Promise<void> | undefined {
     const { port, incarnationOf } = this.#options;
     if (isPositionQuery(frame)) {
+      port.onPositionQuery?.(frame.origin);
       this.#onAsk(frame.origin, frame.incarnation);
       return undefined;
     }

@@ -15,7 +15,7 @@ const REWIND_PAUSE_MS = 50;
 const REWIND_PAUSE_MS_MAX = 30_000;
 const ASK_INTERVAL_MS = 500;
 const CURSOR_PREFIX = 'to-';
-/** A cheap disk can lose its last synced records in a power cut. Only a greater loss counts as a rollback. */
+/** A cheap disk can lose its last synced records in a power cut. A greater loss is a rollback, however recent. */
 const CUT_RECORDS_MAX = 10_000;
 
 /**
@@ -39,8 +39,6 @@ export class Outflow {
   #hasUnknownPeers: boolean | undefined;
   /** The journal's end at startup. No peer can have received more from earlier runs. */
   readonly #foundUntil: number;
-  /** If the journal proves to be an earlier copy, that copy ended here. */
-  readonly #copyEnd: number;
   /** The highest position sent to any forgotten destination, in case it returns. */
   #forgottenUntil = 0;
   /** The destinations that have reported their position in the former incarnation. */
@@ -50,7 +48,6 @@ export class Outflow {
     this.#options = options;
     this.#journal = options.port.journal;
     this.#foundUntil = this.#journal.nextPosition;
-    this.#copyEnd = options.port.unlinkedFrom ?? this.#foundUntil;
     this.#ages = new AgeMarks(options.limits.backlogAgeMsMax);
     const { clock, onFailed } = options;
     const { signal } = this.#aborter;
@@ -107,8 +104,7 @@ export class Outflow {
     if (acceptedUntil > Math.max(this.#sentBeforeStart(destination), this.#forgottenUntil, furthest)) {
       // The peer is ahead of this journal, which must have been rolled back. Ignore its position, which would skip new records,
       // and skip only the records of the earlier copy, which it already has.
-      destination.dropBelow(this.#copyEnd);
-      this.dropRolledBack();
+      this.dropRolledBack(node);
       this.#options.onRollback(node);
       return;
     }
@@ -132,11 +128,15 @@ export class Outflow {
     if (destination === undefined || this.#checked.has(destination)) return;
     this.#checked.add(destination);
     if (acceptedUntil > this.#sentBeforeStart(destination) + CUT_RECORDS_MAX) {
-      destination.dropBelow(this.#copyEnd);
-      this.dropRolledBack();
+      this.dropRolledBack(node);
       this.#options.port.former?.onRollback(node);
     }
     this.#ask(destination);
+  }
+
+  /** If the journal proves to be an earlier copy, that copy ended here. */
+  get #copyEnd(): number {
+    return this.#options.port.unlinkedFrom ?? this.#foundUntil;
   }
 
   /** The most that earlier runs can have sent. Runs without a link sent nothing, unless the cursor says otherwise. */
@@ -145,9 +145,10 @@ export class Outflow {
   }
 
   /** Drops the earlier copy's backlog. Peers cannot detect duplicates from a new incarnation, and would repeat old commands. */
-  dropRolledBack(): void {
-    for (const each of this.#destinations.values())
-      if (!each.isLive) this.#drop(each, 'age', each.dropBelow(this.#copyEnd));
+  dropRolledBack(witness = '', copyEnd = this.#copyEnd): void {
+    // The peer that proved the rollback already has these records, so they do not count as lost.
+    this.#destinations.get(witness)?.dropBelow(copyEnd);
+    for (const each of this.#destinations.values()) if (!each.isLive) this.#drop(each, 'age', each.dropBelow(copyEnd));
   }
 
   #sendAgain(destination: Destination, isNews: boolean, nowMs: number): void {

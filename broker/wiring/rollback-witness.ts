@@ -1,0 +1,121 @@
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { serial } from '../../core/collections/serial.ts';
+import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
+import { AgeMarks, type Cluster } from '../federation/index.ts';
+import type { BrokerFederationPort } from './federation-port.ts';
+import type { BrokerContext, BrokerPart } from './part.ts';
+
+/** A cheap disk can lose synced records in a power cut, but none this old. */
+const SETTLE_MS = 120_000;
+const SAVE_MS = 15 * 60_000;
+const RUNS_MAX = 128;
+const PEERS_MAX = 512;
+const PLAIN = { isPlain: true };
+
+const position = z.int().min(0);
+const runId = z.string().max(32);
+const reportSchema = z.object({ runs: z.array(runId).max(RUNS_MAX), settled: position });
+const progressSchema = z.object({ run: runId, settled: position });
+const fileSchema = z.object({
+  runs: z.array(z.object({ id: runId, from: position })),
+  rolledBackUntil: position,
+  peers: z.array(z.tuple([z.string(), reportSchema])),
+});
+type Report = z.infer<typeof reportSchema>;
+
+/**
+ * Distinguishes a rollback from a power cut. Each broker reports the ids of its runs, and the position that its journal had SETTLE_MS
+ * ago. Its peers save that report, and return it when they link. The first run that is not in the report began at the end of the
+ * journal that it found. If that is below the settled position, the journal was an earlier copy.
+ */
+export function createRollbackWitness(
+  { config, store, clock }: BrokerContext,
+  port: BrokerFederationPort,
+  cluster: Cluster,
+  onRollback: (peer: string, copyEnd: number) => void,
+): BrokerPart {
+  const path = join(config.dataDir, 'witness.json');
+  const foundEnd = store.log.nextPosition;
+  const [ages, inTurn] = [new AgeMarks(SETTLE_MS), serial()];
+  let runs: z.infer<typeof fileSchema>['runs'] = [];
+  let peers = new Map<string, Report>();
+  let [settled, savedMs, savedText] = [0, 0, ''];
+
+  const send = (to: string, kind: string, body: object) => cluster.send(to, kind, Buffer.from(JSON.stringify(body)));
+  const returnReport = (to: string) => send(to, 'witnessed', peers.get(to) ?? { runs: [], settled: 0 });
+  /** A broker must run on a full disk too. After a failure, the next save retries. */
+  const save = (): Promise<void> =>
+    inTurn(async () => {
+      savedMs = clock.monotonicMs();
+      const text = JSON.stringify({ runs, rolledBackUntil: port.rolledBackUntil, peers: [...peers] });
+      if (runs.length > 0 && text !== savedText) await writeMirrored(path, text, PLAIN);
+      savedText = text;
+    }).catch(() => {});
+  const beginRun = (from: number): void => {
+    runs.push({ id: randomBytes(6).toString('base64url'), from });
+    // The first run stays, so that a report about a wiped journal never condemns records of this one.
+    runs.splice(1, runs.length - RUNS_MAX);
+  };
+
+  const judge = (peer: string, report: Report): void => {
+    const fork = runs[runs.findLastIndex(({ id }) => report.runs.includes(id)) + 1];
+    // A copy can hold an outdated mark of its own.
+    if (fork) port.unlinkedFrom = Math.max(port.unlinkedFrom, fork.from);
+    const end = fork?.from ?? store.log.nextPosition;
+    if (report.settled <= end) settled = Math.max(settled, report.settled);
+    else if (end > port.rolledBackUntil) {
+      // A snapshot with memory resumes in the middle of a run.
+      if (!fork) beginRun(end);
+      onRollback(peer, end);
+    }
+  };
+
+  port.onPositionQuery = returnReport;
+  cluster.onReachableChanged((joined, left) => {
+    for (const peer of joined) returnReport(peer);
+    if (left.length > 0) void save();
+  });
+  cluster.onDatagram('witnessed', (peer, body) => {
+    const report = tryParseJson(body, reportSchema);
+    if (report === undefined) return;
+    judge(peer, report);
+    // The new report replaces the peer's evidence, so it waits until the drops are journalled.
+    store.after(() => send(peer, 'runs', { runs: runs.map(({ id }) => id), settled }));
+  });
+  cluster.onDatagram('runs', (peer, body) => {
+    const report = tryParseJson(body, reportSchema);
+    if (report === undefined || report.runs.at(-1) === peers.get(peer)?.runs.at(-1)) return;
+    peers = new Map([...peers.set(peer, report)].slice(-PEERS_MAX));
+    void save();
+  });
+  cluster.onDatagram('settled', (peer, body) => {
+    const [progress, report] = [tryParseJson(body, progressSchema), peers.get(peer)];
+    if (progress && report?.runs.at(-1) === progress.run) report.settled = Math.max(report.settled, progress.settled);
+  });
+
+  return {
+    async start() {
+      const saved = await loadMirrored(path, (bytes) => tryParseJson(bytes, fileSchema), PLAIN).catch(() => undefined);
+      peers = new Map(saved?.peers);
+      if (saved && !store.isJournalNew) {
+        runs = saved.runs.map(({ id, from }) => ({ id, from: Math.min(from, foundEnd) }));
+        port.rolledBackUntil = Math.min(saved.rolledBackUntil, foundEnd);
+      }
+      beginRun(store.isJournalNew ? 0 : foundEnd);
+      await save();
+    },
+    tick() {
+      const nowMs = clock.monotonicMs();
+      if (nowMs - savedMs >= SAVE_MS) void save();
+      ages.note(nowMs, store.log.durablePosition);
+      const aged = ages.expired(nowMs);
+      if (aged === undefined) return;
+      settled = aged;
+      for (const peer of cluster.reachable()) send(peer, 'settled', { run: runs.at(-1)?.id, settled });
+    },
+    stop: save,
+  };
+}
