@@ -9,6 +9,7 @@ import { listenError, type Service } from '../core/process/index.ts';
 import { type Clock, OnDemandTimer, repeat } from '../core/time/index.ts';
 import { secureApp, trustConfigured } from '../core/tls/index.ts';
 import type { StoreProcessConfig } from './config.ts';
+import { daysReader } from './days.ts';
 import { openEngine } from './engine/index.ts';
 import { openGroup } from './group/index.ts';
 import { buildStoreApp } from './http/index.ts';
@@ -22,6 +23,8 @@ export interface StoreService extends Service {
 }
 
 const SPACE_MS = { interval: 30_000, afterDeletion: 2_000 };
+/** Changed days are summarized in the background, so that `status` need not wait for that. */
+const SUMMARIES = { intervalMs: 600_000, dutyCycle: 0.01 };
 const MS_PER_HOUR = 3_600_000;
 const NS_PER_HOUR = 3_600_000_000_000n;
 
@@ -51,7 +54,8 @@ export async function startStore(
   const { limits, site } = config;
   const running = new RunningQueries(limits.queryMemoryBytesMax);
   const shared = await openGroup(config, { engine, running, clock, log });
-  const appDeps = { engine, authenticator, limits, running, clock, site, log, shared };
+  const days = daysReader(engine, config, clock);
+  const appDeps = { engine, days, authenticator, limits, running, clock, site, log, shared };
   const app = buildStoreApp(appDeps);
   // Saves the connection listeners before TLS wraps them, since in-process connections need no TLS.
   const plainListeners = app.server.listeners('connection');
@@ -84,6 +88,15 @@ export async function startStore(
       log.error({ reason: messageOf(error) }, 'retention failed');
     }
   });
+  let summarizeAtMs = 0;
+  const summarizing = repeat(clock, SUMMARIES.intervalMs, async () => {
+    const startMs = clock.monotonicMs();
+    if (startMs < summarizeAtMs) return;
+    summarizeAtMs = Number.POSITIVE_INFINITY;
+    // A request that needs the summaries reports the error.
+    await days({}).catch(() => {});
+    summarizeAtMs = startMs + (clock.monotonicMs() - startMs) / SUMMARIES.dutyCycle;
+  });
   const keepSpace = () =>
     engine.space.maintain().catch((error) => log.warn({ reason: messageOf(error) }, 'failed to free disk space'));
   let keeping = keepSpace();
@@ -103,7 +116,7 @@ export async function startStore(
     detail: { url, db: config.database },
     stop() {
       localPort?.close();
-      for (const timer of [expiry, spaceCheck, spaceSoon]) timer.cancel();
+      for (const timer of [expiry, summarizing, spaceCheck, spaceSoon]) timer.cancel();
       scrubber.stop();
       shared?.group.close();
       stopped ??= Promise.all([app.close(), checker.stop(), accounts.stop()])

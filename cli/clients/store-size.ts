@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { agreedDays, type Days, readDays } from '../../core/store-client/index.ts';
 import { eachStore } from './store-damage.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -7,13 +8,21 @@ const TIMEOUT_MS = 5_000;
 const LARGE_ROWS = 20_000_000;
 const sizeSchema = z.object({ rows: z.number(), scannedMax: z.int() });
 
-/** The rows of readings in the embedded stores' indexes, if a scan may fail on so many and every store responds. */
-export async function largeStore(endpoints: Endpoints): Promise<{ rows: number; canScan: boolean } | undefined> {
+/** The rows of readings in the embedded stores' indexes, if a scan may fail on so many and every store responds. A scan skips `days`. */
+export async function largeStore(
+  endpoints: Endpoints,
+  days?: Promise<Days>,
+): Promise<{ rows: number; canScan: boolean } | undefined> {
   const path = `/store/size?db=${encodeURIComponent(endpoints.store.db)}`;
   const sizes = await eachStore(endpoints, TIMEOUT_MS, async (http) =>
     sizeSchema.parse(JSON.parse((await http.send({ method: 'GET', path })).body)),
   ).catch(() => []);
   const rows = Math.round(sizes.reduce((sum, size) => sum + size.rows, 0));
-  const canScan = sizes.every(({ scannedMax }) => rows <= scannedMax);
-  return rows > LARGE_ROWS || !canScan ? { rows, canScan } : undefined;
+  const summarized = (await days)?.summaries.reduce((sum, day) => sum + day.rows, 0) ?? 0;
+  const canScan = sizes.every(({ scannedMax }) => rows - summarized <= scannedMax);
+  return rows - summarized > LARGE_ROWS || !canScan ? { rows, canScan } : undefined;
+}
+
+export async function storeDays(endpoints: Endpoints): Promise<Days> {
+  return agreedDays(await eachStore(endpoints, TIMEOUT_MS, (http) => readDays(http, { db: endpoints.store.db })));
 }

@@ -1,5 +1,15 @@
 export { type StoreCount, storeCountSchema, storeProbesSchema } from './answers.ts';
 export { readStoreDamage, storeDamageSchema } from './damage.ts';
+export {
+  agreedDays,
+  DAYS_PATH,
+  type DaySummary,
+  type Days,
+  type DaysQuery,
+  equalSpans,
+  readDays,
+  type StoreDays,
+} from './days.ts';
 export { withDeadline } from './deadline.ts';
 export { DRIVERS, type Driver, driverAt, type OutputDescriptor, outputOf, type StoreTask } from './descriptors.ts';
 export {
@@ -24,7 +34,7 @@ export {
   unreachableAt,
 } from './http-client.ts';
 export { type ImportedDevice, importedDevices } from './imported-devices.ts';
-export { COUNT_DELETED, policyDurationMs } from './influxql-reader.ts';
+export { COUNT_DELETED, countReadings, policyDurationMs } from './influxql-reader.ts';
 export { type LocalRequest, type LocalResponse, LocalStore, localStoreAt } from './local-store.ts';
 export { MetricsQlReader } from './metricsql-reader.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';

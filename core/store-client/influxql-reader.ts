@@ -2,6 +2,8 @@ import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { isMeshName, MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { minus } from '../time/index.ts';
+import { agreedDays, type Days, type DaysQuery, readDays } from './days.ts';
 import { outputOf } from './descriptors.ts';
 import { quoteIdentifier } from './escape.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
@@ -22,9 +24,29 @@ import { type StoreDeps, withoutLogin } from './target.ts';
 /** The number of readings that were deleted on purpose, with a sequence number and in all. */
 export const COUNT_DELETED = `SELECT sum("numbered"), sum("readings") FROM "${MEASUREMENTS.deletion}"`;
 
+/** Counts the field `tq`, which every reading has, and `seq`, which only numbered ones have. Only the time outside `days` is queried. */
+export async function countReadings(days: Days, query: (text: string) => Promise<Series[]>, condition?: string) {
+  const counts = { numbered: 0, points: 0 };
+  const found: (typeof counts)[] = [...days.summaries];
+  for (const span of minus([[Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]], days.spans)) {
+    const times = span.flatMap((ms, end) => (Number.isFinite(ms) ? `time ${end ? '<' : '>='} ${ms}ms` : []));
+    const where = [...times, ...(condition ? [`(${condition})`] : [])].join(' AND ');
+    const [series] = await query(
+      `SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"${where && ` WHERE ${where}`}`,
+    );
+    found.push({ numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) });
+  }
+  for (const { numbered, points } of found) {
+    counts.numbered += numbered;
+    counts.points += points;
+  }
+  return counts;
+}
+
 const UNIT_MS: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000 };
 /** A longer query is posted, because servers limit the length of a URL. */
 const URL_QUERY_MAX = 4_000;
+const DAYS_TIMEOUT_MS = 5_000;
 const bucketsSchema = z.object({
   buckets: z.array(z.object({ retentionRules: z.array(z.object({ everySeconds: z.number() })) })),
 });
@@ -33,6 +55,7 @@ const bucketsSchema = z.object({
 export class InfluxQlReader implements EngineReader {
   readonly warnings = new Set<string>();
   readonly #target: ReadTarget;
+  readonly #deps: StoreDeps;
   readonly #url: string;
   readonly #http: HttpClient;
   #canScan: boolean;
@@ -40,6 +63,7 @@ export class InfluxQlReader implements EngineReader {
   constructor(target: ReadTarget, deps: StoreDeps) {
     this.#target = target;
     this.#canScan = outputOf(target).isEmbedded === true;
+    this.#deps = deps;
     const url = target.queryUrl ?? target.url;
     this.#url = withoutLogin(url);
     this.#http = new HttpClient({ ...target, url }, deps);
@@ -123,22 +147,33 @@ export class InfluxQlReader implements EngineReader {
     return (await this.#numbers(`${statement} ${whereOf(range)}`)).map(([, value = 0]) => value);
   }
 
-  /** Counts the field `tq`, which every reading has, and `seq`, which only numbered ones have. */
+  async days(query?: Omit<DaysQuery, 'db'>): Promise<Days> {
+    const target = this.#target;
+    const members = outputOf(target).isEmbedded ? (target.group?.members ?? [target]) : [];
+    const clients = members.map(
+      ({ url }) => new HttpClient({ ...target, url, timeoutMs: DAYS_TIMEOUT_MS }, this.#deps),
+    );
+    const ask = (http: HttpClient) => readDays(http, { ...query, db: target.database }).finally(() => http.close());
+    return agreedDays(await Promise.all(clients.map(ask)));
+  }
+
   async countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount> {
-    const where = omitsSite ? await this.#whereOtherSites(omitsSite) : '';
-    const [series] = await this.query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"${where}`);
-    const counts = { numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) };
+    const sites = omitsSite && (await this.#otherSites(omitsSite));
+    const condition = sites?.map((site) => `"site" = '${site}'`).join(' OR ');
+    const where = condition ? ` WHERE ${condition}` : '';
+    const days = await this.days();
+    if (sites) days.summaries = days.summaries.filter(({ site }) => sites.includes(site));
+    const counts = await countReadings(days, (text) => this.query(text), condition);
     const [, numbered, points] = (hasPolicies(this.#target) && (await this.#numbers(COUNT_DELETED + where))[0]) || [];
     return points === undefined ? counts : { ...counts, deleted: { points, numbered: numbered ?? 0 } };
   }
 
-  async #whereOtherSites(omitsSite: (site: string) => boolean): Promise<string> {
+  async #otherSites(omitsSite: (site: string) => boolean): Promise<string[]> {
     const from = `"${MEASUREMENTS.reading}", "${MEASUREMENTS.deletion}"`;
     // Without a time condition, InfluxDB 3 lists only the last day's values.
     const found = await this.query(`SHOW TAG VALUES FROM ${from} WITH KEY = "site" WHERE time > 0`);
     const sites = new Set(found.flatMap(({ values }) => values.map(([, site]) => String(site))));
-    const others = ['', ...[...sites].filter((site) => isMeshName(site) && !omitsSite(site))];
-    return ` WHERE ${others.map((site) => `"site" = '${site}'`).join(' OR ')}`;
+    return ['', ...[...sites].filter((site) => isMeshName(site) && !omitsSite(site))];
   }
 
   async retentionMs(): Promise<number | undefined> {

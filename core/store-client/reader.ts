@@ -1,12 +1,14 @@
 import { LatticeError } from '../errors/index.ts';
 import type { RollupLevel } from '../protocol/index.ts';
+import type { Days, DaysQuery } from './days.ts';
 import { outputOf } from './descriptors.ts';
 import type { Answer, HttpTarget } from './http-client.ts';
 import type { Series } from './query.ts';
 import type { ReadScan } from './scan.ts';
 import type { StoreConfig } from './target.ts';
 
-export type ReadTarget = HttpTarget & Pick<StoreConfig, 'driver' | 'database' | 'bucket' | 'org' | 'queryUrl'>;
+export type ReadTarget = HttpTarget &
+  Pick<StoreConfig, 'driver' | 'database' | 'bucket' | 'org' | 'queryUrl' | 'group'>;
 
 /** One metric of one device, between two timestamps in epoch ms, both included. */
 export interface MetricRange {
@@ -53,6 +55,8 @@ export interface EngineReader {
   values(range: MetricRange): Promise<number[]>;
   /** A hub omits its connected sites, whose readings would hide a loss of its own. */
   countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount>;
+  /** The summaries of the past days' readings; none for an external store. */
+  days?(query?: Omit<DaysQuery, 'db'>): Promise<Days>;
   /** The retention of raw readings: Infinity if unlimited, undefined if unknown. */
   retentionMs(): Promise<number | undefined>;
   /** Runs InfluxQL, with times in epoch ms; absent if the engine has another language. */

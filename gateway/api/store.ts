@@ -35,7 +35,7 @@ export function storeRoutes(
     const sinceMs = Math.min(oldestMs, statSync(dataDir).birthtimeMs);
     return { ...counts, mayHaveExpired: clock.wallMs() - sinceMs > 0.9 * retentionMs };
   };
-  /** Concurrent requests share one count, which scans the whole store. */
+  /** Concurrent requests share one count, which may scan the whole store. */
   let counting: Promise<StoreCount> | undefined;
   const route = router(app);
   route(DELIVERY.storeCount, () => {

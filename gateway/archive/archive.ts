@@ -72,6 +72,15 @@ export class Archive {
     return new Map(rows.map(([ms, ...each]) => [Number(ms), total(each.map(Number))]));
   }
 
+  /** A hash of the sites' readings for each UTC day in `spans` that has any. Only the embedded store knows them. */
+  async hashes(sites: string[]): Promise<{ spans: Span[]; byDay: Map<number, number> }> {
+    const { spans = [], summaries = [] } = (await this.#members[0]?.reader.days?.({ hash: 'true' })) ?? {};
+    const byDay = new Map<number, number>();
+    for (const { day, site, hash } of summaries)
+      if (sites.includes(site)) byDay.set(day, ((byDay.get(day) ?? 0) + hash) >>> 0);
+    return { spans, byDay };
+  }
+
   async count(series: Series, span: Span): Promise<number> {
     return total((await this.days(series, span)).values());
   }

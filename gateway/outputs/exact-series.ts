@@ -20,9 +20,8 @@ interface Results {
 /** Parses a response with RFC 3339 timestamps, as sent without `epoch`. Throws as querySeries does. */
 export function exactSeries(answer: Answer): ExactSeries[] {
   const series = querySeries(answer);
-  const { results } = JSON.parse(
-    answer.body,
-    LONG_NUMBER.test(answer.body) ? (exactly as never) : undefined,
+  const { results } = (
+    LONG_NUMBER.test(answer.body) ? JSON.parse(answer.body, exactly as never) : { results: [{ series }] }
   ) as Results;
   const exact = results.flatMap((result) => result.series ?? []);
   return series.map(({ tags = {}, columns }, at) => ({

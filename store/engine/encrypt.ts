@@ -1,8 +1,9 @@
-import { readdirSync, renameSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync } from 'node:fs';
 import { keyFor, lockDirectory, makePrivateDirectory, syncDirectory } from '../../core/files/index.ts';
 import { diskError } from '../../core/wal/index.ts';
 import { checkCatalogueFormat, encryptCatalogue } from './catalogue/index.ts';
 import { ChunkFile, ChunkFileWriter, checkChunkFormat, isPlainChunkFile } from './chunks/index.ts';
+import { daysPath } from './days/index.ts';
 import { chunkFileId, type Places, placesOf } from './maintenance/index.ts';
 
 /** Checks the catalogue and chunk files without writing. Rejects with FORMAT_UNSUPPORTED, and for a wrong or missing key. */
@@ -19,6 +20,7 @@ export async function encryptStoreFiles(places: Places): Promise<void> {
     // damage.
     encryptCatalogue(places.catalogue);
     for (const path of chunkFilesOf(places).filter(isPlainChunkFile)) {
+      rmSync(daysPath(places.catalogue), { force: true });
       encryptChunkFile(path, `${places.chunks}/encrypting.tmp`);
       await syncDirectory(places.chunks);
     }

@@ -10,6 +10,7 @@ import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';
 import type { Compactor } from './compactor.ts';
 import type { Damage } from './damage/index.ts';
+import { DaySummaries, daysPath } from './days/index.ts';
 import { planErasure } from './erasure.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
@@ -52,6 +53,7 @@ export interface EngineParts {
 export class ColumnarEngine implements Engine {
   readonly damage: Damage;
   readonly space: Space;
+  readonly days: DaySummaries;
   readonly #state: StoreState;
   readonly #log: SegmentedLog;
   readonly #compactor: Compactor;
@@ -81,6 +83,7 @@ export class ColumnarEngine implements Engine {
     this.#catalogueFile = catalogueFile;
     this.#queueBytesMax = writeQueueBytesMax;
     this.#view = { points: state.points, damage, nowNs: (policy) => expiry.nowNs(policy) };
+    this.days = new DaySummaries(state, daysPath(catalogueFile), this.#view.nowNs);
     this.#openedMs = clock.monotonicMs();
   }
 
@@ -269,7 +272,7 @@ export class ColumnarEngine implements Engine {
   }
 
   async #close(): Promise<void> {
-    await this.#compactor.close();
+    await Promise.all([this.days.close(), this.#compactor.close()]);
     await this.#log.close();
     for (const { file } of this.#state.points.files) file.close();
   }

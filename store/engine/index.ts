@@ -10,6 +10,7 @@ export { addRun, type Buckets, inStoredOrder, isSameSummary, rolledUpMetrics, ru
 export { DEFAULT_POLICY } from './state.ts';
 export type {
   Database,
+  DaysRequest,
   Engine,
   EngineStats,
   Field,

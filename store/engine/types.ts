@@ -1,7 +1,7 @@
 import type { EraseRequest } from '../../core/history/index.ts';
 import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
-import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
+import type { RollupOutcome, RollupRequest, StoreDays } from '../../core/store-client/index.ts';
 import type { Span } from '../../core/time/index.ts';
 import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
@@ -200,6 +200,19 @@ export interface Maintenance {
   bytes: number;
 }
 
+export interface DaysRequest {
+  database: string;
+  policy?: string | undefined;
+  measurement: string;
+  isHashed: boolean;
+  /** Only the days before this one are summarized. */
+  nowMs: number;
+  /** Identifies the function `ownersOf`. */
+  placement: string;
+  ownersOf(series: Series): readonly string[];
+  isAbandoned?(): boolean;
+}
+
 export interface StoreSpace {
   /** The disk's free space, without the reserve. */
   freeBytes(): Promise<number>;
@@ -217,6 +230,7 @@ export interface StoreSpace {
 export interface Engine {
   readonly damage: StoreDamage;
   readonly space: StoreSpace;
+  readonly days: { read(request: DaysRequest): Promise<Pick<StoreDays, 'fromMs' | 'toMs' | 'summaries'>> };
   /** Sorted by name. */
   databases(): Database[];
   database(name: string): Database | undefined;

@@ -102,6 +102,10 @@ export class GroupEngine implements Engine {
     return this.#fanOut.write(request);
   }
 
+  get days(): Engine['days'] {
+    return this.#own.days;
+  }
+
   get space(): Engine['space'] {
     return this.#own.space;
   }

@@ -3,6 +3,7 @@ import type { Authenticator } from '../../core/auth/index.ts';
 import type { WriteDeferral } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { StoreLimits } from '../config.ts';
+import type { ReadDays } from '../days.ts';
 import type { Engine } from '../engine/index.ts';
 import type { SharedStore } from '../group/index.ts';
 import type { RunningQueries } from '../influxql/index.ts';
@@ -15,6 +16,7 @@ export interface StoreAppDeps {
   clock: Clock;
   site: string;
   log: FastifyBaseLogger;
+  days?: ReadDays;
   /** Undefined for a standalone store. */
   shared?: SharedStore | undefined;
   /** Set once a gateway in this process can reach the store. */

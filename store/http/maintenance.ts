@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { keepBytesFor } from '../../core/files/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { DAYS_PATH } from '../../core/store-client/index.ts';
 import { exportDatabase, type Maintenance } from '../engine/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
@@ -11,7 +12,7 @@ import { parametersOf } from './parameters.ts';
 
 /**
  * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
- * path on the store's machine), and GET /store/export?db= and /store/size?db=. GET /store/damage needs only query access,
+ * path on the store's machine), and GET /store/export?db= and /store/size?db=. GET /store/damage and /store/days need only query access,
  * and /store/space write access.
  */
 export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
@@ -43,6 +44,18 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
       return { rows, scannedMax: deps.limits.queryPointsMax };
     }),
   );
+  app.get(DAYS_PATH, async (request, reply) => {
+    const parameters = parametersOf(request);
+    if ((await authenticate(authenticator, request, reply, parameters)) === undefined) return reply;
+    await deps.deferral?.flush();
+    return deps.days?.({
+      database: parameters.get('db') ?? '',
+      policy: parameters.get('rp') ?? undefined,
+      measurement: parameters.get('measurement') ?? MEASUREMENTS.reading,
+      isHashed: parameters.get('hash') === 'true',
+      isAbandoned: () => request.socket.destroyed,
+    });
+  });
   app.route({
     method: ['GET', 'POST'],
     url: '/store/space',

@@ -20,7 +20,6 @@ import {
   type Health,
   healthSchema,
   isDeviceProblem,
-  MEASUREMENTS,
   type MeshDelivery,
   meshAccount,
   meshDelivery,
@@ -28,7 +27,7 @@ import {
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
 import { movesShards, storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
-import { COUNT_DELETED, outputOf, type Series } from '../../../core/store-client/index.ts';
+import { COUNT_DELETED, countReadings, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { floatingFault } from '../../clients/floating-address.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
@@ -37,7 +36,7 @@ import { consoleRefusals, limitedQueries } from '../../clients/limited-queries.t
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
-import { largeStore } from '../../clients/store-size.ts';
+import { largeStore, storeDays } from '../../clients/store-size.ts';
 import { sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
 import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
@@ -245,13 +244,13 @@ function parseHealth(text: string): Health | undefined {
   return tryParseJson(text, healthSchema);
 }
 
-/** Counts the embedded store's readings: all have the field `tq`, and those with a sequence number have `seq`. */
-async function countReadings(endpoints: Endpoints): Promise<StoreAnswer> {
-  const large = await largeStore(endpoints);
+async function countStored(endpoints: Endpoints): Promise<StoreAnswer> {
+  const days = storeDays(endpoints);
+  const large = await largeStore(endpoints, days);
   const indexed: StoreAnswer = { storePoints: large?.rows ?? 0, storeMayCountTwice: true };
   if (large?.canScan === false) return indexed;
-  return queryStore(endpoints, `SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`).then(
-    ([all]) => ({ storeCount: Number(all?.values[0]?.[1] ?? 0), storePoints: Number(all?.values[0]?.[2] ?? 0) }),
+  return countReadings(await days, (text) => queryStore(endpoints, text)).then(
+    ({ numbered, points }) => ({ storeCount: numbered, storePoints: points }),
     (error: unknown) => (large ? indexed : Promise.reject(error)),
   );
 }
@@ -266,7 +265,7 @@ async function askEmbeddedStore(endpoints: Endpoints, parts: MeshStatus): Promis
 async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
   try {
     const [counts, policies] = await Promise.all([
-      countReadings(endpoints),
+      countStored(endpoints),
       queryStore(endpoints, `SHOW RETENTION POLICIES ON "${endpoints.store.db}"`),
     ]);
     // Asked after the count, so that a deletion in between does not show as a loss.

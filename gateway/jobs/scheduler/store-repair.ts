@@ -93,7 +93,7 @@ export class StoreRepairs {
   }
 
   /** Returns the number of points copied. */
-  async #repair(pair: StorePair, { fence, signal, isAskedFor }: JobContext): Promise<number> {
+  async #repair(pair: StorePair, { fence, signal, isAskedFor, progress }: JobContext): Promise<number> {
     const { clock, edits, onRepaired } = this.#options;
     const { from, to, isDefaultOnly = false, isWanted = () => true } = pair;
     const started = await Promise.all([from.startedMs(signal), to.startedMs(signal)]);
@@ -119,7 +119,10 @@ export class StoreRepairs {
       isWanted: (device, measurement) => isWanted(device, measurement) && edits?.removing(device) === undefined,
       span: [isAll ? 0 : Math.min(last.toMs - OVERLAP_MS, this.#options.lateFromMs?.(last.toMs) ?? toMs), toMs],
       ...(wasAsked ? { onCopied: onRepaired } : {}),
-      onProgress: (now) => this.#note(pair, { ...added(before, now), atMs: now.atMs }),
+      onProgress: (now, { done, total }) => {
+        this.#note(pair, { ...added(before, now), atMs: now.atMs });
+        progress?.(done, total, `days, ${from.name} to ${to.name}`);
+      },
     });
     this.#note(pair, { ...added(before, counts), state: 'done', atMs: undefined });
     this.#compared.set(pair, { starts, allAtMs: isAll ? nowMs : last.allAtMs, toMs, isComplete });

@@ -12,11 +12,13 @@ import {
   ROLLUPS_PATH,
   type RollupOutcome,
   type RollupRequest,
+  readDays,
   requestScan,
   rollupResponseSchema,
   type ScanPage,
   type ScanRequest,
   type StoreConfig,
+  type StoreDays,
   type StoreDeps,
   type WriteDeferral,
 } from '../../../core/store-client/index.ts';
@@ -117,6 +119,13 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   async readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]> {
     return exactSeries(await this.#post({ q: statement, db: this.database }, signal));
+  }
+
+  async days(rp: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined> {
+    if (!outputOf(this.#config).isEmbedded) return undefined;
+    const days = await readDays(this.#http, { db: this.database, rp, measurement, hash: 'true' }, signal);
+    // A member's summaries do not describe its whole group.
+    return days?.member && !this.#own['own'] ? undefined : days;
   }
 
   async startedMs(signal?: AbortSignal): Promise<number | undefined> {

@@ -1,6 +1,6 @@
 import { type FencingToken, isDerived, type Point } from '../../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../../core/store-client/index.ts';
-import { bucketStart, type Clock, delay } from '../../../core/time/index.ts';
+import { equalSpans, quoteIdentifier } from '../../../core/store-client/index.ts';
+import { bucketStart, type Clock, delay, minus } from '../../../core/time/index.ts';
 import type { QuerySeries, TimeSeriesStore } from '../types.ts';
 import {
   cellOf,
@@ -44,7 +44,8 @@ export interface RepairOptions {
   edit?: (points: Point[], policy: string) => Promise<Point[]>;
   /** Called with the timestamp of each copied reading. */
   onCopied?: (atMs: number) => void;
-  onProgress?: (counts: Readonly<RepairCounts>) => void;
+  /** `days` counts each measurement's days separately. */
+  onProgress?: (counts: Readonly<RepairCounts>, days: Readonly<{ done: number; total: number }>) => void;
 }
 
 export interface RepairCounts {
@@ -59,7 +60,7 @@ export interface RepairCounts {
 }
 
 /**
- * Anti-entropy: compares per-device digests by day, then by hour, and copies the hours that differ. Runs at a 50% duty cycle to
+ * Anti-entropy: skips the days with equal hashes, compares per-device digests by day, then by hour, and copies the hours that differ. Runs at a 50% duty cycle to
  * leave room for live traffic. Rejects if a store is unreachable; copying is idempotent, so a rerun is safe.
  */
 export async function repair(from: RepairSide, to: RepairTarget, options: RepairOptions): Promise<RepairCounts> {
@@ -80,6 +81,7 @@ class Repair {
   readonly #to: RepairTarget;
   readonly #options: RepairOptions;
   readonly #counts: RepairCounts;
+  readonly #days = { done: 0, total: 0 };
 
   constructor(from: RepairSide, to: RepairTarget, options: RepairOptions) {
     this.#from = from;
@@ -91,15 +93,29 @@ class Repair {
   async run(): Promise<RepairCounts> {
     const { clock, span } = this.#options;
     const policies = await settlePolicies(this.#from, 'readExact' in this.#to ? this.#to : undefined, this.#options);
+    const due: [Place, Stretch][] = [];
     for (const policy of policies) {
       // Skips data that is about to expire. Starts on a whole hour, so that the target does not roll up a partial hour.
       const oldestMs = Math.max(span[0], bucketStart(clock.wallMs() - policy.keepMs + DAY_MS, HOUR_MS));
       for (const place of await this.#places(policy)) {
-        const bounds = await this.#boundsOf(place, [oldestMs, span[1]]);
-        if (bounds !== undefined) await this.#repairPlace(place, bounds);
+        for (const stretch of await this.#inDoubt(place, [oldestMs, span[1]])) {
+          const bounds = await this.#boundsOf(place, stretch);
+          if (bounds !== undefined) due.push([place, bounds]);
+        }
       }
     }
+    this.#days.total = due.reduce((sum, [, bounds]) => sum + daysIn(bounds), 0);
+    for (const [place, bounds] of due) await this.#repairPlace(place, bounds);
     return this.#counts;
+  }
+
+  /** The range without the days that have the same hashes in both stores, newest first. */
+  async #inDoubt({ policy, other, measurement }: Place, stretch: Stretch): Promise<Stretch[]> {
+    const [to, { signal }] = [this.#to, this.#options];
+    if (stretch[1] - stretch[0] < DAY_MS || !('days' in to)) return [stretch];
+    const target = await to.days?.(other, measurement, signal);
+    const source = target && (await this.#from.days?.(policy, measurement, signal));
+    return minus([[...stretch]], source ? equalSpans([source], [target]) : []).reverse();
   }
 
   async #places({ name: policy, other, isDefault }: RepairPolicy): Promise<Place[]> {
@@ -144,6 +160,7 @@ class Repair {
           await this.#copy(place, [Math.max(fromMs, day[0]), Math.min(toMs, day[1])], found);
         }
       }
+      this.#days.done += daysIn([fromMs, toMs]);
       toMs = fromMs;
       this.#counts.atMs = toMs;
       this.#tell();
@@ -215,9 +232,11 @@ class Repair {
   }
 
   #tell(): void {
-    this.#options.onProgress?.({ ...this.#counts });
+    this.#options.onProgress?.({ ...this.#counts }, this.#days);
   }
 }
+
+const daysIn = ([fromMs, toMs]: Stretch): number => Math.ceil(toMs / DAY_MS) - Math.floor(fromMs / DAY_MS);
 
 /** Merges consecutive hours that lack the same devices, so that a lost day is copied in one query. */
 function joined(hours: ReadonlyMap<number, Lack>): (Lack & { fromMs: number; toMs: number; windows: number })[] {

@@ -1,5 +1,5 @@
 import type { FencingToken, Point } from '../../../core/protocol/index.ts';
-import type { ScanPage, ScanRequest } from '../../../core/store-client/index.ts';
+import type { ScanPage, ScanRequest, StoreDays } from '../../../core/store-client/index.ts';
 import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.ts';
 
 /** A source or target of repair: an embedded store or InfluxDB. */
@@ -9,6 +9,8 @@ export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'cl
   readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]>;
   /** A page of one device's numbers; undefined if they need `query`. */
   scan?(request: Omit<ScanRequest, 'database'>, signal?: AbortSignal): Promise<ScanPage | undefined>;
+  /** The hashes of a measurement's past days; undefined if the store has none. */
+  days?(policy: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined>;
   /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
   /** Notifies a group member that it has caught up with the others. */

@@ -25,6 +25,7 @@ const ATTEMPTS = 3;
 /** Each round also compares this much of the older history. */
 const SWEEP_MS = 2 * HOUR_MS;
 const DAYS_WATCHED = 2_000;
+const BLOCK_DAYS = 28;
 /** A round sums the recent days, and then older ones in steps until it has read this many values. */
 const SUMMED = { recentMs: DAY_MS, stepMs: 7 * DAY_MS, values: 5_000_000 };
 const BYTES = { value: 4, reading: 56, suspect: 56 };
@@ -58,6 +59,8 @@ export interface Plan {
   shared?: Span[];
   /** A checksum for each day before `comparedMs`, which shows direct writes to the store. */
   days: [day: number, checksum: number][];
+  /** The store's hashes of those days, added up by block, since the plan must fit in 64 KiB. */
+  hashes?: Record<number, number>;
   tags: string[];
   resent: number;
 }
@@ -106,6 +109,8 @@ export class Reconciler {
   readonly plan: Plan;
   readonly #options: ReconcilerOptions;
   #isNumeric: boolean;
+  /** The store's hash of each day when it was last summed. */
+  #hashes = new Map<number, number>();
 
   constructor(plan: Plan, options: ReconcilerOptions) {
     this.plan = plan;
@@ -142,7 +147,7 @@ export class Reconciler {
   async beginRound(toMs: number, isBackfill = false): Promise<void> {
     const { plan } = this;
     const [startMs] = await this.#wanted();
-    const { checksums, summedMs } = await this.#refreshedDays(isBackfill);
+    const { checksums, hashes, summedMs } = await this.#refreshedDays(isBackfill);
     const known = new Map(plan.days);
     const changed = [...checksums]
       .sort(([a], [b]) => a - b)
@@ -163,6 +168,8 @@ export class Reconciler {
       [],
     );
     Object.assign(plan, { comparedMs: toMs, summedMs, sweptMs: sweptMs - SWEEP_MS, days: days.slice(-DAYS_WATCHED) });
+    this.#hashes = hashes;
+    plan.hashes = byBlock(hashes);
   }
 
   /** Sends one edit, or compares a day. Resolves with false if nothing can be done now. */
@@ -201,13 +208,36 @@ export class Reconciler {
     return [Math.max(this.plan.fromMs, await archive.floorMs(nowMs())), this.plan.comparedMs];
   }
 
-  /** The plan's checksums, with this round's share of them read again. */
-  async #refreshedDays(isWhole: boolean): Promise<{ checksums: Map<number, number>; summedMs: number | undefined }> {
+  /** The plan's checksums, with this round's share of them read again. A day with the same hash as at its last sum is skipped. */
+  async #refreshedDays(isWhole: boolean) {
     const { fromMs, comparedMs, days, summedMs } = this.plan;
     const checksums = new Map(days);
-    const refresh = (span: Span): Promise<number> => {
-      for (const [day] of days) if (day * DAY_MS >= span[0] && day * DAY_MS < span[1]) checksums.delete(day);
-      return this.#addChecksums(checksums, overlap(span, [fromMs, comparedMs]));
+    // Hashed before the sums, so that a write in between shows in the next round.
+    const { spans, byDay } = await this.#options.archive.hashes(this.plan.tags);
+    const [oldest, today] = [days.at(-DAYS_WATCHED)?.[0] ?? 0, Math.floor(comparedMs / DAY_MS)];
+    const summed = [...byDay].filter(([day]) => day < today && checksums.has(day));
+    const blocks = byBlock(summed);
+    const hashes = new Map(
+      summed.filter(
+        ([day, hash]) => this.#hashes.get(day) === hash || blocks[blockOf(day)] === this.plan.hashes?.[blockOf(day)],
+      ),
+    );
+    const changed = [...new Set([...checksums.keys(), ...byDay.keys()])].filter(
+      (day) => day >= oldest && !hashes.has(day),
+    );
+    const unchanged = minus(
+      spans,
+      changed.map((day) => [day * DAY_MS, (day + 1) * DAY_MS]),
+    );
+    const refresh = async (span: Span): Promise<number> => {
+      for (const day of changed.filter((one) => one * DAY_MS >= span[0] && one * DAY_MS < span[1])) {
+        checksums.delete(day);
+        if (day < today && (day + 1) * DAY_MS > fromMs && byDay.has(day)) hashes.set(day, byDay.get(day) as number);
+      }
+      let values = 0;
+      for (const part of minus([overlap(span, [fromMs, comparedMs])], unchanged))
+        values += await this.#addChecksums(checksums, part);
+      return values;
     };
     let toMs = bucketStart(comparedMs - SUMMED.recentMs, DAY_MS);
     await refresh([toMs, ALL_TIME.toMs]);
@@ -216,9 +246,9 @@ export class Reconciler {
       const values = await refresh([toMs - stepMs, toMs]);
       left -= values;
       toMs -= stepMs;
-      stepMs = values === 0 ? 2 * stepMs : SUMMED.stepMs;
+      stepMs = values === 0 && !byDay.has(toMs / DAY_MS) ? 2 * stepMs : SUMMED.stepMs;
     }
-    return { checksums, summedMs: toMs > fromMs ? toMs : undefined };
+    return { checksums, hashes, summedMs: toMs > fromMs ? toMs : undefined };
   }
 
   /** Resolves with the number of values in the range. */
@@ -397,6 +427,14 @@ export class Reconciler {
     }
     return ack;
   }
+}
+
+const blockOf = (day: number): number => Math.floor(day / BLOCK_DAYS);
+
+function byBlock(hashes: Iterable<[day: number, hash: number]>): Record<number, number> {
+  const blocks: Record<number, number> = {};
+  for (const [day, hash] of hashes) blocks[blockOf(day)] = ((blocks[blockOf(day)] ?? 0) + hash) >>> 0;
+  return blocks;
 }
 
 const bytesOf = (points: Point[]): number =>

@@ -115,6 +115,7 @@ const STORE: Api = {
       rollupRequestSchema,
     ),
     'POST /store/scan': internal("Read a page of a device's numbers as binary columns.", scanRequestSchema),
+    'GET /store/days': internal("Counts and hashes of this store's past days."),
     'GET /store/size': internal("This store's share of the rows of readings, from its index."),
     'GET /store/space': internal("The free space on this store's disk."),
     'POST /store/space': internal('Release a part of the reserve if the disk is full.'),

@@ -92,6 +92,8 @@ it('sums a bounded part of a long history in each round, and finds a change in a
   const today = Math.floor(START_MS / DAY_MS);
   const counts = new Map(Array.from({ length: 1_000 }, (_, ago) => [(today - ago) * DAY_MS, 100_000]));
   let daysRead = 0;
+  // As an external store, which has no hashes.
+  vi.spyOn(pair.site.archive, 'hashes').mockResolvedValue({ spans: [], byDay: new Map() });
   vi.spyOn(pair.site.archive, 'days').mockImplementation(async (_, [fromMs, toMs], call) => {
     const found = [...counts].filter(([ms]) => ms >= fromMs && ms < toMs);
     if (call === 'sum') daysRead += found.length;
@@ -111,6 +113,30 @@ it('sums a bounded part of a long history in each round, and finds a change in a
     }
     expect(pair.plan.due.filter(([ms]) => ms < START_MS - 5 * DAY_MS)).toEqual([[dayMs, dayMs + DAY_MS]]);
   }
+});
+
+it('sums only the days whose hash has changed', async () => {
+  const pair = await pairOf(engine, engine);
+  const timeOf = (ago: number): number => START_MS - ago * DAY_MS;
+  await pair.site.write(Array.from({ length: 100 }, (_, ago) => reading('a', timeOf(2 * ago + 2), { t: 1 })));
+  pair.plan.fromMs = 0;
+  await pair.reconciler().beginRound(START_MS, true);
+  const queries = vi.spyOn(pair.site.archive, 'days');
+  // A new reconciler has only the plan, as after a restart.
+  const reconciler = pair.reconciler();
+  const round = async () => {
+    queries.mockClear();
+    pair.plan.due = [];
+    await reconciler.beginRound(START_MS);
+    const due = pair.plan.due.filter(([fromMs, toMs]) => toMs - fromMs >= DAY_MS);
+    const summed = queries.mock.calls.flatMap(([, span, call]) => (call === 'sum' && span[0] < span[1] ? [span] : []));
+    expect(summed.reverse()).toEqual(due);
+    return due.map(([ms]) => Math.floor((START_MS - ms) / DAY_MS));
+  };
+  expect(await round()).toEqual([]);
+  await pair.site.write([reading('a', timeOf(150), { t: 2 }), reading('b', timeOf(31), { t: 1 })]);
+  expect(await round()).toEqual([150, 31]);
+  expect(await round()).toEqual([]);
 });
 
 it('sums more readings than one query may read', async () => {

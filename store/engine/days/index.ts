@@ -1,0 +1,1 @@
+export { DaySummaries, daysPath } from './summaries.ts';

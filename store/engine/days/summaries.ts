@@ -1,0 +1,173 @@
+import { dirname, join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { crc32, gunzipSync, gzipSync } from 'node:zlib';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../../core/files/index.ts';
+import type { DaySummary, StoreDays } from '../../../core/store-client/index.ts';
+import { type Span, union } from '../../../core/time/index.ts';
+import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
+import { toTimeNs } from '../era.ts';
+import { between } from '../read/index.ts';
+import { findPolicy, type StoreState } from '../state.ts';
+import type { DaysRequest } from '../types.ts';
+import { summarize } from './summarize.ts';
+import { DAY_NS, dayOf, dayVersions, nameSums } from './versions.ts';
+
+const DAY_MS = 86_400_000;
+const TURN_ROWS = 65_536;
+/** Looking up a series costs about as much as reading this many rows. */
+const SERIES_ROWS = 64;
+/** A restart repeats at most this much reading. */
+const UNSAVED_ROWS_MAX = 200_000;
+const ID_RANGES_MAX = 16;
+
+export const daysPath = (catalogueFile: string): string => join(dirname(catalogueFile), 'indexes', 'days-1');
+
+interface Entry {
+  version: number;
+  isHashed: boolean;
+  /** The number of fields, and the ranges of series ids, whose names `version` covers. */
+  fields: number;
+  ids: Span[];
+  summaries: DaySummary[];
+}
+
+/** Counts and hashes of past days. A day is read again only when its version changes. The saved copy can be lost at any time. */
+export class DaySummaries {
+  readonly #state: StoreState;
+  readonly #path: string;
+  readonly #nowNs: (policy: PolicyRecord) => bigint;
+  /** By measurement id. */
+  #known: Record<number, [day: number, entry: Entry][]> | undefined;
+  #unsavedRows = 0;
+  #queue: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(state: StoreState, path: string, nowNs: (policy: PolicyRecord) => bigint) {
+    this.#state = state;
+    this.#path = path;
+    this.#nowNs = nowNs;
+  }
+
+  /** Requests run one at a time, so that a day is read once. Rejects with LOG_CLOSED. */
+  read(request: DaysRequest): Promise<Pick<StoreDays, 'fromMs' | 'toMs' | 'summaries'>> {
+    const result = this.#queue.then(async () => {
+      const database = this.#state.catalogue.databases.get(request.database);
+      const policy = database && findPolicy(database, request.policy);
+      const measurement = policy?.measurements.get(request.measurement);
+      const from = policy?.durationNs ? Number((this.#nowNs(policy) - policy.durationNs) / BigInt(DAY_NS)) + 1 : null;
+      const to = Math.floor(request.nowMs / DAY_MS);
+      const isWanted = measurement !== undefined && !request.isAbandoned?.();
+      const summaries = isWanted
+        ? await this.#refresh(measurement, [from ?? Number.NEGATIVE_INFINITY, to], request)
+        : [];
+      return { fromMs: from && from * DAY_MS, toMs: to * DAY_MS, summaries };
+    });
+    this.#queue = result.then(() => this.#save()).catch(() => {});
+    return result;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#queue;
+  }
+
+  async #refresh(measurement: MeasurementRecord, days: Span, request: DaysRequest): Promise<DaySummary[]> {
+    this.#known ??= await readProtectedFile(this.#path)
+      .then((bytes): Record<number, [number, Entry][]> => JSON.parse(gunzipSync(bytes).toString()))
+      .catch(() => ({}));
+    const [known, { isHashed }] = [new Map(this.#known[measurement.id]), request];
+    const before = this.#versions(measurement, days, request);
+    const stale = new Map<number, Entry>();
+    const entries = before.days.map((day): [number, Entry] => {
+      const entry = known.get(day);
+      if (entry && entry.version === before.of(day, entry) && (entry.isHashed || !isHashed)) return [day, entry];
+      stale.set(day, { version: -1, isHashed, fields: measurement.fields.size, ids: [], summaries: [] });
+      return [day, stale.get(day) as Entry];
+    });
+    if (stale.size > 0) {
+      await this.#scan(measurement, stale, request);
+      const after = this.#versions(measurement, days, request);
+      for (const [day, entry] of stale)
+        if (after.of(day, entry) === before.of(day, entry)) entry.version = after.of(day, entry);
+    }
+    this.#known[measurement.id] = entries;
+    return entries.flatMap(([, entry]) =>
+      entry.isHashed === isHashed ? entry.summaries : entry.summaries.map((one) => ({ ...one, hash: 0 })),
+    );
+  }
+
+  #versions(measurement: MeasurementRecord, days: Span, { placement, ownersOf }: DaysRequest) {
+    const [versions, placed] = [dayVersions(this.#state.points, measurement, ...days), crc32(placement)];
+    const all = versions.size > 0 ? [...measurement.seriesByKey.values()] : [];
+    const keys = nameSums(all.map(({ id, key }) => [id, key]));
+    // Counts outlive a device's rename.
+    const places = nameSums(all.map((series) => [series.id, `${series.tags.get('site')}/${ownersOf(series)}`]));
+    const names = nameSums([...measurement.fields].map(([name, { id }]) => [id, name]));
+    const of = (day: number, { ids, fields, isHashed }: Entry): number =>
+      ids.reduce(
+        (sum, range) => sum + (isHashed ? keys : places)(...range),
+        (versions.get(day) ?? 0) + names(0, fields) + placed,
+      );
+    return { days: [...versions.keys()], of };
+  }
+
+  /** Reads series by series, as the chunks are sorted. The store may change between turns, so each turn starts a new read. */
+  async #scan(measurement: MeasurementRecord, stale: Map<number, Entry>, request: DaysRequest): Promise<void> {
+    const all = [...measurement.seriesByKey.values()].sort((a, b) => a.id - b.id);
+    let rows = 0;
+    for (const [from, to] of union(
+      [...stale.keys()].map((day) => [day, day + 1]),
+      [],
+    )) {
+      const range = { toNs: BigInt(to) * BigInt(DAY_NS) - 1n, isDescending: false, oldest: undefined };
+      for (const series of all) {
+        const place = { site: series.tags.get('site') ?? '', owners: request.ownersOf(series) };
+        for (let fromNs = BigInt(from) * BigInt(DAY_NS); ; rows = 0) {
+          if (this.#isClosed) throw new LatticeError('LOG_CLOSED', 'The store is closed.');
+          rows += SERIES_ROWS;
+          for (const run of this.#state.points.runs(measurement, series.id, { ...range, fromNs })) {
+            for (let at = run.from; at < run.to; ) {
+              const firstNs = run.timesNs[at] as number;
+              const [day, part] = [
+                dayOf(run.era, firstNs),
+                between(run, firstNs, firstNs - (firstNs % DAY_NS) + DAY_NS - 1),
+              ];
+              const [entry, key] = [stale.get(day), request.isHashed ? series.key : undefined];
+              if (entry) summarize(summaryIn(entry, series.id, day, place), part, measurement.fields, key);
+              at = part.to;
+            }
+            fromNs = toTimeNs(run.era, run.timesNs[run.to - 1] as number) + 1n;
+            rows += run.to - run.from;
+            this.#unsavedRows += run.to - run.from;
+            if (rows >= TURN_ROWS) break;
+          }
+          if (rows < TURN_ROWS) break;
+          await setImmediate();
+        }
+      }
+    }
+  }
+
+  /** Gzip adds a checksum. */
+  async #save(): Promise<void> {
+    if (this.#unsavedRows < UNSAVED_ROWS_MAX) return;
+    this.#unsavedRows = 0;
+    await writeProtectedFile(this.#path, gzipSync(JSON.stringify(this.#known)));
+  }
+}
+
+/** The summary for a series' points, which also notes its id. Ids must ascend. */
+function summaryIn(
+  { ids, summaries }: Entry,
+  id: number,
+  day: number,
+  place: Pick<DaySummary, 'site' | 'owners'>,
+): DaySummary {
+  const last = ids.at(-1);
+  if (last && (last[1] >= id || ids.length === ID_RANGES_MAX)) last[1] = id + 1;
+  else ids.push([id, id + 1]);
+  const known = summaries.findLast(({ site, owners }) => site === place.site && `${owners}` === `${place.owners}`);
+  if (known === undefined) summaries.push({ day, ...place, rows: 0, points: 0, numbered: 0, hash: 0 });
+  return known ?? (summaries.at(-1) as DaySummary);
+}
