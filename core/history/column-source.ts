@@ -1,7 +1,9 @@
 import { nextTurn } from '../collections/index.ts';
 import { type ReadScan, SCAN_VALUES_MAX } from '../store-client/index.ts';
+import { ALL_TIME } from './selection.ts';
 import { type FieldRow, PAGE_STEPS, PAGE_VALUES, type Scan, type SurveySource } from './source.ts';
 
+const PAGES_PER_TURN = 4;
 const DAY_MS = 86_400_000;
 
 export type PlainSource = SurveySource & Required<Pick<SurveySource, 'steps'>>;
@@ -11,24 +13,35 @@ export function columnSource(plain: PlainSource, read: ReadScan, site: string): 
   /** Requests grow, since many callers stop early. */
   async function* pages(scan: Scan, rest: SurveySource['rows'], valuesMax: number, stepMs?: number) {
     const { device, fields, level, toMs } = scan;
+    const readFrom = (fromMs: number) => read({ site, device, fields, level, fromMs, toMs, stepMs, valuesMax });
+    let ahead: ReturnType<ReadScan> | undefined;
     for (let { fromMs } = scan; fromMs < toMs && fields.length > 0; ) {
-      const page = await read({ site, device, fields, level, fromMs, toMs, stepMs, valuesMax });
+      const page = await (ahead ?? readFrom(fromMs));
       if (page === undefined) return yield* rest({ ...scan, fromMs });
+      // The store works on a long scan's next page meanwhile.
+      ahead =
+        fromMs > scan.fromMs && (stepMs || toMs < ALL_TIME.toMs) && page.nextMs !== undefined
+          ? readFrom(page.nextMs)
+          : undefined;
+      ahead?.catch(() => {});
       const [length, pageRows] = [page.columns[0]?.length ?? 0, Math.ceil(PAGE_VALUES / fields.length)];
       for (let from = 0; from < length; from += pageRows) {
-        if (from > 0) await nextTurn();
+        if (from > 0 && from % (PAGES_PER_TURN * pageRows) === 0) await nextTurn();
         yield rowsOf(page.columns, from, Math.min(length, from + pageRows));
       }
-      [fromMs, valuesMax] = [page.nextMs ?? toMs, Math.min(SCAN_VALUES_MAX, 4 * valuesMax)];
+      [fromMs, valuesMax] = [page.nextMs ?? toMs, Math.min(SCAN_VALUES_MAX, 32 * valuesMax)];
     }
   }
   /** Pages end where those of `plain` do, because a mean looks for bursts page by page. */
   async function* steps(scan: Scan, stepMs: number, rest = plain.steps): AsyncGenerator<FieldRow[]> {
     const page: FieldRow[] = [];
-    for await (const rows of pages(scan, (left) => rest(left, stepMs), SCAN_VALUES_MAX / 4, stepMs)) {
-      for (const row of rows) {
-        if (page.length > 0 && row[0] >= page[0]![0] + PAGE_STEPS * stepMs) yield page.splice(0);
-        page.push(row);
+    for await (const rows of pages(scan, (left) => rest(left, stepMs), SCAN_VALUES_MAX / 8, stepMs)) {
+      page.push(...rows);
+      while (page.length > 0) {
+        const endMs = page[0]![0] + PAGE_STEPS * stepMs;
+        const end = page.findIndex((row) => row[0] >= endMs);
+        if (end < 0) break;
+        yield page.splice(0, end);
       }
     }
     if (page.length > 0) yield page;
@@ -55,7 +68,14 @@ function rowsOf(columns: Float64Array[], from: number, to: number): FieldRow[] {
     if (columns.length === 2) rows.push([times![at]!, a![at]!]);
     else if (columns.length === 7 && !Number.isNaN(a![at]! + b![at]! + c![at]! + d![at]! + e![at]! + f![at]!))
       rows.push([times![at]!, a![at]!, b![at]!, c![at]!, d![at]!, e![at]!, f![at]!]);
-    else rows.push(columns.map((column) => (Number.isNaN(column[at]) ? null : column[at])) as FieldRow);
+    else {
+      const row: FieldRow = [times![at]!];
+      for (let place = 1; place < columns.length; place++) {
+        if (Number.isNaN(columns[place]![at])) row.push(null);
+        else row.push(columns[place]![at]!);
+      }
+      rows.push(row);
+    }
   }
   return rows;
 }

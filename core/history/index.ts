@@ -40,7 +40,7 @@ export {
   widened,
 } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
-export { chartMeans, exportMeans, stretchesOf } from './means/index.ts';
+export { chartMeans, eachStretch, exportMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { nearNames } from './near-names.ts';
 export { periodsOf } from './periods.ts';

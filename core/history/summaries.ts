@@ -24,15 +24,23 @@ export function summariesOf(source: Source, range: FieldRange, stepMs?: number):
   return summaryReader(source, range)(range, stepMs);
 }
 
-/** `summariesOf` for many ranges of one field. A part of the range read last shares its tiers, which take several queries to find. */
-export function summaryReader(source: Source, { device, field }: FieldRange) {
+/**
+ * `summariesOf` for many ranges of one field. A part of the range read last shares its tiers, which take several queries to find.
+ * `convert` applies where no steps are asked for.
+ */
+export function summaryReader(source: Source, { device, field }: FieldRange, convert = summariesIn) {
   let known: (TimeRange & { tiers: Tier[] }) | undefined;
   return async function* (range: TimeRange, stepMs?: number): AsyncGenerator<Summary[]> {
     if (known === undefined || range.fromMs < known.fromMs || range.toMs > known.toMs)
       known = { ...range, tiers: await tiersOf(source, { ...range, device, field }) };
     for (const tier of known.tiers) {
       const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
-      yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
+      yield* read(
+        source,
+        { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) },
+        stepMs,
+        stepMs ? summariesIn : convert,
+      );
     }
   };
 }
@@ -64,6 +72,12 @@ export async function hasExpired(source: Source, scan: Scan): Promise<boolean> {
 async function tiersOf(source: Source, range: FieldRange): Promise<Tier[]> {
   const all = { ...range, fromMs: bucketStart(range.fromMs, HOUR_MS), toMs: ALL_TIME.toMs };
   let tiers: Tier[] = [all];
+  if (source.hasRollups) {
+    // Usually the first hour still has all its readings.
+    const hour = { fromMs: all.fromMs, toMs: all.fromMs + HOUR_MS };
+    const count = await countIn(source, [{ ...all, level: '1h' }], hour);
+    if (count > 0 && count === (await countIn(source, tiers, hour))) return tiers;
+  }
   let firstMs: number | undefined;
   for (const level of levelsOf(source)) {
     firstMs = (await source.firstMs(scanOf(tiers[0] as Tier))) ?? firstMs;
@@ -86,18 +100,18 @@ async function countIn(source: Source, tiers: Tier[], { fromMs, toMs }: TimeRang
   return total;
 }
 
-async function* read(source: Source, tier: Tier, stepMs?: number): AsyncGenerator<Summary[]> {
+async function* read(source: Source, tier: Tier, stepMs?: number, convert = summariesIn): AsyncGenerator<Summary[]> {
   const steps = !tier.level && stepMs !== undefined ? source.steps?.(scanOf(tier), stepMs) : undefined;
   const widthMs = tier.level ? ROLLUP_BUCKET_MS[tier.level] : ((steps && stepMs) ?? 0);
-  for await (const rows of steps ?? source.rows(scanOf(tier))) yield summariesIn(rows, widthMs);
+  for await (const rows of steps ?? source.rows(scanOf(tier))) yield convert(rows, widthMs);
 }
 
-function summariesIn(rows: FieldRow[], widthMs: number): Summary[] {
+export function summariesIn(rows: FieldRow[], widthMs: number): Summary[] {
   return (rows as [number, number, ...number[]][]).map((row) => {
     const { 0: timeMs, 1: min } = row;
     if (row.length === 2) return { timeMs, widthMs, min, max: min, sum: min, count: 1, last: min };
-    const { 2: max = min, 3: sum = min, 4: count = 1, 5: last = max, 6: peakCount } = row;
-    if (peakCount && widthMs > 0) return { timeMs, widthMs, min, max, sum, count, last, peakCount };
+    const { 2: max = min, 3: sum = min, 4: count = 1, 5: last = max, 6: peakCount = 0 } = row;
+    if (peakCount > 0 && widthMs > 0) return { timeMs, widthMs, min, max, sum, count, last, peakCount };
     return { timeMs, widthMs, min, max, sum, count, last };
   });
 }

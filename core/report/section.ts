@@ -1,11 +1,11 @@
 import {
   ALL_TIME,
+  eachStretch,
   exportMeans,
   type FieldRange,
   hasExpired,
   periodsOf,
   type Source,
-  stretchesOf,
   summariesOf,
   type TimeRange,
 } from '../history/index.ts';
@@ -36,28 +36,26 @@ export async function sectionOf(series: Series, history: History): Promise<Secti
   const [gaps, bands] = [[] as TimeRange[], [] as Band[]];
   const summarizedUntilMs = new Map<number, number>();
   let [knownMs, pauseMs] = [series.fromMs, 5 * MINUTE_MS];
-  for await (const stretches of stretchesOf(history.source, series, history.nowMs, stepMs)) {
-    for (const span of stretches) {
-      const { min, max, widthMs } = span;
-      if (span.toMs - span.fromMs <= pauseMsMax) pauseMs = span.toMs - span.fromMs;
-      const fromMs = Math.max(span.fromMs, series.fromMs);
-      const heldUntilMs = Math.min(span.toMs, series.toMs);
-      const toMs = Math.min(heldUntilMs, span.fromMs + pauseMs);
-      if (fromMs < heldUntilMs) for (const check of checks) check.add({ fromMs, toMs: heldUntilMs, min, max });
-      if (fromMs >= toMs) continue;
-      if (fromMs > knownMs) gaps.push({ fromMs: knownMs, toMs: fromMs });
-      const band = bands.at(-1);
-      if (band === undefined || fromMs > knownMs || fromMs >= band.fromMs + HOUR_MS)
-        bands.push({ fromMs, toMs, min, max });
-      else {
-        band.toMs = toMs;
-        band.min = Math.min(band.min, min);
-        band.max = Math.max(band.max, max);
-      }
-      if (widthMs > 0) summarizedUntilMs.set(widthMs, toMs);
-      knownMs = Math.max(knownMs, toMs);
+  await eachStretch([history.source, series, history.nowMs, stepMs], (span) => {
+    const { min, max, widthMs } = span;
+    if (span.toMs - span.fromMs <= pauseMsMax) pauseMs = span.toMs - span.fromMs;
+    const fromMs = Math.max(span.fromMs, series.fromMs);
+    const heldUntilMs = Math.min(span.toMs, series.toMs);
+    const toMs = Math.min(heldUntilMs, span.fromMs + pauseMs);
+    if (fromMs < heldUntilMs) for (const check of checks) check.add({ fromMs, toMs: heldUntilMs, min, max });
+    if (fromMs >= toMs) return;
+    if (fromMs > knownMs) gaps.push({ fromMs: knownMs, toMs: fromMs });
+    const band = bands.at(-1);
+    if (band === undefined || fromMs > knownMs || fromMs >= band.fromMs + HOUR_MS)
+      bands.push({ fromMs, toMs, min, max });
+    else {
+      band.toMs = toMs;
+      band.min = Math.min(band.min, min);
+      band.max = Math.max(band.max, max);
     }
-  }
+    if (widthMs > 0) summarizedUntilMs.set(widthMs, toMs);
+    knownMs = Math.max(knownMs, toMs);
+  });
   if (knownMs < series.toMs) gaps.push({ fromMs: knownMs, toMs: series.toMs });
   for (const day of days)
     for (const gap of gaps) day.gapMs += Math.max(0, Math.min(gap.toMs, day.toMs) - Math.max(gap.fromMs, day.fromMs));

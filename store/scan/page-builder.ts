@@ -6,6 +6,9 @@ const MINUTE_NS = 60_000 * NS_PER_MS;
 /** A page ends after about this many stored rows, which take some 10 ms to read. */
 const ROWS_READ_MAX = 262_144;
 
+/** The page being built, row after row. Pages share it, since each is built without a pause. */
+const cells = new Float64Array(2 * SCAN_VALUES_MAX);
+
 type Values = Float64Array | undefined;
 
 /** Collects rows or steps from runs in order of time. A page ends only between milliseconds, or between steps. */
@@ -14,8 +17,7 @@ export class PageBuilder {
   rowsRead = 0;
   readonly #request: ScanRequest;
   readonly #width: number;
-  /** Row after row. */
-  readonly #cells: number[] = [];
+  #length = 0;
   #lastMs = Number.NaN;
   #minute = { era: Number.NaN, endNs: 0, count: 0 };
 
@@ -32,7 +34,7 @@ export class PageBuilder {
     for (let row = run.from; row < to; ) {
       let timeMs = eraMs + Math.floor(timesNs[row]! / NS_PER_MS);
       if (stepMs) timeMs = Math.floor(timeMs / stepMs) * stepMs;
-      if (timeMs !== this.#lastMs && (this.#cells.length >= valuesMax || this.rowsRead >= ROWS_READ_MAX)) {
+      if (timeMs !== this.#lastMs && (this.#length >= valuesMax || this.rowsRead >= ROWS_READ_MAX)) {
         this.nextMs = timeMs;
         break;
       }
@@ -41,7 +43,7 @@ export class PageBuilder {
       if (!stepMs) this.#addRow(columns, row);
       else if (columns.length === 1) end = this.#addReadings(run, columns[0], row, timeMs + stepMs - eraMs);
       else if (!this.#addRollup(columns, row)) return false;
-      if (this.#cells.length > 2 * SCAN_VALUES_MAX) return false;
+      if (this.#length > cells.length) return false;
       this.rowsRead += end - row;
       row = end;
     }
@@ -49,39 +51,53 @@ export class PageBuilder {
   }
 
   columns(): Float64Array[] {
-    const [cells, width] = [this.#cells, this.#width];
+    const width = this.#width;
     return Array.from({ length: width }, (_, at) => {
-      const column = new Float64Array(cells.length / width);
+      const column = new Float64Array(this.#length / width);
       for (let row = 0; row < column.length; row++) column[row] = cells[row * width + at] as number;
       return column;
     });
   }
 
   #addRow(columns: Values[], row: number): void {
-    if (columns.every((values) => values === undefined || Number.isNaN(values[row]))) return;
-    this.#cells.push(this.#lastMs);
-    for (const values of columns) this.#cells.push(values === undefined ? Number.NaN : values[row]!);
+    let hasValue = false;
+    cells[this.#length] = this.#lastMs;
+    for (let at = 0; at < columns.length; at++) {
+      const value = columns[at] === undefined ? Number.NaN : columns[at]![row]!;
+      cells[this.#length + 1 + at] = value;
+      hasValue ||= !Number.isNaN(value);
+    }
+    if (hasValue) this.#length += this.#width;
   }
 
   #addRollup(columns: Values[], row: number): boolean {
     const part = (at: number): number => columns[at]?.[row] ?? Number.NaN;
     if (!part(3)) return true;
-    this.#addStep(part(0), part(1), this.#sum() + part(2), part(3), part(4), 0);
+    const at = this.#step();
+    cells[at + 1] = Math.min(cells[at + 1]!, part(0));
+    cells[at + 2] = Math.max(cells[at + 2]!, part(1));
+    cells[at + 3]! += part(2);
+    cells[at + 4]! += part(3);
+    cells[at + 5] = part(4);
+    cells[at + 6] = -1;
     return !Number.isNaN(part(0) + part(1) + part(2) + part(4));
   }
 
   /** Adds the rows before `endMs` of the run's era, and returns the next row. */
-  #addReadings({ era, timesNs, to }: Run, values: Values, row: number, endMs: number): number {
+  #addReadings({ era, timesNs, to }: Run, values: Values, from: number, endMs: number): number {
     if (values === undefined) return to;
+    if (Number.isNaN(values[from])) return from + 1;
     if (this.#minute.era !== era) this.#minute = { era, endNs: 0, count: 0 };
-    const minute = this.#minute;
+    const at = this.#step();
     const endNs = endMs * NS_PER_MS;
-    let min = Number.POSITIVE_INFINITY;
-    let max = Number.NEGATIVE_INFINITY;
-    let sum = this.#sum();
+    let { endNs: minuteEndNs, count: inMinute } = this.#minute;
+    let min = cells[at + 1]!;
+    let max = cells[at + 2]!;
+    let sum = cells[at + 3]!;
     let count = 0;
-    let last = 0;
     let peak = 0;
+    let last = from;
+    let row = from;
     for (; row < to && timesNs[row]! < endNs; row++) {
       const value = values[row] as number;
       if (Number.isNaN(value)) continue;
@@ -89,32 +105,33 @@ export class PageBuilder {
       if (value > max) max = value;
       sum += value;
       count++;
-      last = value;
-      if (timesNs[row]! >= minute.endNs) {
-        minute.endNs = (Math.floor(timesNs[row]! / MINUTE_NS) + 1) * MINUTE_NS;
-        minute.count = 0;
+      last = row;
+      if (timesNs[row]! >= minuteEndNs) {
+        minuteEndNs = (Math.floor(timesNs[row]! / MINUTE_NS) + 1) * MINUTE_NS;
+        inMinute = 0;
       }
-      if (++minute.count > peak) peak = minute.count;
+      if (++inMinute > peak) peak = inMinute;
     }
-    if (count > 0) this.#addStep(min, max, sum, count, last, peak);
+    this.#minute.endNs = minuteEndNs;
+    this.#minute.count = inMinute;
+    cells[at + 1] = min;
+    cells[at + 2] = max;
+    cells[at + 3] = sum;
+    cells[at + 4]! += count;
+    cells[at + 5] = values[last]!;
+    if (cells[at + 6]! >= 0) cells[at + 6] = Math.max(cells[at + 6]!, peak);
     return row;
   }
 
-  /** The current step's sum so far. Continuing it makes the rounding independent of where chunks end. */
-  #sum(): number {
-    const at = this.#cells.length - this.#width;
-    return at >= 0 && this.#cells[at] === this.#lastMs ? this.#cells[at + 3]! : 0;
-  }
-
-  #addStep(min: number, max: number, sum: number, count: number, last: number, peak: number): void {
-    const cells = this.#cells;
-    const at = cells.length - this.#width;
-    if (at < 0 || cells[at] !== this.#lastMs) return void cells.push(this.#lastMs, min, max, sum, count, last, peak);
-    cells[at + 1] = Math.min(cells[at + 1]!, min);
-    cells[at + 2] = Math.max(cells[at + 2]!, max);
-    cells[at + 3] = sum;
-    cells[at + 4]! += count;
-    cells[at + 5] = last;
-    cells[at + 6] = peak && cells[at + 6]! && Math.max(cells[at + 6]!, peak);
+  /** Where the current step's cells start. Begins the step if it is new. */
+  #step(): number {
+    const at = this.#length;
+    if (at > 0 && cells[at - this.#width] === this.#lastMs) return at - this.#width;
+    cells[at] = this.#lastMs;
+    cells[at + 1] = Number.POSITIVE_INFINITY;
+    cells[at + 2] = Number.NEGATIVE_INFINITY;
+    cells[at + 3] = cells[at + 4] = cells[at + 6] = 0;
+    this.#length += this.#width;
+    return at;
   }
 }

@@ -1,6 +1,7 @@
 import type { Periods } from '../periods.ts';
 import type { Source } from '../source.ts';
 import { type FieldRange, summaryReader } from '../summaries.ts';
+import { packSteady } from './steady.ts';
 import { COARSE_STEP_MS, timelineOf } from './timeline.ts';
 import { MINUTE_MS, type PeriodMean, weightedMeans } from './weighted.ts';
 
@@ -14,7 +15,7 @@ export async function* exportMeans(
   periods: Periods,
   nowMs: number,
 ): AsyncGenerator<PeriodMean> {
-  const read = summaryReader(source, series);
+  const read = summaryReader(source, series, packSteady);
   const stepMs = (await isLarge(source, series)) ? Math.min(periods.stepMs, COARSE_STEP_MS) : undefined;
   yield* weightedMeans(
     timelineOf(read, series, { stepMs, minutesMax: Number.POSITIVE_INFINITY }),
@@ -27,7 +28,7 @@ export async function* exportMeans(
 async function isLarge(source: Source, series: FieldRange): Promise<boolean> {
   let readings = 0;
   for await (const rows of source.steps?.({ ...series, fields: [series.field] }, 60 * MINUTE_MS) ?? []) {
-    for (const [, , , , count] of rows) readings += Number(count);
+    for (const row of rows) readings += Number(row[4]);
     if (readings > EXACT_READINGS_MAX) return true;
   }
   return false;

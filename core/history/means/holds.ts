@@ -6,11 +6,11 @@ import type { Summary } from '../aggregate.ts';
  * readings nor one other outage defines it.
  */
 
-const GAP_MS_MIN = 5 * 60_000;
+export const GAP_MS_MIN = 5 * 60_000;
 const GAP_PAUSES = 3.5;
 /** Nearby pauses are those within this time, and two more on each side. */
-const NEAR_MS = 30 * 60_000;
-const NEAR_EXTRA = 2;
+export const NEAR_MS = 30 * 60_000;
+export const NEAR_EXTRA = 2;
 /** A load is idle at this share of an adjacent reading above `LOAD_MIN`, which no air temperature or percentage reaches. */
 const IDLE_SHARE = 0.002;
 const LOAD_MIN = 150;
@@ -72,7 +72,7 @@ function holdEndMs(all: Summary[], at: number, nowMs: number): number {
   const summary = all[at] as Summary;
   const lastMs = lastMsOf(summary);
   const nextMs = all[at + 1]?.timeMs ?? Math.max(nowMs, lastMs);
-  if (nextMs - lastMs <= GAP_MS_MIN) return nextMs;
+  if (nextMs - lastMs <= GAP_MS_MIN || summary.steady) return nextMs;
   const usualMs = usualPauseMs(all, at);
   if (nextMs - lastMs <= GAP_PAUSES * usualMs) return nextMs;
   // Before a gap, a reading counts until the next one was due.

@@ -1,4 +1,4 @@
 export { chartMeans } from './chart.ts';
 export { exportMeans } from './export.ts';
 export { limitTotals } from './limits.ts';
-export { stretchesOf } from './stretches.ts';
+export { eachStretch } from './stretches.ts';

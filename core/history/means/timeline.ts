@@ -39,10 +39,12 @@ export async function* timelineOf(
   yield await contextOf(read, (spanMs) => ({ fromMs: fromMs - spanMs, toMs: fromMs }));
   let minutesLeft = minutesMax;
   for await (const page of read({ fromMs, toMs }, stepMs)) {
+    if ((stepMs ?? 0) <= MINUTE_MS) {
+      yield page;
+      continue;
+    }
     await markBursts(read, page, stepMs);
-    const uneven = page.filter(
-      ({ widthMs }, at) => widthMs > MINUTE_MS && widthMs === stepMs && (page.length === 1 || isUneven(page, at)),
-    );
+    const uneven = page.filter(({ widthMs }, at) => widthMs === stepMs && (page.length === 1 || isUneven(page, at)));
     let done = 0;
     for (const group of Map.groupBy(uneven, ({ timeMs }) => bucketStart(timeMs, REREAD_SPAN_MS)).values()) {
       if (minutesLeft <= 0) break;
@@ -62,7 +64,6 @@ export async function* timelineOf(
  * is read by the minute, as a sample of them all.
  */
 async function markBursts(read: ReadSummaries, page: Summary[], stepMs = 0): Promise<void> {
-  if (stepMs <= MINUTE_MS) return;
   const even = page.filter(({ widthMs, min, max }, at) => widthMs === stepMs && min < max && !isUneven(page, at));
   if (even.length === 0) return;
   const { timeMs, count, peakCount = 0 } = even.reduce((one, other) => (other.count > one.count ? other : one));

@@ -2,6 +2,7 @@ import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
 import { type Hold, holdsOf } from './holds.ts';
+import { eachHold } from './steady.ts';
 
 export const MINUTE_MS = 60_000;
 const PARTIAL_BELOW = 0.99;
@@ -36,36 +37,39 @@ export async function* weightedMeans(
 ): AsyncGenerator<PeriodMean> {
   let open: Totals | undefined;
   let previous: Hold | undefined;
-  for await (const holds of holdsOf(pages, nowMs)) {
-    for (const hold of holds) {
-      const { timeMs, min, max, sum, count } = hold.summary;
-      if (timeMs >= range.fromMs && timeMs < range.toMs) {
-        if (open === undefined || timeMs >= open.toMs) {
-          if (open !== undefined) yield meanOf(open);
-          const { fromMs, toMs } = periods.at(timeMs);
-          open = {
-            fromMs,
-            toMs,
-            min,
-            max,
-            sum: 0,
-            count: 0,
-            integral: 0,
-            base: min,
-            coveredMs: 0,
-            excess: 0,
-            isEstimated: false,
-          };
-          if (previous !== undefined) integrate(open, previous);
-        }
-        open.min = Math.min(open.min, min);
-        open.max = Math.max(open.max, max);
-        open.sum += sum;
-        open.count += count;
-        integrate(open, hold);
+  const closed: Totals[] = [];
+  const add = (hold: Hold): void => {
+    const { timeMs, min, max, sum, count } = hold.summary;
+    if (timeMs >= range.fromMs && timeMs < range.toMs) {
+      if (open === undefined || timeMs >= open.toMs) {
+        if (open !== undefined) closed.push(open);
+        const { fromMs, toMs } = periods.at(timeMs);
+        open = {
+          fromMs,
+          toMs,
+          min,
+          max,
+          sum: 0,
+          count: 0,
+          integral: 0,
+          base: min,
+          coveredMs: 0,
+          excess: 0,
+          isEstimated: false,
+        };
+        if (previous !== undefined) integrate(open, previous);
       }
-      previous = hold;
+      open.min = Math.min(open.min, min);
+      open.max = Math.max(open.max, max);
+      open.sum += sum;
+      open.count += count;
+      integrate(open, hold);
     }
+    previous = hold;
+  };
+  for await (const holds of holdsOf(pages, nowMs)) {
+    eachHold(holds, add);
+    for (const totals of closed.splice(0)) yield meanOf(totals);
   }
   if (open !== undefined) yield meanOf(open);
 }
@@ -86,12 +90,24 @@ function integrate(totals: Totals, { summary, untilMs, isUneven, isAssumed }: Ho
 /** Hides the floating-point error of sums. */
 const rounded = (value: number): number => Number(value.toPrecision(12));
 
-function meanOf({ sum, integral, base, coveredMs, excess, isEstimated, ...period }: Totals): PeriodMean {
-  const mean = rounded(coveredMs > 0 ? base + integral / coveredMs : sum / period.count);
-  const coverage = Number((coveredMs / (period.toMs - period.fromMs)).toFixed(4));
+function meanOf({
+  sum,
+  integral,
+  base,
+  coveredMs,
+  excess,
+  isEstimated,
+  fromMs,
+  toMs,
+  min,
+  max,
+  count,
+}: Totals): PeriodMean {
+  const mean = rounded(coveredMs > 0 ? base + integral / coveredMs : sum / count);
+  const coverage = Number((coveredMs / (toMs - fromMs)).toFixed(4));
   const notes: PeriodMean['notes'] = [];
   if (coverage < PARTIAL_BELOW) notes.push('partial');
   if (isEstimated || excess > 0) notes.push('estimated');
-  if (mean < rounded(period.min) || mean > rounded(period.max)) notes.push('carried');
-  return { ...period, mean, coverage, notes };
+  if (mean < rounded(min) || mean > rounded(max)) notes.push('carried');
+  return { fromMs, toMs, min, max, count, mean, coverage, notes };
 }
