@@ -226,7 +226,7 @@ export class Keeper {
       signal.throwIfAborted();
       const { policy, before, added = [] } = page;
       if (before.length + added.length === 0) continue;
-      const text = await encodePage(page);
+      const text = await encodePage(page, this.#site.config);
       const hash = checksumOf(text);
       const same = known.find((ref) => ref.hash === hash);
       const ref = same ?? {

@@ -1,5 +1,6 @@
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { msOf } from '../../../core/history/index.ts';
 import { hashOf } from '../../../core/hub/history.ts';
 import type { Point, RollupLevel } from '../../../core/protocol/index.ts';
@@ -9,6 +10,7 @@ import { editedStores, levelsIn } from '../../edits/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { ALWAYS, assertStored } from '../history/editor.ts';
 import { dropSeries } from '../history/victoria-editor.ts';
+import { decryptPage, encryptPage } from './page-cipher.ts';
 import type { Deletion } from './records.ts';
 
 const [CHUNKS, PAGES] = ['lattice_hub_kept', 'lattice_hub_pages'];
@@ -33,9 +35,10 @@ const seriesOf = ({ site, id }: Deletion, measurement: string, policy?: string):
   policy,
 });
 
-export async function encodePage(page: Page): Promise<string> {
+/** Encrypted, since a reader without a scope can query every measurement. */
+export async function encodePage(page: Page, keys: SiteKeyRing): Promise<string> {
   const json = JSON.stringify(page, (_, value) => (typeof value === 'bigint' ? { '#': String(value) } : value));
-  return (await promisify(gzip)(json)).toString('base64url');
+  return encryptPage(await promisify(gzip)(json), keys).toString('base64url');
 }
 
 /** Keeps pages in the hub's store. A page has its points' retention policy and a later timestamp, so it never expires before them. */
@@ -75,7 +78,7 @@ export class Vault {
     return refs.sort((a, b) => b.atMs - a.atMs);
   }
 
-  /** Undefined if the page is incomplete. */
+  /** Undefined if the page is incomplete, or this node lacks its key. */
   async get(deletion: Deletion, { policy, atMs, hash }: PageRef): Promise<Page | undefined> {
     const [{ archive }, series] = [this, seriesOf(deletion, CHUNKS, policy)];
     const rows = archive.victoria
@@ -85,7 +88,9 @@ export class Vault {
     for (const [page, at, chunk = ''] of rows.map((row) => String(row['data']).split('.')))
       if (Number(page) === hash) chunks[Number(at)] = chunk;
     if (checksumOf(chunks.join('')) !== hash) return undefined;
-    const json = await promisify(gunzip)(Buffer.from(chunks.join(''), 'base64url'));
+    const plain = decryptPage(Buffer.from(chunks.join(''), 'base64url'), this.#site.config);
+    if (plain === undefined) return undefined;
+    const json = await promisify(gunzip)(plain);
     return JSON.parse(json.toString(), (_, value) => (value?.['#'] ? BigInt(value['#']) : value));
   }
 

@@ -1,3 +1,4 @@
+import { gunzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DAY_MS, HOUR_MS } from '../../../../core/hub/history.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
@@ -156,6 +157,22 @@ describe('on the embedded store', () => {
     await hub.call(HUB.undo, { id: hub.deletions.list().at(-1)?.id });
     await hub.prune(9);
     await hub.holds([reading('c', START_MS + HOUR_MS, { t: 1 })]);
+  });
+
+  it('encrypts the copy, and reads it after a key rotation', async () => {
+    const hub = await hubOn(await startEmbedded());
+    await hub.edit('1', ALL);
+    const chunks = await hub.read({ measurement: 'lattice_hub_kept' });
+    expect(chunks).not.toEqual([]);
+    for (const { fields } of chunks)
+      expect(() => gunzipSync(Buffer.from(String(fields['data']).split('.')[2]!, 'base64url'))).toThrow();
+    const [{ config }, { id }] = [hub.site, hub.deletions.list()[0]!];
+    const previousSiteKeys = [{ siteKey: config.siteKey, replacedMs: Date.now() }];
+    config.siteKey = 'another key of the hub';
+    expect(await hub.call(HUB.undo, { id })).toMatchObject({ undone: [{ restored: 0 }] });
+    config.previousSiteKeys = previousSiteKeys;
+    await hub.call(HUB.undo, { id });
+    await hub.holds(POINTS);
   });
 
   it('makes a change wait for room, and keeps nothing for live or repeated readings', async () => {
