@@ -85,7 +85,7 @@ export class HistorySource implements Source {
       if (this.#doc.read(PLAN)) await this.#onRetimed(...moved).catch(() => {});
     this.#stops.push(
       state.shared.state.onChange(({ collection, leaf }) => {
-        if (collection === 'edit' || (collection === COLLECTION && leaf !== PLAN)) this.#woken.abort();
+        if (collection === 'edit' || (collection === COLLECTION && leaf.startsWith(NOTES))) this.#woken.abort();
       }),
     );
     if (cluster.agreement === undefined) this.#onLeadership(true);

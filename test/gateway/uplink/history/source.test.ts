@@ -1,5 +1,8 @@
+import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { historyDocOf } from '../../../../gateway/uplink/history/doc.ts';
 import { HistorySource } from '../../../../gateway/uplink/history/source.ts';
+import { eventually } from '../../../support/eventually.ts';
 import { startNode } from '../../../support/hub.ts';
 import { memoryLog } from '../../edits/memory-log.ts';
 
@@ -20,4 +23,24 @@ it('asks once for a comparison after an edit that it learns of late', async () =
   await learn(0, 3);
   await source.next(100);
   expect(recheck.mock.calls).toEqual([[[2, 9]]]);
+});
+
+it("wakes for a node's request, but not for a saved position", async () => {
+  const { site } = await startNode({ sources: [], config: { uplink: {} } });
+  // Each pass of the loop reads the branch.
+  const get = vi.fn();
+  const source = new HistorySource(
+    site,
+    Object.defineProperty({ id: 'id', connectedMs: 0 }, 'branch', { get }) as never,
+  );
+  onTestFinished(() => source.stop());
+  await source.start();
+  await eventually(() => expect(get).toHaveBeenCalled());
+  get.mockClear();
+  historyDocOf(site).write('=position.a', 1);
+  await setImmediate();
+  expect(get).not.toHaveBeenCalled();
+  source.noteChanged();
+  await setImmediate();
+  expect(get).toHaveBeenCalled();
 });
