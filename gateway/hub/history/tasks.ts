@@ -176,7 +176,8 @@ export class HistoryTasks {
     for (const [fromMs, toMs] of spans) {
       const edit: HubEdit =
         given.kind === 'delete' ? { ...given, devices, fromMs, toMs } : { ...given, fromMs, atMs: toMs - 1 };
-      if ((await caller.beforeEdit?.(id, edit, signal)) === false) continue;
+      // An edit that was undone moves no pins or alert events either.
+      if ((await caller.beforeEdit?.(id, edit, signal)) === false) return;
       await this.#inEach((editor) => editor.apply(site, edit, signal), caller.drained?.());
       for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
     }

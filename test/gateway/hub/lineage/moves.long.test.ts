@@ -1,0 +1,43 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { HOUR_MS, type Task } from '../../../../core/hub/history.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
+import { JsonDoc } from '../../../../gateway/cluster/crdt/index.ts';
+import { type Caller, HistoryTasks } from '../../../../gateway/hub/history/tasks.ts';
+import { Moves } from '../../../../gateway/hub/lineage/moves.ts';
+import { startEmbedded } from '../../../store/servers.ts';
+import { pairOf, reading, START_MS } from '../history/pair.ts';
+
+const span: Span = [START_MS, START_MS + HOUR_MS];
+const MERGE: Task = {
+  type: 'edit',
+  id: '1',
+  isRepeated: false,
+  edit: { kind: 'merge', from: 'a', to: 'b', atMs: START_MS + 100 },
+};
+const at = (device: string, ms: number, t: number): Point => reading(device, START_MS + ms, { t });
+
+async function hubWith(stored: Point[], more: Partial<Caller> = {}) {
+  const server = await startEmbedded();
+  onTestFinished(async () => void (await server.stop()));
+  const engine = { driver: 'embedded', url: server.url } as const;
+  const { hub, caller, expectAtHub } = await pairOf(engine, engine);
+  const tasks = new HistoryTasks({ store: hub.config, copies: [] }, hub.store, hub.clock);
+  onTestFinished(() => tasks.close());
+  const state = new State({ replica: 'hub/a', stampMs: Date.now });
+  const doc = new JsonDoc({ state, write: (place, value) => void state.write(place, value) }, 'sites', 'shop');
+  await hub.write(stored);
+  function run(task: Task, points: Point[] = []) {
+    const ownership = { foreign: [], shared: [span], moves: new Moves(doc, 'first', async () => {}) };
+    return tasks.run({ ...caller, ownership, ...more }, { task, token: 1, isNumeric: false }, points);
+  }
+  return { run, write: hub.write, holds: expectAtHub };
+}
+
+it.each([true, false])('reports a move only if it is applied: %s', async (isApplied) => {
+  const onMoved = vi.fn();
+  const hub = await hubWith([at('a', 0, 1)], { onMoved, beforeEdit: async () => isApplied });
+  await hub.run(MERGE);
+  expect(onMoved).toHaveBeenCalledTimes(Number(isApplied));
+});
