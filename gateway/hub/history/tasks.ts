@@ -19,6 +19,7 @@ import { type Clock, delay, minus, type Span } from '../../../core/time/index.ts
 import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { Ownership } from '../lineage/lineage.ts';
+import { type Marks, marksOf, readMarks } from '../lineage/merge-marks.ts';
 import { mixedSpanOf } from '../lineage/moves.ts';
 import type { Guard } from '../readings/guard.ts';
 import { ALWAYS, type Editor, type HubEdit, type Rewrite, STAGED } from './editor.ts';
@@ -84,7 +85,10 @@ export class HistoryTasks {
       const stale = task.suspects.filter(
         ([key, hash, isAtSite]) => hash === 0 || (prints.get(key) === hash) !== isAtSite,
       );
-      const keys = stale.flatMap(([key, hash]) => (hash === 0 && caller.ownership?.moves.mergedKeysOf(key)) || key);
+      const [moves, marks] = [caller.ownership?.moves, await this.#marks(caller, task.span, isNumeric)];
+      const keys = stale.flatMap(([key, hash]) =>
+        hash === 0 && moves ? [key, ...moves.mergedKeysOf(key, marks)] : key,
+      );
       await this.#remove(
         caller,
         task.span,
@@ -93,7 +97,8 @@ export class HistoryTasks {
     } else if (task.type === 'write') {
       const { rejected } = await caller.write(isNumeric ? await this.#missing(caller, task.span, points) : points);
       const moves = task.isOrdered && this.#canDelete && !rejected ? caller.ownership?.moves : undefined;
-      const duplicates = await moves?.duplicatesOf(points, () => this.#read(caller, task.span), isNumeric);
+      const marks = await this.#marks(caller, task.span, isNumeric);
+      const duplicates = await moves?.duplicatesOf(points, () => this.#read(caller, task.span), isNumeric, marks);
       await this.#remove(caller, task.span, duplicates ?? []);
       if (rejected) ack.push(1);
     } else if (task.type === 'align') await this.#align(caller, task.moves);
@@ -127,6 +132,9 @@ export class HistoryTasks {
       else {
         const mixed =
           edit.kind === 'merge' && moves && !known ? await mixedSpanOf(this.#archive, caller.site, edit) : undefined;
+        if (mixed && !isDone)
+          for await (const marks of marksOf(this.#archive, caller.site, id, edit))
+            await this.#store.write(marks, signal);
         const move = { ...edit, token, mixed, ...known };
         await moves?.save(move);
         if (isDone) return;
@@ -240,6 +248,10 @@ export class HistoryTasks {
     const count = await this.#archive.count(series, span);
     charge(count);
     return count > 8 * PAGE_VALUES ? undefined : this.#archive.read(series, span);
+  }
+
+  async #marks({ site, ownership }: Caller, span: Span, isNumeric: boolean): Promise<Marks> {
+    return ownership?.moves.hasLostMerge ? readMarks(this.#archive, site, span, isNumeric) : new Map();
   }
 
   #hasToken({ site }: Caller, field: string, token: number): Promise<boolean> {

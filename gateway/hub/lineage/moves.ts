@@ -4,6 +4,7 @@ import type { Point } from '../../../core/protocol/index.ts';
 import { inBuckets, type Span } from '../../../core/time/index.ts';
 import type { Archive } from '../../archive/archive.ts';
 import type { JsonDoc } from '../../cluster/crdt/index.ts';
+import type { Marks } from './merge-marks.ts';
 
 const MOVES = '=moves';
 /** This many fit in a CRDT value. */
@@ -17,6 +18,7 @@ export interface AppliedMove {
   kind: 'rename' | 'merge';
   from: string;
   to: string;
+  atMs: number;
   installation: string;
   /** For a merge: outside this range, the readings of `to` are those of `from`. */
   mixed?: Span | undefined;
@@ -31,17 +33,23 @@ export class Moves {
   readonly #flush: () => Promise<void>;
   /** As of the start of the request. */
   readonly #related: Map<string, string[]>;
+  /** This installation's lost merges, and the names that the other moves relate. */
+  readonly #lost: AppliedMove[];
+  readonly #aliases: Map<string, string[]>;
 
   constructor(doc: JsonDoc, installation: string, flush: () => Promise<void>) {
     this.#doc = doc;
     this.#installation = installation;
     this.#flush = flush;
     this.#related = relatedNames(this.#all.map(({ from, to }) => [from, to]));
+    const isLost = (move: AppliedMove) => move.kind === 'merge' && move.installation === installation && move.lostMs;
+    this.#lost = this.#all.filter(isLost);
+    this.#aliases = relatedNames(this.#all.map((move) => (isLost(move) ? [] : [move.from, move.to])));
   }
 
   /** Resolves when it is durable. */
-  save({ token, kind, from, to, mixed, lostMs }: Omit<AppliedMove, 'installation'>): Promise<void> {
-    const move: AppliedMove = { token, kind, from, to, mixed, lostMs, installation: this.#installation };
+  save({ token, kind, from, to, atMs, mixed, lostMs }: Omit<AppliedMove, 'installation'>): Promise<void> {
+    const move: AppliedMove = { token, kind, from, to, atMs, mixed, lostMs, installation: this.#installation };
     this.#doc.write(MOVES, [...this.#all.filter((each) => each.token !== token), move].slice(-MOVES_KEPT));
     return this.#flush();
   }
@@ -50,16 +58,23 @@ export class Moves {
     return this.#all.find((move) => move.token === token);
   }
 
-  /** A reading's key under each name that a lost merge may have left it under. Undefined if there was none. */
-  mergedKeysOf(key: string): string[] | undefined {
+  get hasLostMerge(): boolean {
+    return this.#lost.length > 0;
+  }
+
+  /** The further keys under which a lost merge may have left a reading. */
+  mergedKeysOf(key: string, marks: Marks): string[] {
     const [device = '', time = ''] = key.split(' ');
-    const names = this.#related.get(device);
-    const atMs = Number(time) / (time.length > MS_DIGITS ? 1e6 : 1);
-    const isMerged = this.#all.some(
-      ({ kind, to, installation, lostMs = 0 }) =>
-        kind === 'merge' && atMs < lostMs && installation === this.#installation && names?.includes(to),
-    );
-    return isMerged ? names?.map((name) => `${name} ${time}`) : undefined;
+    if (!/^\d+$/.test(time)) return [];
+    const isNs = time.length > MS_DIGITS;
+    const timeMs = Number(BigInt(time) / (isNs ? 1_000_000n : 1n));
+    const times = this.#lost.flatMap(({ token, from, to, atMs }) => {
+      if (timeMs > atMs || !(this.#isSame(device, from) || this.#isSame(device, to))) return [];
+      if (!marks.has(`${token} ${time}`)) return time;
+      // A reading whose timestamp was taken went a nanosecond later.
+      return isNs && this.#isSame(device, from) ? String(BigInt(time) + 1n) : [];
+    });
+    return times.flatMap((each) => this.#related.get(device)?.map((name) => `${name} ${each}`) ?? []);
   }
 
   /** This installation's moves that are in force at the hub but not among the tokens, newest first. */
@@ -71,7 +86,12 @@ export class Moves {
    * The stored readings that are the `sent` ones under a name that another branch gave them. `sent` must have all of the site's
    * readings in each of its milliseconds.
    */
-  async duplicatesOf(sent: Point[], read: () => Promise<Point[] | undefined>, isNumeric: boolean): Promise<Point[]> {
+  async duplicatesOf(
+    sent: Point[],
+    read: () => Promise<Point[] | undefined>,
+    isNumeric: boolean,
+    marks: Marks,
+  ): Promise<Point[]> {
     const related = this.#related;
     const moved = new Set(this.#all.flatMap((move) => (this.#isInForce(move) ? [] : (related.get(move.from) ?? []))));
     const placeOf = (point: Point): string => `${related.get(point.tags['device'] as string)?.[0]} ${msOf(point)}`;
@@ -83,10 +103,22 @@ export class Moves {
     const keys = new Set(sent.map((point) => keyOf(point, isNumeric)));
     const repeats = (held: Point, original: Point): boolean =>
       held.tags['device'] !== original.tags['device'] &&
+      !this.#isTargetsOwn(keyOf(held, isNumeric), original.tags['device'] as string, marks) &&
       valuesOf([held, original], isNumeric).size === valuesOf([original], isNumeric).size;
     return ((await read()) ?? []).filter(
       (held) => !keys.has(keyOf(held, isNumeric)) && originals.get(placeOf(held))?.some((one) => repeats(held, one)),
     );
+  }
+
+  /** Whether the key had a reading of its own, beside the device's, when the device was merged into it. */
+  #isTargetsOwn(key: string, device: string, marks: Marks): boolean {
+    const [name = '', time] = key.split(' ');
+    const merges = this.#lost.filter(({ from, to }) => this.#isSame(device, from) && this.#isSame(name, to));
+    return merges.length > 0 && merges.every(({ token }) => marks.get(`${token} ${time}`));
+  }
+
+  #isSame(name: string, other: string): boolean {
+    return this.#aliases.get(name)?.includes(other) ?? name === other;
   }
 
   #isInForce({ installation, lostMs }: AppliedMove): boolean {

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { HOUR_MS, type Task } from '../../../../core/hub/history.ts';
+import { HOUR_MS, keyOf, type Task } from '../../../../core/hub/history.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
@@ -40,4 +40,26 @@ it.each([true, false])('reports a move only if it is applied: %s', async (isAppl
   const hub = await hubWith([at('a', 0, 1)], { onMoved, beforeEdit: async () => isApplied });
   await hub.run(MERGE);
   expect(onMoved).toHaveBeenCalledTimes(Number(isApplied));
+});
+
+it("deletes a reading from a lost merge, but not the other device's at the same time", async () => {
+  const [deleted, own, later] = [[at('a', 0, 1), at('a', 1, 2)], [at('b', 0, 7), at('b', 2, 8)], at('b', 200, 9)];
+  const hub = await hubWith([...deleted, ...own]);
+  await hub.run(MERGE);
+  await hub.write([later]);
+  await hub.run({ type: 'align', moves: [] });
+  const listed = [...deleted, at('a', 2, 3), at('a', 200, 4)];
+  for (const _ of ['first', 'repeated']) {
+    await hub.run({ type: 'prune', span, suspects: listed.map((one) => [keyOf(one, false), 0, false]) });
+    await hub.holds([...own, later]);
+  }
+});
+
+it('parts a lost merge of devices that had the same value at the same time', async () => {
+  const [resent, own] = [[at('a', 0, 4), at('a', 1, 4)], at('b', 0, 4)];
+  const hub = await hubWith([...resent, own]);
+  await hub.run(MERGE);
+  await hub.run({ type: 'align', moves: [] });
+  await hub.run({ type: 'write', span, isOrdered: true }, resent);
+  await hub.holds([...resent, own]);
 });
