@@ -58,7 +58,9 @@ export const hubDeletionSchema = z.object({
   site: name,
   kind: z
     .enum(['delete', 'rename', 'merge', 'correction', 'records'])
-    .describe('A correction removed or replaced single readings. `records` changed prices, limits or notes.'),
+    .describe(
+      'A correction removed or replaced single readings. `records` changed prices, limits, notes, units, kinds, calibrations or the time zone.',
+    ),
   state: z.enum(['kept', 'undoing', 'undone']),
   atMs: z.number(),
   expiresMs: z.number(),

@@ -62,11 +62,11 @@ export class SiteDirectory {
   }
 
   timeZone(site: string): string | undefined {
-    return this.#presentZone(site) ?? this.#options.past.lastTimeZone(site);
+    return this.presentZone(site) ?? this.#options.past.lastTimeZone(site);
   }
 
   /** Undefined until the present branch has described itself in full. */
-  #presentZone(site: string): string | undefined {
+  presentZone(site: string): string | undefined {
     const whole = this.#options.nodes.of(site).filter(({ wholeMs }) => wholeMs !== undefined);
     return whole.findLast(({ about }) => about?.timeZone)?.about?.timeZone;
   }
@@ -74,24 +74,21 @@ export class SiteDirectory {
   /** If this branch ends another, keeps that one's description and forgets its nodes. `stored` are the devices with readings. Throws STATE_FULL. */
   enter(site: string, branch: Branch, stored: string[] = []): void {
     const { past, nodes, clock } = this.#options;
-    const last = () => (this.#presentZone(site) ? { ...this.descriptions(site), stored } : undefined);
+    const last = () => (this.presentZone(site) ? { ...this.descriptions(site), stored } : undefined);
     if (past.enter(site, branch, clock.wallMs(), last)) nodes.forget(site);
   }
 
   /** The last branch stands in for one that has not described itself yet. */
   descriptions(site: string): Descriptions {
-    const devices = this.#presentZone(site) ? this.allDevices(site) : undefined;
+    const devices = this.presentZone(site) ? this.allDevices(site) : undefined;
     const past = this.#options.past.of(site, devices);
     return { timeZone: this.timeZone(site) ?? 'UTC', devices: devices ?? past[0]?.devices ?? new Map(), past };
   }
 
   /** Changes when the site's devices may have. */
   revision(site: string): string {
-    return String(
-      this.#reporting(site)
-        .map(({ revision }) => revision)
-        .sort(),
-    );
+    const revisions = this.#reporting(site).map(({ revision }) => revision);
+    return `${revisions.sort()} ${this.#options.past.head(site)?.reverts}`;
   }
 
   /** The devices that have reported, by name. */

@@ -100,6 +100,14 @@ export class NodeStates {
     if (found !== ahead) this.#write(site, node, AHEAD, found);
   }
 
+  /** Sets a device's JSON, or else the time zone. The digest then differs, so a node that is still connected sends its own again. */
+  revert(site: string, device: string | undefined, value: string | undefined): void {
+    for (const { node, about } of this.of(site)) {
+      if (device) this.#write(site, node, `${ITEM}device/${device}`, value ? [0, value] : undefined);
+      else if (about) this.#write(site, node, `${ITEM}about`, [0, JSON.stringify({ ...about, timeZone: value })]);
+    }
+  }
+
   forget(site: string): void {
     for (const node of this.of(site)) this.#remove(node);
   }

@@ -26,6 +26,8 @@ interface Head extends Branch {
   bytes: number;
   /** When a description last exceeded the limits. */
   droppedMs?: number;
+  /** Rises when an undo changes a description. */
+  reverts?: number;
 }
 
 /** Keeps how the ended branches of each site described their devices. */
@@ -79,6 +81,24 @@ export class PastDescriptions {
     return old !== undefined && isNew;
   }
 
+  /**
+   * Sets a device's JSON, or else the time zone, in the ended branches of one installation from the number `first` on. Returns whether
+   * that is the present installation.
+   */
+  revert(site: string, first: number, device: string | undefined, value: string | undefined): boolean {
+    const head = this.head(site);
+    const { installation } = this.#read<Branch>(`${site}/${first}`) ?? head ?? {};
+    for (let at = first; at < (head?.kept ?? 0); at++) {
+      const [key, branch] = [`${site}/${at}`, this.#read<Branch>(`${site}/${at}`)];
+      if (branch?.installation !== installation) continue;
+      if (device) this.#shared.write({ collection: COLLECTION, key, leaf: DEVICE + device }, value);
+      else this.#write(key, BRANCH, { ...branch, timeZone: value });
+      if (device && !value) this.#write(key, UNDESCRIBED + device, {});
+    }
+    if (head) this.#write(site, BRANCH, { ...head, reverts: (head.reverts ?? 0) + 1 });
+    return installation === head?.installation;
+  }
+
   lastTimeZone(site: string): string | undefined {
     return this.#read<Description>(`${site}/${(this.head(site)?.kept ?? 0) - 1}`)?.timeZone;
   }
@@ -94,7 +114,7 @@ export class PastDescriptions {
       const under = (prefix: string): Devices =>
         new Map(
           leaves.flatMap(({ leaf, value }) =>
-            leaf.startsWith(prefix) ? [[leaf.slice(prefix.length), JSON.parse(value as string)]] : [],
+            value && leaf.startsWith(prefix) ? [[leaf.slice(prefix.length), JSON.parse(value as string)]] : [],
           ),
         );
       const [devices, undescribed] = [under(DEVICE), new Set(under(UNDESCRIBED).keys())];

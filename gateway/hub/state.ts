@@ -7,6 +7,7 @@ import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../core/oper
 import type { UnitSystem } from '../../core/units/index.ts';
 import { openSource } from '../api/index.ts';
 import type { Site } from '../wiring/index.ts';
+import { DescriptionChanges } from './description-changes.ts';
 import { SiteDirectory } from './directory.ts';
 import { describeHistory } from './eras.ts';
 import { latestValues, withValues } from './latest-values.ts';
@@ -24,6 +25,8 @@ const TRANSIT_MS = 180_000;
 export class StateReceiver implements Receiver {
   readonly kind = SECTION.state;
   readonly directory: SiteDirectory;
+  readonly changes: DescriptionChanges;
+  openDeletion: ((from: Sender) => string) | undefined;
   readonly #site: Site;
   readonly #members: ReceiverContext['members'];
   readonly #nodes: NodeStates;
@@ -37,6 +40,8 @@ export class StateReceiver implements Receiver {
     const problemsOf = (name: string): string[] => context.parts.flatMap((part) => part.problemsOf?.(name) ?? []);
     this.#past = new PastDescriptions(site.state.shared);
     this.directory = new SiteDirectory({ nodes: this.#nodes, past: this.#past, members, clock, problemsOf });
+    const { shared } = site.state;
+    this.changes = new DescriptionChanges({ shared, directory: this.directory, nodes: this.#nodes, past: this.#past });
     const writer = context.receiver<ReadingsReceiver>(SECTION.live)?.writer;
     if (writer) writer.onLive = (from, points) => this.#knowsTime && this.#nodes.noteLive(from.site, from.node, points);
   }
@@ -45,7 +50,8 @@ export class StateReceiver implements Receiver {
     return this.#site.cluster.knowsTime && !this.#site.cluster.mayBeBehind;
   }
 
-  async onContact({ site, node, branch }: Sender): Promise<void> {
+  async onContact(from: Sender): Promise<void> {
+    const { site, node, branch } = from;
     try {
       if (branch) await this.#enter(site, branch);
       this.#nodes.noteContact(site, node);
@@ -53,19 +59,35 @@ export class StateReceiver implements Receiver {
       // This must not hold up the site's readings. Its state section fails with the same error, which is reported.
       if (codeOf(error) !== 'STATE_FULL') throw error;
     }
-    await this.#share.run(site, () => this.directory.contentsOf(site));
+    await this.#share.run(site, () => this.#review(from));
   }
 
-  async receive({ site, node, branch }: Sender, body: Uint8Array): Promise<Uint8Array> {
+  async receive(from: Sender, body: Uint8Array): Promise<Uint8Array> {
+    const { site, node, branch } = from;
     if (branch) await this.#enter(site, branch);
     const ack = await this.#share.run(site, () => {
       const section = stateSectionSchema.parse(decodeJson(body));
       const digest = this.#nodes.apply(site, node, section);
-      this.directory.contentsOf(site);
+      this.#review(from);
       return section.time && this.#knowsTime ? withTime(digest, this.#site.clock.wallMs()) : digest;
     });
     await this.#site.state.shared.flushed(SYNC_TIMEOUT_MS);
     return ack;
+  }
+
+  problemsOf(site: string): string[] {
+    return this.changes.full.has(site) ? ['The hub has no room to keep more earlier units and calibrations.'] : [];
+  }
+
+  /** Call it when the site's description may have changed. A lack of room must not hold up its alerts. */
+  #review(from: Sender): void {
+    this.directory.contentsOf(from.site);
+    try {
+      if (this.openDeletion) this.changes.note(from.site, this.openDeletion.bind(this, from));
+    } catch (error) {
+      if (codeOf(error) !== 'STATE_FULL') throw error;
+      this.changes.full.add(from.site);
+    }
   }
 
   /** Runs before a new branch's first readings are stored. A failing store must not hold up the site's alerts. */

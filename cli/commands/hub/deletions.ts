@@ -7,7 +7,7 @@ type Options = { data: string; json: boolean; site?: string; since?: string };
 const time = (ms?: number): string => (ms === undefined ? '–' : `${new Date(ms).toISOString().slice(0, 16)}Z`);
 const changeOf = ({ kind, devices, to }: HubDeletion): string =>
   kind === 'records'
-    ? 'change prices, limits or notes'
+    ? 'change settings or notes'
     : oneLine(`${kind} ${devices.join(', ')}${to ? ` to ${to}` : ''}`, 50);
 
 export async function listDeletions(options: Options, site?: string): Promise<number> {

@@ -10,6 +10,7 @@ import type { ReadingsReceiver } from '../readings/receiver.ts';
 import type { Receiver, ReceiverContext, ReceiverFactory } from '../receiver.ts';
 import type { RecordsReceiver } from '../records/receiver.ts';
 import { RecordStore } from '../records/store.ts';
+import type { StateReceiver } from '../state.ts';
 import { Keeper } from './keeper.ts';
 import { concerns, type Deletion, KEEP_MS, Records } from './records.ts';
 import { revert } from './undo.ts';
@@ -29,6 +30,7 @@ export class Deletions implements Receiver {
   readonly #vault: Vault;
   readonly #keeper: Keeper;
   readonly #writer: ReadingsReceiver['writer'];
+  readonly #state: StateReceiver;
   readonly #timer: Timer;
   readonly #stopping = new AbortController();
 
@@ -45,6 +47,8 @@ export class Deletions implements Receiver {
     if (outputOf(site.config.store).deletes || this.#vault.archive.victoria)
       this.#writer.guardOf = this.#keeper.guardOf;
     (context.receiver(SECTION.records) as RecordsReceiver).openDeletion = this.#keeper.openForRecords;
+    this.#state = context.receiver(SECTION.state) as StateReceiver;
+    this.#state.openDeletion = this.#keeper.openForRecords;
     const warn = (error: unknown) => site.log.warn({ reason: messageOf(error) }, "cannot expire sites' deletions");
     this.#timer = repeat(site.clock, HOUR_MS, () => this.sweep().catch(warn));
   }
@@ -76,8 +80,10 @@ export class Deletions implements Receiver {
       await records.saved();
       // A record's alert events follow the readings.
       if (to) store.forgetMoved(deletion.devices[0] as string, to);
-      if (isRecords) store.undo(id);
-      else
+      if (isRecords) {
+        store.undo(id);
+        this.#state.changes.undo(site, id);
+      } else
         restored = await revert(deletion, {
           vault,
           signal,
@@ -98,8 +104,10 @@ export class Deletions implements Receiver {
     for (const deletion of this.list()) {
       if (deletion.isKept) await this.#keeper.audit(deletion, true);
       if (cluster.timeTrust.doubt() || deletion.expiresMs > clock.wallMs() || deletion.state === 'undoing') continue;
-      if (deletion.kind === 'records') new RecordStore(state.shared, deletion.site).drop(deletion.id);
-      else await this.#vault.drop(deletion);
+      if (deletion.kind === 'records') {
+        new RecordStore(state.shared, deletion.site).drop(deletion.id);
+        this.#state.changes.drop(deletion.site, deletion.id);
+      } else await this.#vault.drop(deletion);
       if (deletion.state === 'kept') this.#records.remove(deletion);
       else this.#records.update(deletion, { isExpired: true, bytes: 0 });
     }

@@ -75,7 +75,7 @@ export class Keeper {
       ),
   });
 
-  /** The id under which the site's earlier prices, limits and notes are kept. Throws HUB_OVER_QUOTA. */
+  /** The id under which the site's earlier prices, limits, notes and descriptions are kept. */
   readonly openForRecords = (from: Sender): string => {
     const deletion = this.#openHourly(from, 'records');
     if (!deletion.isKept) this.audit(deletion).catch(() => {});
@@ -205,7 +205,8 @@ export class Keeper {
     const all = this.#records.of(site).filter(({ isExpired }) => !isExpired);
     const known = all.find((one) => one.id === id);
     if (known) return known;
-    if (all.length >= Math.max(QUOTA_DEFAULTS.seriesMax, quota.seriesMax ?? 0))
+    // A description cannot wait, since alerts travel with it. There is one such deletion an hour.
+    if (about.kind !== 'records' && all.length >= Math.max(QUOTA_DEFAULTS.seriesMax, quota.seriesMax ?? 0))
       throw new LatticeError(
         'HUB_OVER_QUOTA',
         `The hub keeps ${all.length} deletions of ${site}, the limit for its --series-max.`,

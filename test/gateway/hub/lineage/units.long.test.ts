@@ -20,7 +20,14 @@ it('keeps the past consumption of a meter that a reinstalled site has in another
       .slice(1)
       .map((line) => line.split(',').slice(7, 9).join(' '));
   expect(await consumption()).toEqual(['235 kWh', ' ']);
+  await estate.passHours(2);
+  await shop.cli('metric set meter used --unit L --kind total');
+  await eventually(async () => expect(await consumption()).toEqual(['235 L', ' ']));
   await shop.destroy();
+  const [{ id }] = (await hub.json('hub deletions')).deletions;
+  await eventually(async () => expect(await hub.cli('audit list --json')).toContain(id));
+  await hub.cli('hub undo', id);
+  expect(await consumption()).toEqual(['235 kWh', ' ']);
 
   const fresh = await estate.invite(await estate.install(), 'shop', '--history');
   const client = await connect(fresh, fresh.endpoints);
