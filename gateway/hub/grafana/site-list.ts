@@ -1,10 +1,9 @@
 import { hash } from 'node:crypto';
-import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
+import type { Point } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { type SensorListOptions, sensorPoints, sensorsOf } from '../../sensor-list/index.ts';
-import { everyDevice } from '../eras.ts';
-import { type Devices, describeDevices } from '../site-view.ts';
+import { type SensorListOptions, sensorPoints } from '../../sensor-list/index.ts';
 import { Budget } from './budget.ts';
+import { siteSensors } from './site-sensors.ts';
 import type { DescribedSite, SiteTask } from './task.ts';
 
 const DAY_MS = 86_400_000;
@@ -33,7 +32,7 @@ export class SiteList implements SiteTask {
     const [last, atMs, { store, descriptor }] = [this.#last, this.#clock.wallMs(), this.#output];
     const isRecent = atMs >= last.atMs && atMs < last.atMs + REWRITE_MS;
     if (isRecent && revision === last.revision) return;
-    const sensors = this.#sensorsIn(everyDevice(descriptions())).slice(0, seriesMax);
+    const sensors = siteSensors(this.#site, descriptions(), atMs).slice(0, seriesMax);
     const rows = sensors.map((sensor) => hash('sha1', JSON.stringify(sensor), 'buffer').readUIntBE(0, 6));
     const known = new Set(last.rows);
     const changed = rows.filter((row) => !known.has(row)).length;
@@ -43,7 +42,7 @@ export class SiteList implements SiteTask {
     }
     if (this.#written.isSpent || (changed > 0 && this.#changed.isSpent))
       throw new Error('Its labels change more often than its quota allows.');
-    const points = sensorPoints(this.#site, sensors, Math.floor(atMs / 1_000), descriptor);
+    const points = this.#pointsOf(sensors, Math.floor(atMs / 1_000));
     const [rejected] = (await store.write(points, signal)).rejected;
     this.#written.charge(points.length / (ROWS_MAX.writtenPerDay * seriesMax));
     if (descriptor.language === 'metricsql') this.#changed.charge(changed / (ROWS_MAX.changedPerMonth * seriesMax));
@@ -51,12 +50,20 @@ export class SiteList implements SiteTask {
     if (rejected) throw new Error(rejected.reason);
   }
 
-  /** Names become parts of the dashboards' queries, so only those that a local device could have are listed. */
-  #sensorsIn(devices: Devices): ReturnType<typeof sensorsOf> {
-    const { device, labelOf } = describeDevices(this.#site, devices);
-    const names = [...devices.keys()].filter(isMeshName).sort();
-    return names
-      .flatMap((name) => sensorsOf(name, device(name), labelOf(name)))
-      .filter(({ metric }) => isFieldName(metric));
+  /** InfluxQL has separate clauses for the charts and the current values. On VictoriaMetrics, an uncharted sensor is in neither. */
+  #pointsOf(sensors: ReturnType<typeof siteSensors>, since: number): Point[] {
+    const { descriptor } = this.#output;
+    const listOf = (isForCharts: boolean): Point[] => {
+      const rows = sensors.map(({ isUncharted, ...row }) =>
+        isUncharted && isForCharts ? { ...row, quantity: '-' } : row,
+      );
+      return sensorPoints(this.#site, rows, since, descriptor);
+    };
+    const charted = listOf(true);
+    if (descriptor.language === 'metricsql' || !sensors.some(({ isUncharted }) => isUncharted)) return charted;
+    const points = listOf(false);
+    const { list_latest: _latest, ...clauses } = (charted.at(-1) as Point).fields;
+    Object.assign((points.at(-1) as Point).fields, clauses);
+    return points;
   }
 }
