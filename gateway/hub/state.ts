@@ -4,6 +4,7 @@ import { SECTION } from '../../core/hub/sections.ts';
 import { stateSectionSchema, withTime } from '../../core/hub/state.ts';
 import type { HubMember } from '../../core/operations/hub.ts';
 import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../core/operations/sites.ts';
+import { waitAtMost } from '../../core/time/index.ts';
 import type { UnitSystem } from '../../core/units/index.ts';
 import { openSource } from '../api/index.ts';
 import type { Site } from '../wiring/index.ts';
@@ -18,6 +19,7 @@ import type { Branch, Receiver, ReceiverContext, Sender } from './receiver.ts';
 import { TimeShare } from './time-share.ts';
 
 const SYNC_TIMEOUT_MS = 10_000;
+const LIST_TIMEOUT_MS = 5_000;
 /** How long a live reading may take from a site to the hub's store. */
 const TRANSIT_MS = 180_000;
 
@@ -92,11 +94,18 @@ export class StateReceiver implements Receiver {
 
   /** Runs before a new branch's first readings are stored. A failing store must not hold up the site's alerts. */
   async #enter(site: string, branch: Branch): Promise<void> {
-    const list = async (): Promise<string[]> => {
+    let stored = [ANY_DEVICE];
+    const list = async (): Promise<void> => {
       const { source, readers } = openSource({ site, store: this.#site.config.store, clock: this.#site.clock });
-      return source.devices().finally(() => readers.map((reader) => reader.close()));
+      stored = await source.devices().finally(() => readers.map((reader) => reader.close()));
     };
-    this.directory.enter(site, branch, this.#past.isNew(site, branch) ? await list().catch(() => [ANY_DEVICE]) : []);
+    if (this.#past.isNew(site, branch))
+      await waitAtMost(
+        this.#site.clock,
+        LIST_TIMEOUT_MS,
+        list().catch(() => {}),
+      );
+    this.directory.enter(site, branch, stored);
   }
 
   /** Worst first. */
