@@ -12,11 +12,9 @@ export interface ScrubberOptions {
   log: Pick<Logger, 'info' | 'warn' | 'error'>;
 }
 
-/** Bytes verified between pauses, which limits scrubbing to 10 MB/s. */
-const TURN_BYTES = 256 * 1024;
-const TURN_PAUSE_MS = 25;
-/** The pause between passes grows with the store: a minute up to 0.7 MB, a day from 1 GB. */
-const REST = { msPerByte: 0.0864, msMin: 60_000, msMax: 86_400_000 };
+/** A turn each minute verifies about 750 MB a day. Beyond 22 GB they come faster, so that a pass takes a month, up to 10 MB/s. */
+const TURN = { bytes: 512 * 1024, pauseMsMax: 60_000, pauseMsMin: 50 };
+const PASS_MS_MAX = 30 * 86_400_000;
 /** `whole` is the rollup checker's interval, so that both share a wakeup of the store's thread. */
 const HEAL_WAIT_MS = { whole: 5_000, min: 2_000, max: 30_000 };
 /** The wait between repair attempts is at least this multiple of an attempt's duration, since one may compare the whole store. */
@@ -46,9 +44,9 @@ export class Scrubber {
     const { engine, clock } = this.#options;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      const isDone = engine.damage.scrub(TURN_BYTES);
-      const restMs = isDone ? Math.max(REST.msMin, engine.stats().chunkBytes * REST.msPerByte) : TURN_PAUSE_MS;
-      await delay(clock, Math.min(REST.msMax, restMs), signal);
+      const pauseMs = (PASS_MS_MAX * TURN.bytes) / engine.stats().chunkBytes;
+      await delay(clock, Math.max(TURN.pauseMsMin, Math.min(TURN.pauseMsMax, pauseMs)), signal);
+      if (!signal.aborted) engine.damage.scrub(TURN.bytes);
     }
   }
 

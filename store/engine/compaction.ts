@@ -1,21 +1,24 @@
-import type { PolicyRecord } from './catalogue/index.ts';
-import { toTimeNs } from './era.ts';
+import { monthStartNs } from './era.ts';
+import { Partitions } from './partitions.ts';
 import type { StoredFile } from './points.ts';
-import { type Deletion, deletedShare } from './read/index.ts';
 
 /*
- * Size-tiered compaction (O'Neil et al. 1996). Each flush leaves a small file that every query must check, so four or more
- * adjacent files of similar size are merged; a point is rewritten once per fourfold growth. Only adjacent files merge, to
- * preserve write order. A damaged file is skipped until its points are restored from a replica or an operator accepts the loss.
+ * Size-tiered compaction (O'Neil et al. 1996) within time partitions. A file that spans partitions is split, and its parts keep its
+ * generation. Only files that are adjacent in a partition merge, to preserve write order. A damaged file is skipped until its
+ * points are restored from a replica or an operator accepts the loss.
  */
-const FILES_MIN = 4;
-const FILES_MAX = 16;
-const GROWTH = 4;
-const TIER_BYTES = 256 * 1024;
+const MERGES = {
+  open: { filesMin: 4, filesMax: 16, largestShareMax: 0.4, countedBytesMin: 2_048 },
+  /** A past month becomes one file, which stays until late points make up a tenth of the month. */
+  past: { filesMin: 2, filesMax: 64, largestShareMax: 0.9, countedBytesMin: 0 },
+  all: { filesMin: 2, filesMax: Number.POSITIVE_INFINITY, largestShareMax: 1, countedBytesMin: 0 },
+};
+/** A larger file is split in steps, from its end. Steps shrink with the free space, but each adds files. */
+const SPLIT = { bytesMax: 32 * 1024 * 1024, stepsMax: 64 };
 /** The most rows in a merged file; larger merges are slow and gain nothing. */
 const ROWS_MAX = 64_000_000;
 /** A file expires with its newest point, so it may span at most a quarter of the retention period. */
-const PARTS_OF_RETENTION = 4n;
+export const PARTS_OF_RETENTION = 4n;
 
 /** A duration of 0 keeps points forever. */
 export interface Retention {
@@ -23,45 +26,63 @@ export interface Retention {
   nowNs: bigint;
 }
 
-/** Picks the next files to merge, if any, from one policy's files in generation order. */
-export function filesToMerge(
-  files: readonly StoredFile[],
+export interface Rewrite {
+  inputs: readonly StoredFile[];
+  /** The months of each output. Default: one output. */
+  parts?: (readonly number[])[];
+  /** The chunks before this one stay in the only input. */
+  firstChunk?: number;
+}
+
+/** The free space that a rewrite needs. */
+export function bytesOf({ inputs, firstChunk = 0 }: Rewrite): number {
+  return inputs.reduce((sum, { file }) => sum + file.entries.bytesFrom(firstChunk), 0);
+}
+
+/** The rewrites that are due among one policy's files, given in generation order. Without `stepBytes`, files are split whole. */
+export function* dueRewrites(
+  all: readonly StoredFile[],
   retention: Retention,
-  wanted: 'similar' | 'all',
-): readonly StoredFile[] {
-  if (wanted === 'all') return longest(files, retention, 2, files.length);
-  const tierOf = ({ file }: StoredFile): number =>
-    Math.max(0, Math.floor(Math.log(file.bytes / TIER_BYTES) / Math.log(GROWTH)));
-  const highest = Math.max(0, ...files.map(tierOf));
-  for (let tier = 0; tier <= highest; tier++) {
-    let start = 0;
-    for (let at = 0; at <= files.length; at++) {
-      const file = files[at];
-      if (file !== undefined && tierOf(file) <= tier) continue;
-      const found = longest(files.slice(start, at), retention, FILES_MIN, FILES_MAX);
-      if (found.length > 0) return found;
-      start = at + 1;
-    }
+  { isFull, stepBytes }: { isFull: boolean; stepBytes: number | undefined },
+): Generator<Rewrite> {
+  const partitions = new Partitions(all);
+  const toSplit = [...partitions.mixed].filter(({ file }) => !file.isDamaged);
+  const newest = all.at(-1)?.generation;
+  for (const [month, files] of partitions.files) {
+    // An import may still be filling a month that the last flush added to.
+    const isFilling = files.findIndex(({ generation }) => generation === newest) > 0;
+    const hasEnded = month !== 'sparse' && monthStartNs(month + 1) <= retention.nowNs;
+    const isWhole = !toSplit.some((stored) => files.includes(stored));
+    const rule = isWhole && isFull ? 'all' : isWhole && hasEnded && !isFilling ? 'past' : 'open';
+    const inputs = longest(files, partitions.mixed, retention, MERGES[rule]);
+    if (inputs.length > 0) yield { inputs };
   }
-  return [];
+  for (const stored of toSplit.reverse()) {
+    const { entries, bytes } = stored.file;
+    const step =
+      stepBytes === undefined ? bytes : Math.max(bytes / SPLIT.stepsMax, Math.min(SPLIT.bytesMax, stepBytes));
+    let firstChunk = entries.count - 1;
+    while (firstChunk > 0 && entries.bytesFrom(firstChunk - 1) <= step) firstChunk--;
+    yield { inputs: [stored], parts: [...partitions.of(stored.months).values()], firstChunk };
+  }
 }
 
 /** The first run of adjacent mergeable files, as long as the limits allow. */
 function longest(
   files: readonly StoredFile[],
+  mixed: ReadonlySet<StoredFile>,
   { durationNs, nowNs }: Retention,
-  least: number,
-  most: number,
+  { filesMin, filesMax, largestShareMax, countedBytesMin }: typeof MERGES.open,
 ): readonly StoredFile[] {
-  for (let start = 0; start + least <= files.length; start++) {
-    let end = start;
+  for (let start = 0; start + filesMin <= files.length; start++) {
+    let [end, bestEnd, bytes, largest] = [start, start, 0, 0];
     let rows = 0;
     let firstNs = (files[start] as StoredFile).firstNs;
     let lastNs = (files[start] as StoredFile).lastNs;
     let goesFirstNs = lastNs;
-    while (end < files.length && end - start < most) {
+    while (end < files.length && end - start < filesMax) {
       const next = files[end] as StoredFile;
-      if (next.file.isDamaged) break;
+      if (next.file.isDamaged || mixed.has(next)) break;
       rows += next.rows;
       if (next.firstNs < firstNs) firstNs = next.firstNs;
       if (next.lastNs > lastNs) lastNs = next.lastNs;
@@ -73,54 +94,12 @@ function longest(
       const isTooLong = durationNs !== 0n && spanNs > partNs && lastNs - goesFirstNs > partNs;
       if (rows > ROWS_MAX || isTooLong) break;
       end++;
+      bytes += Math.max(next.file.bytes, countedBytesMin);
+      largest = Math.max(largest, next.file.bytes, countedBytesMin);
+      // The output takes the last generation, so another file of that generation would no longer be newer than the first inputs.
+      if (largest <= largestShareMax * bytes && files[end]?.generation !== next.generation) bestEnd = end;
     }
-    if (end - start >= least) return files.slice(start, end);
+    if (bestEnd - start >= filesMin) return files.slice(start, bestEnd);
   }
   return [];
-}
-
-export function isExpired({ file, lastNs }: StoredFile, { durationNs, nowNs }: Retention): boolean {
-  return durationNs !== 0n && file.isComplete && lastNs < nowNs - durationNs;
-}
-
-/** A policy's current series and deletions, by measurement id. */
-export type Contents = ReadonlyMap<number, { series: ReadonlySet<number>; deletions: readonly Deletion[] }>;
-
-export function contentsOf({ measurements }: PolicyRecord): Contents {
-  return new Map(
-    [...measurements.values()].map(({ id, seriesByKey, deletions }) => {
-      const series = new Set<number>();
-      for (const one of seriesByKey.values()) series.add(one.id);
-      return [id, { series, deletions }];
-    }),
-  );
-}
-
-/** Estimates the share of a file's bytes that is expired, dropped or deleted, as if each chunk's rows were evenly spread. */
-export function goneShare(stored: StoredFile, { durationNs, nowNs }: Retention, contents: Contents): number {
-  const { file, firstNs, generation } = stored;
-  if (file.isDamaged) return 0;
-  const { entries } = file;
-  const oldestNs = nowNs - durationNs;
-  const hasExpired = durationNs !== 0n && firstNs < oldestNs;
-  const shareOf = (at: number): number => {
-    const span = { era: entries.era(at), firstNs: entries.firstNs(at), lastNs: entries.lastNs(at) };
-    const measurement = contents.get(entries.measurement(at));
-    const [first, last] = [entries.firstSeries(at), entries.lastSeries(at)];
-    if (measurement === undefined || (first === last && !measurement.series.has(first))) return 1;
-    const expiredNs = hasExpired ? Math.max(0, Number(oldestNs - toTimeNs(span.era, span.firstNs))) : 0;
-    let share = expiredNs / (span.lastNs - span.firstNs + 1);
-    for (const deletion of measurement.deletions) {
-      // A file written after the deletion no longer has those points.
-      if (share < 1 && generation <= deletion.generation && file.id < deletion.id)
-        share += deletedShare(span, [first, last], deletion);
-    }
-    return Math.min(1, share);
-  };
-  let [gone, all] = [0, 0];
-  for (let at = 0; at < entries.count; at++) {
-    gone += shareOf(at) * entries.payloadBytes(at);
-    all += entries.payloadBytes(at);
-  }
-  return gone / all;
 }

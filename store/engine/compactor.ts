@@ -4,12 +4,16 @@ import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { assertRoom, freeBytesOf, isSameDisk, keepBytesFor } from '../../core/files/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { CatalogueChange, PolicyRecord } from './catalogue/index.ts';
-import { type Contents, contentsOf, filesToMerge, goneShare, isExpired, type Retention } from './compaction.ts';
+import { readFieldIndex, shortenChunkFile } from './chunks/index.ts';
+import { bytesOf, dueRewrites, type Retention, type Rewrite } from './compaction.ts';
+import { monthStartNs } from './era.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
+import { goneIn, isCovered, isExpired } from './gone.ts';
 import { collectDroppedTables } from './head/index.ts';
 import { chunkPath, type FileDamage, type JobResult, type JobRunner, type Places } from './maintenance/index.ts';
 import { filesOf, mergeOf } from './plan-jobs.ts';
 import { type Batch, openFile, type StoredFile } from './points.ts';
+import type { Deletion } from './read/index.ts';
 import type { Reserve } from './reserve.ts';
 import type { StoreState } from './state.ts';
 
@@ -32,6 +36,14 @@ export interface CompactorOptions {
 const RETRY_MS = 5_000;
 /** A file is rewritten once this share of it is gone. Otherwise one future point would keep a whole file. */
 const GONE_SHARE_MIN = { usual: 0.5, onLowDisk: 0.05 };
+/** It is also rewritten under this many tombstones, since every read checks them. */
+const TOMBSTONES_MAX = 64;
+/** A rewrite holds its points twice for a while. On a low disk, it may take this share of the free space. */
+const FREE_SHARE_MAX = 1 / 8;
+/** `rest` flushes a head of this size, so that a quiet site neither holds days of points in memory nor replays them. */
+const RESTING_HEAD_BYTES = 4 * 1024 * 1024;
+/** A smaller file is read quickly enough without a field index. */
+const INDEXED_ROWS_MIN = 4_096;
 
 /** Background maintenance: seals (flushes) in-memory points to chunk files, merges files and removes expired ones. */
 export class Compactor {
@@ -48,6 +60,10 @@ export class Compactor {
   #failure: LatticeError | undefined;
   /** The wait before a failed flush is retried. */
   #backoff: { end: AbortController; ended: Promise<void> } | undefined;
+  /** False after a failure, since each further attempt would copy the same chunks again. */
+  #canShorten = true;
+  #isTidyQueued = false;
+  readonly #indexed = new WeakSet<StoredFile>();
   seals = 0;
   compactions = 0;
   /** Sweeps that are queued or running. They may be using space that the reserve has lent. */
@@ -96,16 +112,38 @@ export class Compactor {
     }
   }
 
-  /** Merges each policy's files into as few as possible. */
+  /** Call at startup and every few minutes. Frees idle memory, and resumes the rewrites that are due. */
+  rest(): void {
+    const { points } = this.#state;
+    points.cache.dropIdle();
+    if (points.active.memory.bytes >= RESTING_HEAD_BYTES && this.#sealing === undefined) this.#state.freeze();
+    this.sealIfDue();
+    void this.tidy();
+  }
+
+  /** Splits, merges and indexes files in steps, between which other jobs can run. A failed step waits for the next call. */
+  async tidy(): Promise<void> {
+    for (let hasMore = true; hasMore && !this.#isTidyQueued; ) {
+      this.#isTidyQueued = true;
+      hasMore = await this.#queue(async () => {
+        this.#isTidyQueued = false;
+        return (await this.#rewriteSome(false)) || this.#indexOne();
+      }).catch(() => false);
+    }
+  }
+
+  /** Merges each partition's files into as few as possible, without their expired and deleted points. */
   async compact(): Promise<void> {
     await this.seal();
     await this.#queue(async () => {
+      const before = new Set(this.#state.points.files);
+      while (await this.#rewriteSome(true));
       for (const policy of this.#policies()) {
-        for (;;) {
-          const files = filesToMerge(this.#filesOf(policy), this.#retentionOf(policy), 'all');
-          if (files.length === 0) break;
-          await this.#assertMergeFits(files);
-          await this.#merge(policy, files);
+        // The estimate misses a dropped series that shares its chunks.
+        const hasDropped = [...policy.measurements.values()].some((one) => one.seriesByKey.size < one.nextSeries);
+        for (const { file, share, tombstones } of this.#goneIn(policy, false)) {
+          const isStale = before.has(file) && (hasDropped || share > 0 || tombstones > 0);
+          if (isStale && (await this.#fits({ inputs: [file] }, true))) await this.#merge(policy, { inputs: [file] });
         }
       }
     });
@@ -119,8 +157,8 @@ export class Compactor {
       return policy === undefined || isExpired(file, this.#retentionOf(policy));
     };
     const { reserve } = this.#options;
-    const shareMin = GONE_SHARE_MIN[(await reserve.isDiskLow()) ? 'onLowDisk' : 'usual'];
-    if (!points.files.some(isGone) && this.#filesToShrink(shareMin).length === 0) return 0;
+    const isDiskLow = await reserve.isDiskLow();
+    if (!points.files.some(isGone) && this.#filesToShrink(isDiskLow).length === 0) return 0;
     this.activeSweeps++;
     // Queued behind compactions, which may be reading these files.
     return this.#queue(async () => {
@@ -130,15 +168,16 @@ export class Compactor {
         await reserve.release();
         await this.#note([...gone].map(({ file }) => ['dropFile', file.id] as const));
         points.removeFiles(gone);
+        for (const policy of this.#policies()) this.#forgetDeletions(policy);
       }
       let went = before - points.fileRows;
-      for (const { file, leftBytes } of this.#filesToShrink(shareMin)) {
+      for (const { file, leftBytes } of this.#filesToShrink(isDiskLow)) {
         if ((await reserve.freeBytes()) + (await reserve.size()) < leftBytes) break;
         // The margin is for an estimate that is too low.
         await reserve.release(Math.min(file.file.bytes, 2 * leftBytes));
         const policy = this.#policyOf(file);
         if (policy !== undefined && !this.#closing.signal.aborted)
-          went += file.rows - (await this.#merge(policy, [file]));
+          went += file.rows - (await this.#merge(policy, { inputs: [file] }));
       }
       return went;
     }).finally(() => this.activeSweeps--);
@@ -161,7 +200,7 @@ export class Compactor {
     return this.#queue(async () => {
       const stored = this.#state.points.files.find(({ file }) => file.id === id);
       const policy = stored && this.#policyOf(stored);
-      if (stored && policy) await this.#merge(policy, [stored], expendable);
+      if (stored?.file.needsRewrite && policy) await this.#merge(policy, { inputs: [stored] }, expendable);
     });
   }
 
@@ -207,7 +246,7 @@ export class Compactor {
     }
     // Cleared synchronously, so that a batch queued before this promise settles starts a new flush.
     this.#sealing = undefined;
-    this.#queue(() => this.#mergeSome()).catch(() => {});
+    void this.tidy();
   }
 
   async #sealOne(batch: Batch): Promise<void> {
@@ -292,40 +331,60 @@ export class Compactor {
     return done;
   }
 
-  async #mergeSome(): Promise<void> {
+  /** Does one rewrite in each policy that has one due. Returns whether there was any. */
+  async #rewriteSome(isFull: boolean): Promise<boolean> {
+    let hasWorked = false;
     for (const policy of this.#policies()) {
-      for (;;) {
-        if (this.#closing.signal.aborted) return;
-        const files = filesToMerge(this.#filesOf(policy), this.#retentionOf(policy), 'similar');
-        if (files.length === 0) break;
-        try {
-          await this.#assertMergeFits(files);
-        } catch {
-          // The next policy's merges may be small enough.
-          break;
-        }
-        await this.#merge(policy, files);
+      // The margin is for the log, which grows meanwhile.
+      const stepBytes = this.#canShorten ? 0.9 * FREE_SHARE_MAX * (await this.#options.reserve.freeBytes()) : undefined;
+      for (const rewrite of dueRewrites(this.#filesOf(policy), this.#retentionOf(policy), { isFull, stepBytes })) {
+        if (!(await this.#fits(rewrite, isFull))) continue;
+        if (this.#closing.signal.aborted) this.#assertWorking();
+        await this.#merge(policy, rewrite);
+        hasWorked = true;
+        break;
       }
     }
+    return hasWorked;
   }
 
-  /** A merge holds its points twice for a while. On a low disk, only small ones go on. Rejects with DISK_FULL. */
-  async #assertMergeFits(files: readonly StoredFile[]): Promise<void> {
-    const bytes = files.reduce((sum, { file }) => sum + file.bytes, 0);
-    const freeBytes = await this.#options.reserve.freeBytes();
-    if (bytes > freeBytes / 8) assertRoom('the store', freeBytes, bytes, keepBytesFor());
+  /** Rejects with DISK_FULL instead of returning false if `isRequired`. */
+  async #fits(rewrite: Rewrite, isRequired: boolean): Promise<boolean> {
+    const [bytes, freeBytes] = [bytesOf(rewrite), await this.#options.reserve.freeBytes()];
+    if (bytes <= FREE_SHARE_MAX * freeBytes) return true;
+    if (isRequired) assertRoom('the store', freeBytes, bytes, keepBytesFor());
+    return isRequired || freeBytes - bytes >= keepBytesFor();
+  }
+
+  /** Reads back one file of a past month that has no field index, which writes one. Returns whether there was such a file. */
+  async #indexOne(): Promise<boolean> {
+    const { places, compactor, expiry } = this.#options;
+    const { points } = this.#state;
+    const nowNs = expiry.nowNs();
+    for (const stored of points.files) {
+      const { file, rows, months } = stored;
+      if (this.#indexed.has(stored) || rows < INDEXED_ROWS_MIN || monthStartNs(Math.min(...months) + 1) > nowNs)
+        continue;
+      this.#indexed.add(stored);
+      if (this.#closing.signal.aborted || file.needsRewrite || readFieldIndex(file)) continue;
+      const { faulty = [] } = await compactor.run({ type: 'check', places, files: [file.id] });
+      points.reopenFiles(faulty);
+      return readFieldIndex(file) !== undefined;
+    }
+    return false;
   }
 
   /** Returns the number of points written. If an input turns out to be damaged, all inputs are kept. */
-  async #merge(policy: PolicyRecord, inputs: readonly StoredFile[], expendable?: FileDamage): Promise<number> {
+  async #merge(policy: PolicyRecord, { inputs, parts, firstChunk }: Rewrite, expendable?: FileDamage): Promise<number> {
     const { places, compactor } = this.#options;
     const { points, catalogue } = this.#state;
-    const id = catalogue.newId();
     const result = await compactor.run({
       type: 'compact',
       places,
       expendable,
-      ...mergeOf(policy, inputs, { id, nowNs: this.#options.expiry.nowNs(policy) }),
+      firstChunk,
+      outputs: (parts ?? [undefined]).map((months) => ({ id: catalogue.newId(), months })),
+      ...mergeOf(policy, inputs, this.#options.expiry.nowNs(policy)),
     });
     const { faulty = [] } = result;
     if (faulty.length > 0) {
@@ -335,32 +394,46 @@ export class Compactor {
       return inputs.reduce((sum, { rows }) => sum + rows, 0);
     }
     const { generation } = inputs.at(-1) as StoredFile;
+    const replaced = firstChunk ? [] : inputs;
     try {
       // A deletion's surviving values must be durable before their older copies are dropped.
       if (this.#nextBatches().some(({ unloggedRewrites }) => unloggedRewrites > 0)) await this.seal();
       await this.#note([
-        ...inputs.map(({ file }) => ['dropFile', file.id] as const),
+        ...replaced.map(({ file }) => ['dropFile', file.id] as const),
         ...result.files.map((file) => ['addFile', file.id, policy.id, generation] as const),
       ]);
     } catch (error) {
       // Keeps the new file during shutdown, when the catalogue may or may not list it; the next start cleans up.
-      if (!this.#closing.signal.aborted) rmSync(chunkPath(places, id), { force: true });
+      if (!this.#closing.signal.aborted)
+        for (const { id } of result.files) rmSync(chunkPath(places, id), { force: true });
       throw error;
     }
     points.addFiles(result.files.map((file) => openFile(chunkPath(places, file.id), file.id, policy.id, generation)));
-    points.removeFiles(new Set(inputs));
+    points.removeFiles(new Set(replaced));
+    if (firstChunk) this.#shorten(inputs[0] as StoredFile, firstChunk);
     this.compactions++;
     this.#forgetDeletions(policy);
     return result.files.reduce((sum, { rows }) => sum + rows, 0);
   }
 
-  /** Drops a tombstone once every file that it covers was written after it, and so excludes the deleted points. */
+  /** A kill before this leaves the same points in two files of one generation, which reads and merges treat as one. */
+  #shorten({ file }: StoredFile, chunks: number): void {
+    try {
+      shortenChunkFile(file, chunks);
+    } catch {
+      this.#canShorten = false;
+    }
+    this.#state.points.reopenFiles([file.id], false);
+  }
+
+  /** Drops a tombstone once no file or batch can hold its deleted points. */
   #forgetDeletions(policy: PolicyRecord): void {
     const { points, catalogue } = this.#state;
+    const files = this.#filesOf(policy);
+    const isNeeded = (deletion: Deletion): boolean =>
+      points.frozen.some((batch) => batch.generation <= deletion.generation) ||
+      files.some((stored) => isCovered(stored, deletion));
     for (const measurement of policy.measurements.values()) {
-      const isNeeded = ({ id, generation }: { id: number; generation: number }): boolean =>
-        points.frozen.some((batch) => batch.generation <= generation) ||
-        this.#filesOf(policy).some((stored) => stored.generation <= generation && stored.file.id < id);
       for (const deletion of measurement.deletions) {
         if (!isNeeded(deletion)) catalogue.note(['dropDeletion', deletion.id]);
       }
@@ -385,13 +458,16 @@ export class Compactor {
   }
 
   /** The smallest rewrite comes first, since each frees space for the next. */
-  #filesToShrink(shareMin: number): { file: StoredFile; leftBytes: number }[] {
-    const contents = new Map(this.#policies().map((policy) => [policy.id, contentsOf(policy)]));
-    const found = this.#state.points.files.flatMap((file) => {
-      const policy = this.#policyOf(file);
-      const share = policy ? goneShare(file, this.#retentionOf(policy), contents.get(policy.id) as Contents) : 0;
-      return share >= shareMin ? { file, leftBytes: (1 - share) * file.file.bytes } : [];
-    });
-    return found.sort((one, other) => one.leftBytes - other.leftBytes);
+  #filesToShrink(isDiskLow: boolean): { file: StoredFile; leftBytes: number }[] {
+    const shareMin = GONE_SHARE_MIN[isDiskLow ? 'onLowDisk' : 'usual'];
+    return this.#policies()
+      .flatMap((policy) => this.#goneIn(policy, !isDiskLow))
+      .filter(({ share, tombstones }) => share >= shareMin || (!isDiskLow && tombstones >= TOMBSTONES_MAX))
+      .map(({ file, share }) => ({ file, leftBytes: (1 - share) * file.file.bytes }))
+      .sort((one, other) => one.leftBytes - other.leftBytes);
+  }
+
+  #goneIn(policy: PolicyRecord, canWait: boolean): ReturnType<typeof goneIn> {
+    return goneIn(policy, this.#filesOf(policy), this.#retentionOf(policy), canWait);
   }
 }

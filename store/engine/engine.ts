@@ -192,6 +192,7 @@ export class ColumnarEngine implements Engine {
       isClosed: () => this.#closing !== undefined,
       change: (change) => this.#change(change),
     });
+    this.#compactor.rest();
     return points;
   }
 

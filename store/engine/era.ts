@@ -33,3 +33,11 @@ export function offsetIn(era: number, time: EraTime): number {
   if (time.era === era) return time.offsetNs;
   return time.era < era ? -1 : ERA_NS;
 }
+
+/** Chunk files are partitioned into months of four weeks, numbered from 1970. */
+const MONTHS_PER_ERA = 2;
+export const MONTH_NS = ERA_NS / MONTHS_PER_ERA;
+export const monthOf = (era: number, offsetNs: number): number =>
+  era * MONTHS_PER_ERA + Math.floor(offsetNs / MONTH_NS);
+export const eraOfMonth = (month: number): number => Math.floor(month / MONTHS_PER_ERA);
+export const monthStartNs = (month: number): bigint => BigInt(month) * BigInt(MONTH_NS);

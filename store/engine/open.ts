@@ -5,7 +5,7 @@ import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../co
 import { changeCatalogue, isCatalogueLost, readOrResetCatalogue } from './catalogue/index.ts';
 import { removeChunkFile } from './chunks/index.ts';
 import { Compactor } from './compactor.ts';
-import { Damage, LogLoss } from './damage/index.ts';
+import { Damage, LogLoss, Scrub } from './damage/index.ts';
 import { checkStoreFormats, encryptStoreFiles } from './encrypt.ts';
 import { ColumnarEngine, type EngineParts } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
@@ -48,8 +48,6 @@ const LOG_BYTES_MAX = 2048 * MIB;
 /** In-memory points are flushed to chunk files once the write-ahead log is this full; the rest absorbs writes during the flush. */
 const LOG_PART_PACKED = 1 / 4;
 const REPLAY_BYTES = 4 * MIB;
-/** Bytes of chunk files verified before the first request. The background scrubber verifies the rest. */
-const SCRUB_BYTES = 32 * MIB;
 
 /**
  * Opens or creates the store. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, FORMAT_UNSUPPORTED, or REFUSED_FOR_SAFETY if the
@@ -92,8 +90,9 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       compactor: helper(),
       onSealed: (below) => log.trim(below).catch(() => {}),
     });
-    const damage = new Damage({ state, compactor, logLoss, nowNs: (policy) => expiry.nowNs(policy) });
-    damage.scrub(SCRUB_BYTES);
+    const scrub = new Scrub(state.points, `${dataDir}/indexes/scrub`);
+    const damage = new Damage({ state, scrub, compactor, logLoss, nowNs: (policy) => expiry.nowNs(policy) });
+    scrub.start();
     await replay({ state, compactor, log, expiry }, { position, logLoss });
     const { writeQueueBytesMax } = limits;
     const catalogueFile = places.catalogue;
@@ -109,6 +108,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       writeQueueBytesMax,
     });
     await migrateSqliteRows(dataDir, engine);
+    compactor.rest();
     return engine;
   } catch (error) {
     await log.close();

@@ -37,10 +37,9 @@ export function filesOf(
 export function mergeOf(
   policy: PolicyRecord,
   inputs: readonly StoredFile[],
-  { id, nowNs }: { id: number; nowNs: bigint },
-): Omit<CompactJob, 'type' | 'places'> {
+  nowNs: bigint,
+): Omit<CompactJob, 'type' | 'places' | 'outputs'> {
   return {
-    id,
     inputs: inputs.map(({ file, generation }) => ({ id: file.id, generation })),
     oldest: oldestOf(policy, nowNs),
     measurements: [...policy.measurements.values()].map((measurement) => ({

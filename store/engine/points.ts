@@ -1,7 +1,8 @@
+import { getOrCreate } from '../../core/collections/index.ts';
 import type { CatalogueChange, MeasurementRecord } from './catalogue/index.ts';
-import { ChunkCache, ChunkFile, isMarkedDamaged, removeChunkFile } from './chunks/index.ts';
+import { ChunkCache, ChunkFile, isMarkedDamaged, mayHaveField, removeChunkFile } from './chunks/index.ts';
 import type { Run } from './columns.ts';
-import { type EraTime, toEraTime, toTimeNs } from './era.ts';
+import { type EraTime, monthOf, toEraTime, toTimeNs } from './era.ts';
 import { type HeadMemory, HeadTable } from './head/index.ts';
 import { fileSources, headSource, readRuns, type Source } from './read/index.ts';
 import { watch } from './rollup-watch.ts';
@@ -29,6 +30,9 @@ export interface StoredFile {
   /** Timestamps of the oldest and newest point. */
   readonly firstNs: bigint;
   readonly lastNs: bigint;
+  /** The months that have points. */
+  readonly months: readonly number[];
+  readonly eraRows: ReadonlyMap<number, number>;
 }
 
 /** All of the store's points: in the active in-memory batch, in batches being flushed, and in chunk files. */
@@ -43,6 +47,8 @@ export class Points {
   #damagedBefore = 0;
   /** The last range read. The next series usually has the same, and converting a BigInt is slow. */
   #range: { fromNs: bigint; toNs: bigint; from: EraTime; to: EraTime } | undefined;
+  /** By measurement id and era, for one version of `files`. */
+  readonly #byEra = new WeakMap<StoredFile[], Map<number, Map<number, StoredFile[]>>>();
 
   constructor(cacheBytesMax: number) {
     this.cache = new ChunkCache(cacheBytesMax);
@@ -113,13 +119,13 @@ export class Points {
   }
 
   /** Reopens and verifies files, since they may have been lost or restored on disk while open. */
-  reopenFiles(ids: readonly number[]): void {
+  reopenFiles(ids: readonly number[], isSuspect = true): void {
     this.files = this.files.map((stored) => {
       const { file, policy, generation } = stored;
       if (!ids.includes(file.id)) return stored;
       this.cache.forget(file);
       file.close();
-      return openFile(file.path, file.id, policy, generation, true);
+      return openFile(file.path, file.id, policy, generation, isSuspect);
     });
   }
 
@@ -139,14 +145,35 @@ export class Points {
     for (const batch of this.frozen) batch.tables.delete(measurement);
   }
 
-  /** A series' points in an inclusive time range. */
-  runs(measurement: MeasurementRecord, series: number, range: RunQuery): Generator<Run> {
+  /** A series' points in an inclusive time range. With a `field` id, points that lack it may be left out. */
+  runs(measurement: MeasurementRecord, series: number, range: RunQuery, field?: number): Generator<Run> {
     const { oldest, toNs, isDescending } = range;
     const fromNs = oldest !== undefined && oldest > range.fromNs ? oldest : range.fromNs;
     if (this.#range?.fromNs !== fromNs || this.#range.toNs !== toNs)
       this.#range = { fromNs, toNs, from: toEraTime(fromNs), to: toEraTime(toNs) };
     const { from, to } = this.#range;
-    return readRuns(this.#sources(measurement, series, fromNs, toNs), { from, to, isDescending });
+    const { id, deletions } = measurement;
+    const files = this.#filesByEra(id);
+    const heads = this.#headSources(measurement, series);
+    const eras: number[] = [];
+    for (const era of files.keys()) if (era >= from.era && era <= to.era) eras.push(era);
+    for (const { era } of heads) if (era >= from.era && era <= to.era && !eras.includes(era)) eras.push(era);
+    const runsIn = (era: number): Generator<Run> => {
+      const sources: Source[] = [];
+      for (const stored of files.get(era) ?? []) {
+        if (stored.lastNs < fromNs || stored.firstNs > toNs) continue;
+        if (field !== undefined && !mayHaveField(stored.file, id, series, field)) continue;
+        for (const one of fileSources(stored, { measurement: id, series, era }, this.cache, deletions))
+          sources.push(one);
+      }
+      for (const head of heads) if (head.era === era) sources.push(head);
+      return readRuns(sources, { from, to, isDescending });
+    };
+    if (eras.length === 1) return runsIn(eras[0] as number);
+    // An era at a time, since most readers of an open range stop after its first points.
+    return (function* () {
+      for (const era of eras.sort((a, b) => (isDescending ? b - a : a - b))) yield* runsIn(era);
+    })();
   }
 
   indexedRows(measurement: MeasurementRecord): number {
@@ -170,13 +197,19 @@ export class Points {
     return this.runs(measurement, series, everything).next().done === true && !this.lacksFiles;
   }
 
-  #sources(measurement: MeasurementRecord, series: number, fromNs: bigint, toNs: bigint): Source[] {
-    const { id, policy, deletions } = measurement;
+  #filesByEra(measurement: number): ReadonlyMap<number, StoredFile[]> {
+    const known = getOrCreate(this.#byEra, this.files, () => new Map());
+    return getOrCreate(known, measurement, () => {
+      const byEra = new Map<number, StoredFile[]>();
+      for (const stored of this.files)
+        for (const { era } of stored.file.groups(measurement)) getOrCreate(byEra, era, () => []).push(stored);
+      return byEra;
+    });
+  }
+
+  #headSources(measurement: MeasurementRecord, series: number): Source[] {
+    const { deletions } = measurement;
     const sources: Source[] = [];
-    for (const { file, generation, policy: owner, firstNs, lastNs } of this.files) {
-      if (owner !== policy.id || lastNs < fromNs || firstNs > toNs) continue;
-      for (const source of fileSources(file, generation, id, series, this.cache, deletions)) sources.push(source);
-    }
     for (const batch of [...this.frozen, this.active]) {
       for (const table of batch.tables.get(measurement) ?? []) {
         const source = headSource(table, batch.generation, series, deletions);
@@ -202,13 +235,21 @@ export function openFile(path: string, id: number, policy: number, generation: n
   const { entries } = file;
   let firstNs = 2n ** 63n;
   let lastNs = -firstNs;
-  for (let at = 0; at < entries.count; at++) {
-    const first = toTimeNs(entries.era(at), entries.firstNs(at));
-    const last = toTimeNs(entries.era(at), entries.lastNs(at));
-    if (first < firstNs) firstNs = first;
-    if (last > lastNs) lastNs = last;
+  const months = new Set<number>();
+  const eraRows = new Map<number, number>();
+  for (const { era, start, end } of file.measurements().flatMap((measurement) => file.groups(measurement))) {
+    let [first, last, rows] = [entries.firstNs(start), 0, eraRows.get(era) ?? 0];
+    for (let at = start; at < end; at++) {
+      first = Math.min(first, entries.firstNs(at));
+      last = Math.max(last, entries.lastNs(at));
+      rows += entries.rows(at);
+    }
+    eraRows.set(era, rows);
+    for (let month = monthOf(era, first); month <= monthOf(era, last); month++) months.add(month);
+    if (toTimeNs(era, first) < firstNs) firstNs = toTimeNs(era, first);
+    if (toTimeNs(era, last) > lastNs) lastNs = toTimeNs(era, last);
   }
-  return { file, policy, generation, rows: file.rows, firstNs, lastNs };
+  return { file, policy, generation, rows: file.rows, firstNs, lastNs, months: [...months], eraRows };
 }
 
 function newBatch(): Batch {

@@ -64,15 +64,11 @@ const LATEST_NS = 2n ** 63n - 1n;
 
 function measurementView(record: MeasurementRecord, context: ViewContext): Measurement {
   const { points, nowNs } = context;
-  const runs = (series: Series, range: Omit<ScanRange, 'rowsMax'>): Generator<Run> => {
+  const runs = (series: Series, range: Omit<ScanRange, 'rowsMax'>, field?: Field): Generator<Run> => {
     const { durationNs } = record.policy;
     const oldest = durationNs === 0n ? undefined : nowNs(record.policy) - durationNs;
-    return points.runs(record, series.id, {
-      fromNs: range.fromNs,
-      toNs: range.toNs,
-      isDescending: range.descending,
-      oldest,
-    });
+    const query = { fromNs: range.fromNs, toNs: range.toNs, isDescending: range.descending, oldest };
+    return points.runs(record, series.id, query, field?.id);
   };
   return {
     name: record.name,
@@ -81,7 +77,7 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
     find: (key) => record.seriesByKey.get(key),
     newest(series, field, fromNs) {
       const range = { fromNs, toNs: LATEST_NS, descending: true };
-      const found = newestValue(series as SeriesRecord, field, () => runs(series, range));
+      const found = newestValue(series as SeriesRecord, field, () => runs(series, range, field));
       const { durationNs } = record.policy;
       return found !== undefined && durationNs !== 0n && found.timeNs < nowNs(record.policy) - durationNs
         ? undefined

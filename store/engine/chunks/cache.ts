@@ -7,7 +7,7 @@ const CHUNKS_PER_FILE = 2 ** 24;
 /** An LRU cache of decoded chunks. */
 export class ChunkCache {
   readonly #bytesMax: number;
-  readonly #chunks = new Map<number, { chunk: Chunk; bytes: number }>();
+  readonly #chunks = new Map<number, { chunk: Chunk; bytes: number; isUsed: boolean }>();
   #bytes = 0;
 
   constructor(bytesMax: number) {
@@ -24,12 +24,13 @@ export class ChunkCache {
     if (known !== undefined) {
       this.#chunks.delete(key);
       this.#chunks.set(key, known);
+      known.isUsed = true;
       return known.chunk;
     }
     const chunk = file.read(at);
     if (chunk === undefined) return undefined;
     const bytes = chunk.bytesMax;
-    this.#chunks.set(key, { chunk, bytes });
+    this.#chunks.set(key, { chunk, bytes, isUsed: true });
     this.#bytes += bytes;
     for (const [oldest, entry] of this.#chunks) {
       if (this.#bytes <= this.#bytesMax || oldest === key) break;
@@ -37,6 +38,14 @@ export class ChunkCache {
       this.#bytes -= entry.bytes;
     }
     return chunk;
+  }
+
+  /** Drops the chunks that were not read since the last call. */
+  dropIdle(): void {
+    for (const [key, entry] of this.#chunks) {
+      if (!entry.isUsed && this.#chunks.delete(key)) this.#bytes -= entry.bytes;
+      entry.isUsed = false;
+    }
   }
 
   forget(file: ChunkFile): void {

@@ -45,7 +45,7 @@ export class ChunkFile {
     const found = tail === undefined && file !== undefined ? scanFrames(file, this.bytes) : undefined;
     this.entries = found?.entries ?? new Entries(new Uint8Array(tail?.subarray(0, -FOOTER_BYTES) ?? []));
     this.isComplete = found?.isComplete ?? tail !== undefined;
-    this.#group();
+    this.groupFrom(0);
     for (let at = 0; at < this.entries.count; at++) {
       if (this.entries.offset(at) + HEADER_BYTES + this.entries.payloadBytes(at) > this.bytes) this.#damaged.add(at);
     }
@@ -106,10 +106,10 @@ export class ChunkFile {
     }
   }
 
-  /** A chunk's decrypted bytes; undefined if damaged. */
-  packed(at: number, mayBePlain = this.#key === undefined): Uint8Array | undefined {
+  /** A chunk's decrypted bytes, which may be in `scratch`; undefined if damaged. */
+  packed(at: number, mayBePlain = this.#key === undefined, scratch?: Buffer): Uint8Array | undefined {
     if (this.#damaged.has(at) || this.#file === undefined) return undefined;
-    const frame = readAt(this.#file, this.entries.offset(at), HEADER_BYTES + this.entries.payloadBytes(at));
+    const frame = readAt(this.#file, this.entries.offset(at), HEADER_BYTES + this.entries.payloadBytes(at), scratch);
     if (frame === undefined) return this.#lose(at);
     // Computes the CRC with the index's copy of the frame header, since queries use that copy.
     const header = this.entries.header(at).subarray(8);
@@ -137,9 +137,11 @@ export class ChunkFile {
     this.#damaged.add(at);
   }
 
-  #group(): void {
+  /** Limits `groups` to the chunks from `start` on. */
+  groupFrom(start: number): void {
     const { entries } = this;
-    for (let at = 0; at < entries.count; at++) {
+    this.#groups.clear();
+    for (let at = start; at < entries.count; at++) {
       const measurement = entries.measurement(at);
       const groups = this.#groups.get(measurement) ?? [];
       const last = groups.at(-1);

@@ -1,3 +1,5 @@
+import { crc32 } from 'node:zlib';
+
 /*
  * An immutable chunk file: frames, an index and a footer, 8-byte aligned and little-endian. The index repeats the frame headers
  * so that opening is cheap; a damaged index is rebuilt from the frames' magic numbers and CRCs.
@@ -44,6 +46,11 @@ export class Entries {
 
   offset(at: number): number {
     return this.#f64[at * DOUBLES] as number;
+  }
+
+  /** The size of this frame and all later ones. */
+  bytesFrom(at: number): number {
+    return this.offset(this.count - 1) + HEADER_BYTES + this.payloadBytes(this.count - 1) - this.offset(at);
   }
 
   payloadBytes(at: number): number {
@@ -102,4 +109,14 @@ export function encodeHeader(header: FrameHeader, payloadBytes: number): Buffer 
   bytes.writeDoubleLE(header.firstNs, 32);
   bytes.writeDoubleLE(header.lastNs, 40);
   return bytes;
+}
+
+export function encodeFooter(index: Uint8Array, indexOffset: number, isEncrypted: boolean): Buffer {
+  const footer = Buffer.alloc(FOOTER_BYTES);
+  footer.writeUInt32LE(FOOTER_MAGIC, 0);
+  footer.writeUInt32LE(crc32(index), 4);
+  footer.writeUInt32LE(index.length / HEADER_BYTES, 8);
+  footer.writeUInt32LE(isEncrypted ? ENCRYPTED_FILE_VERSION : FILE_VERSION, 12);
+  footer.writeDoubleLE(indexOffset, 16);
+  return footer;
 }

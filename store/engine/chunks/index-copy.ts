@@ -4,16 +4,20 @@ import { isIntactTail } from './read-frames.ts';
 
 /*
  * A truncated or missing chunk file loses its index, and so the record of its contents. `indexes/` therefore keeps a copy of each
- * index and footer, and marks damaged files for verification at the next start. Both can be rebuilt, so writes are unsynced and
- * best effort.
+ * index and footer, and marks damaged files for verification at the next start. All of that folder can be rebuilt, so writes are
+ * unsynced and best effort.
  */
-const besideOf = (path: string, suffix: string): string =>
+export const besideOf = (path: string, suffix: string): string =>
   join(dirname(dirname(path)), 'indexes', `${basename(path, '.chunks')}.${suffix}`);
 
 export function readIndexCopy(path: string): Buffer | undefined {
+  const tail = tryRead(besideOf(path, 'index'));
+  return tail && isIntactTail(tail) ? tail : undefined;
+}
+
+export function tryRead(path: string): Buffer | undefined {
   try {
-    const tail = readFileSync(besideOf(path, 'index'));
-    return isIntactTail(tail) ? tail : undefined;
+    return readFileSync(path);
   } catch {
     return undefined;
   }
@@ -32,10 +36,11 @@ export function isMarkedDamaged(path: string): boolean {
 }
 
 export function removeChunkFile(path: string): void {
-  for (const name of [besideOf(path, 'index'), besideOf(path, 'damaged'), path]) rmSync(name, { force: true });
+  for (const suffix of ['index', 'damaged', 'fields']) rmSync(besideOf(path, suffix), { force: true });
+  rmSync(path, { force: true });
 }
 
-function tryWrite(path: string, content: Buffer | string): void {
+export function tryWrite(path: string, content: Buffer | string): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     writeFileSync(path, content, { mode: 0o600 });

@@ -3,8 +3,8 @@ import { crc32 } from 'node:zlib';
 import { ENCRYPTED_FRAME_MAGIC, Entries, FOOTER_BYTES, FOOTER_MAGIC, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';
 
 /** Undefined on a short read or a disk error. */
-export function readAt(file: number, offset: number, length: number): Buffer | undefined {
-  const into = Buffer.allocUnsafeSlow(length);
+export function readAt(file: number, offset: number, length: number, scratch?: Buffer): Buffer | undefined {
+  const into = scratch && length <= scratch.length ? scratch.subarray(0, length) : Buffer.allocUnsafeSlow(length);
   try {
     for (let filled = 0; filled < length; ) {
       const bytes = readSync(file, into, filled, length - filled, offset + filled);

@@ -4,16 +4,7 @@ import { crc32 } from 'node:zlib';
 import { CIPHER_OVERHEAD_BYTES, type EncryptionKey, KEY_ID_BYTES, keyFor } from '../../../core/files/index.ts';
 import { SectionWriter, writeChunk } from '../codec/index.ts';
 import { ColumnBuilder, type Run } from '../columns.ts';
-import {
-  ENCRYPTED_FILE_VERSION,
-  ENCRYPTED_FRAME_MAGIC,
-  encodeHeader,
-  FILE_VERSION,
-  FOOTER_BYTES,
-  FOOTER_MAGIC,
-  FRAME_MAGIC,
-  HEADER_BYTES,
-} from './frame.ts';
+import { ENCRYPTED_FRAME_MAGIC, encodeFooter, encodeHeader, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';
 
 /** Rows per chunk: enough to compress well, and few enough to read a series' last minutes quickly. */
 const CHUNK_ROWS = 8_192;
@@ -100,14 +91,8 @@ export class ChunkFileWriter {
   finish(hasLostFrames = false): void {
     this.#flush();
     const index = Buffer.concat(this.#entries);
-    const footer = Buffer.alloc(FOOTER_BYTES);
-    footer.writeUInt32LE(FOOTER_MAGIC, 0);
-    footer.writeUInt32LE(crc32(index), 4);
-    footer.writeUInt32LE(this.#entries.length, 8);
-    footer.writeUInt32LE(this.#key === undefined ? FILE_VERSION : ENCRYPTED_FILE_VERSION, 12);
-    footer.writeDoubleLE(this.#offset, 16);
     this.#write(hasLostFrames ? Buffer.alloc(index.length + HEADER_BYTES) : index);
-    this.#write(footer);
+    this.#write(encodeFooter(index, this.#offset, this.#key !== undefined));
     fdatasyncSync(this.#file);
     this.#close();
     const directory = openSync(dirname(this.#path), 'r');

@@ -9,11 +9,13 @@ import type { StoreState } from '../state.ts';
 import type { Loss, Series, StoreDamage } from '../types.ts';
 import { extentsOf, extentsText, type LostChunk, lostChunksOf } from './file-loss.ts';
 import type { LogLoss } from './log-loss.ts';
+import type { Scrub } from './scrub.ts';
 
 export interface DamageParts {
   state: StoreState;
   compactor: Pick<Compactor, 'rewrite' | 'seal'>;
   logLoss: LogLoss;
+  scrub: Scrub;
   nowNs(policy: PolicyRecord): bigint;
 }
 
@@ -26,8 +28,6 @@ const EARLIEST_NS = -(2n ** 63n);
  */
 export class Damage implements StoreDamage {
   readonly #parts: DamageParts;
-  /** The next chunk for the scrubber to verify. File ids only grow, so a pass also covers files written during it. */
-  #next = { id: 0, at: 0 };
 
   constructor(parts: DamageParts) {
     this.#parts = parts;
@@ -62,18 +62,7 @@ export class Damage implements StoreDamage {
   }
 
   scrub(bytesMax: number): boolean {
-    const files = this.#parts.state.points.files.map(({ file }) => file).filter(({ id }) => id >= this.#next.id);
-    let bytes = 0;
-    for (const file of files.sort((a, b) => a.id - b.id)) {
-      for (let at = file.id === this.#next.id ? this.#next.at : 0; at < file.entries.count; at++) {
-        this.#next = { id: file.id, at };
-        if (bytes >= bytesMax) return false;
-        file.packed(at);
-        bytes += file.entries.payloadBytes(at);
-      }
-    }
-    this.#next = { id: 0, at: 0 };
-    return true;
+    return this.#parts.scrub.next(bytesMax);
   }
 
   async repair(): Promise<string[]> {

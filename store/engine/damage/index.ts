@@ -1,2 +1,3 @@
 export { Damage } from './damage.ts';
 export { LogLoss } from './log-loss.ts';
+export { Scrub } from './scrub.ts';

@@ -26,11 +26,14 @@ export interface SealJob {
   changes: CatalogueChange[];
 }
 
-/** Merges several files into one, which takes effect once the catalogue lists it. */
+/** Merges files, or splits one by time. The outputs take effect once the catalogue lists them. */
 export interface CompactJob {
   type: 'compact';
   places: Places;
-  id: number;
+  /** Without `months`, an output takes all points. */
+  outputs: { id: number; months: readonly number[] | undefined }[];
+  /** The chunks before this one stay in the only input. */
+  firstChunk?: number | undefined;
   /** The files to merge, oldest writes first. */
   inputs: { id: number; generation: number }[];
   /** The damaged chunks that may be dropped when rewriting a single file. With any other damage the job writes nothing. */

@@ -4,16 +4,15 @@ import { type Deletion, isDeleted, withoutDeleted } from './deletions.ts';
 import type { Source } from './runs.ts';
 
 export function fileSources(
-  file: ChunkFile,
-  generation: number,
-  measurement: number,
-  series: number,
+  { file, generation }: { file: ChunkFile; generation: number },
+  { measurement, series, era }: { measurement: number; series: number; era: number },
   cache: ChunkCache,
   deletions: readonly Deletion[],
 ): Source[] {
   const sources: Source[] = [];
   const { entries } = file;
   for (const group of file.groups(measurement)) {
+    if (group.era !== era) continue;
     for (let at = file.firstFor(group, series); at < group.end && entries.firstSeries(at) <= series; at++) {
       const span = { era: group.era, firstNs: entries.firstNs(at), lastNs: entries.lastNs(at) };
       // Skips fully deleted chunks without reading them.

@@ -191,7 +191,8 @@ test('a device whose clock is years ahead blocks neither expiry nor compaction',
     await engine.check();
   }
   await engine.check();
-  expect((await engine.compact()).files).toBe(1);
+  // One for this month, and one for the stray points.
+  expect((await engine.compact()).files).toBe(2);
   clock.advance(1.5 * DAY_MS);
   expect(pointsIn()).toBe(5);
   expect(await engine.expire()).toBeGreaterThan(30_000);

@@ -1,0 +1,36 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+import { eraOfMonth } from './era.ts';
+import type { StoredFile } from './points.ts';
+
+/** A month, or all the eras that have too few points for files of their own, such as those of a device with a wild clock. */
+export type Partition = number | 'sparse';
+
+const ERA_ROWS_MIN = 8_192;
+/** Only a policy's fullest eras, about 20 years of them, have files of their own. */
+const ERAS_MAX = 128;
+
+/** One policy's files by time. Partitions share no timestamp, so write order matters only within each. */
+export class Partitions {
+  /** Oldest writes first. A file is listed in each partition in which it may have points. */
+  readonly files = new Map<Partition, StoredFile[]>();
+  /** The files that span partitions. */
+  readonly mixed = new Set<StoredFile>();
+  readonly #fullEras: ReadonlySet<number>;
+
+  constructor(files: readonly StoredFile[]) {
+    // Counted by era, since a chunk can span months: a count that a split changed could undo that split.
+    const rows = new Map<number, number>();
+    for (const { eraRows } of files) for (const [era, count] of eraRows) rows.set(era, (rows.get(era) ?? 0) + count);
+    const full = [...rows].filter(([, count]) => count >= ERA_ROWS_MIN).sort((a, b) => b[1] - a[1] || b[0] - a[0]);
+    this.#fullEras = new Set(full.slice(0, ERAS_MAX).map(([era]) => era));
+    for (const stored of files) {
+      const own = this.of(stored.file.isComplete ? stored.months : files.flatMap(({ months }) => months));
+      if (own.size > 1) this.mixed.add(stored);
+      for (const partition of own.keys()) getOrCreate(this.files, partition, () => []).push(stored);
+    }
+  }
+
+  of(months: readonly number[]): Map<Partition, number[]> {
+    return Map.groupBy(months, (month) => (this.#fullEras.has(eraOfMonth(month)) ? month : 'sparse'));
+  }
+}
