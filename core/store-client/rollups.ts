@@ -24,9 +24,9 @@ const rollupOutcomeSchema = z.object({
 });
 export type RollupOutcome = z.output<typeof rollupOutcomeSchema>;
 
-/** `busy`: still running; repeat the request. */
+/** `busy`: still running; repeat the request. `progress` has the number done, the total and their unit. */
 export const rollupResponseSchema = z.union([
   rollupOutcomeSchema,
-  z.object({ busy: z.literal(true) }),
+  z.object({ busy: z.literal(true), progress: z.tuple([z.number(), z.number(), z.string()]).optional() }),
   z.object({ error: z.string() }),
 ]);

@@ -4,6 +4,7 @@ import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { EraseRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
@@ -17,7 +18,7 @@ import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
 import { type Change, encodeChange, encodeWrite } from './journal/record.ts';
 import type { JobResult } from './maintenance/index.ts';
-import { Roller } from './rollups/index.ts';
+import { type IsRedundant, Roller, redundantIn } from './rollups/index.ts';
 import type { Space } from './space.ts';
 import type { StoreState } from './state.ts';
 import type {
@@ -26,6 +27,7 @@ import type {
   EngineStats,
   Maintenance,
   PolicyChange,
+  Progress,
   Series,
   WriteOutcome,
   WriteRequest,
@@ -118,7 +120,9 @@ export class ColumnarEngine implements Engine {
 
   async dropPolicy(database: string, name: string): Promise<void> {
     this.#assertPolicy(database, name);
-    await this.#change({ type: 'dropPolicy', database, name });
+    const drop = () => this.#change({ type: 'dropPolicy', database, name });
+    const endsView = name === '1h' || name === this.database(database)?.defaultPolicy?.name;
+    await (endsView ? this.#rollerOf(database).detach(drop) : drop());
     await this.#compactor.sweep();
   }
 
@@ -171,7 +175,7 @@ export class ColumnarEngine implements Engine {
         // Loops, since another waiting writer may have filled the in-memory buffer again.
         while (this.#compactor.isFull) await this.#compactor.room();
         this.#assertOpen();
-        const turn = await this.#commit({ ...request, body, rows }, nowMs);
+        const turn = await this.#commit({ ...request, body, rows }, nowMs, this.#redundancyOf(request));
         outcome = outcome === undefined ? turn.outcome : joined(outcome, turn.outcome);
         body = body.subarray(turn.taken);
         rows = undefined;
@@ -196,8 +200,11 @@ export class ColumnarEngine implements Engine {
     return points;
   }
 
-  async rollUp(request: RollupRequest): Promise<RollupOutcome> {
-    const { database } = request;
+  async rollUp(request: RollupRequest, progress?: Progress): Promise<RollupOutcome> {
+    return this.#rollerOf(request.database).run(request, progress);
+  }
+
+  #rollerOf(database: string): Roller {
     this.#assertDatabase(database);
     const record = this.#state.catalogue.databases.get(database) as DatabaseRecord;
     const create = (): Roller =>
@@ -207,6 +214,8 @@ export class ColumnarEngine implements Engine {
         clock: this.#clock,
         openedMs: this.#openedMs,
         ownMs: () => this.#expiry.nowMs(),
+        nowNs: this.#view.nowNs,
+        space: this.space,
         pause: async () => {
           await new Promise((resolve) => setImmediate(resolve));
           while (this.#compactor.isFull) await this.#compactor.room();
@@ -220,7 +229,7 @@ export class ColumnarEngine implements Engine {
             await this.#change({ type: 'rolledUp', database, backlog });
         },
       });
-    return getOrCreate(this.#rollers, record, create).run(request);
+    return getOrCreate(this.#rollers, record, create);
   }
 
   async compact(): Promise<Maintenance> {
@@ -278,8 +287,18 @@ export class ColumnarEngine implements Engine {
     for (const { file } of this.#state.points.files) file.close();
   }
 
-  async #commit(request: WriteRequest, nowMs: number): Promise<Pick<IngestResult, 'outcome' | 'taken'>> {
-    const { outcome, refused, quarantined, taken } = this.#state.write(request, nowMs, this.#view.nowNs);
+  #redundancyOf({ database, policy }: WriteRequest): IsRedundant | undefined {
+    if (policy !== '1m' || !this.#state.catalogue.databases.get(database)?.backlog.unwritten.length) return undefined;
+    const minutes = this.database(database)?.policy(policy)?.measurement(MEASUREMENTS.reading);
+    return minutes && redundantIn(minutes);
+  }
+
+  async #commit(
+    request: WriteRequest,
+    nowMs: number,
+    isRedundant?: IsRedundant,
+  ): Promise<Pick<IngestResult, 'outcome' | 'taken'>> {
+    const { outcome, refused, quarantined, taken } = this.#state.write(request, nowMs, this.#view.nowNs, isRedundant);
     this.#pointsWritten += outcome.stored;
     this.#pointsDropped += outcome.dropped + outcome.malformed.length;
     this.#pointsQuarantined += quarantined;
@@ -336,13 +355,16 @@ export class ColumnarEngine implements Engine {
   ): Promise<void> {
     if (type === 'alterPolicy') this.#assertPolicy(database, name);
     else this.#assertDatabase(database);
-    await this.#change({
-      type,
-      database,
-      name,
-      ...(durationNs === undefined ? {} : { durationNs: String(durationNs) }),
-      ...(isDefault === undefined ? {} : { isDefault }),
-    });
+    const put = () =>
+      this.#change({
+        type,
+        database,
+        name,
+        ...(durationNs === undefined ? {} : { durationNs: String(durationNs) }),
+        ...(isDefault === undefined ? {} : { isDefault }),
+      });
+    const endsView = isDefault && name !== this.database(database)?.defaultPolicy?.name;
+    await (endsView ? this.#rollerOf(database).detach(put) : put());
   }
 
   #assertDatabase(name: string): void {

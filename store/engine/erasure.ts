@@ -111,7 +111,8 @@ function sourcesOf(database: Database, { site, device = '' }: EraseRequest): Sou
   const isOwn = (one: Series): boolean =>
     one.key.includes(tag) && one.tags.get('device') === device && one.tags.get('site') === site;
   return database.policies.flatMap((policy) => {
-    const measurement = policy.measurement(MEASUREMENTS.reading);
+    const view = policy.measurement(MEASUREMENTS.reading);
+    const measurement = view?.stored ?? view;
     const found = measurement?.series().filter(isOwn) ?? [];
     return found.map((series) => ({ policy: policy.name, measurement: measurement as Measurement, series }));
   });

@@ -1,6 +1,7 @@
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { PolicyRecord, SeriesRecord } from './catalogue/index.ts';
 import { toTimeNs } from './era.ts';
+import { readingsBehind } from './horizon.ts';
 import type { Change } from './journal/record.ts';
 import type { Points } from './points.ts';
 import type { StoreState } from './state.ts';
@@ -60,6 +61,8 @@ function hasExpired(series: SeriesRecord, points: Points, oldestNs: bigint): boo
 
 function endsBefore(series: SeriesRecord, points: Points, oldestNs: bigint): boolean {
   const { measurement, id, newestMs } = series;
+  const readings = readingsBehind(measurement)?.seriesByKey.get(series.key);
+  if (readings !== undefined && !endsBefore(readings, points, oldestNs)) return false;
   // Skips the read until the cached newest point has expired.
   if (newestMs !== undefined && newestMs > Number(oldestNs / NS_PER_MS)) return false;
   const range = { fromNs: oldestNs, toNs: LATEST_NS, isDescending: true, oldest: undefined };

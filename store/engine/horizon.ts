@@ -1,6 +1,6 @@
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
-import { bucketStart } from '../../core/time/index.ts';
-import type { DatabaseRecord, PolicyRecord } from './catalogue/index.ts';
+import { bucketStart, type Span } from '../../core/time/index.ts';
+import type { DatabaseRecord, MeasurementRecord, PolicyRecord } from './catalogue/index.ts';
 import { ALL_TIME } from './rollup-backlog.ts';
 
 export function hasRollups({ policies }: DatabaseRecord): boolean {
@@ -10,6 +10,25 @@ export function hasRollups({ policies }: DatabaseRecord): boolean {
 /** Whether the policy holds readings or their rollups. */
 export function isRollupPolicy({ name, isDefault }: PolicyRecord): boolean {
   return isDefault || Object.hasOwn(ROLLUP_BUCKET_MS, name);
+}
+
+export const isMinutes = ({ name, policy }: MeasurementRecord): boolean =>
+  name === MEASUREMENTS.reading && policy.name === '1m';
+
+/** The readings from which a measurement's unwritten minutes are computed, if it has any. */
+export function readingsBehind(measurement: MeasurementRecord): MeasurementRecord | undefined {
+  const { backlog, policies } = measurement.policy.database;
+  if (!isMinutes(measurement) || backlog.unwritten.length === 0) return undefined;
+  for (const { isDefault, measurements } of policies.values()) if (isDefault) return measurements.get(measurement.name);
+  return undefined;
+}
+
+/** Records that rollups and readings differ where a policy's points may have expired, and returns that time. */
+export function noteExpired(policy: PolicyRecord): Span {
+  const { backlog } = policy.database;
+  const span: Span = [ALL_TIME[0], Math.max(ALL_TIME[0], (backlog.time.nowMs ?? ALL_TIME[1]) - keepMsOf(policy))];
+  for (const level of ROLLUP_LEVELS) if (policy.isDefault || policy.name === level) backlog.unmatch(level, [span]);
+  return span;
 }
 
 /** The policy's retention period in ms; Infinity means forever. */
@@ -23,7 +42,7 @@ export function keepMsOf(policy: Pick<PolicyRecord, 'durationNs'> | undefined): 
  */
 export function horizonMs(policy: PolicyRecord, wallMs: number): number | undefined {
   const { database } = policy;
-  const { time, hold, keptFromMs } = database.backlog;
+  const { time, hold, keptFromMs, unwritten } = database.backlog;
   const isRolledUp = hasRollups(database);
   if (time.nowMs === undefined) {
     const hasReadings = [...database.policies.values()].some((one) => one.measurements.has(MEASUREMENTS.reading));
@@ -31,6 +50,7 @@ export function horizonMs(policy: PolicyRecord, wallMs: number): number | undefi
   }
   const dueMs = bucketStart(Math.min(time.nowMs, wallMs) - keepMsOf(policy), ROLLUP_BUCKET_MS['1m']);
   const neededMs = isRolledUp && isRollupPolicy(policy) ? keptFromMs : (hold?.fromMs ?? ALL_TIME[1]);
+  const unwrittenMs = (policy.isDefault ? unwritten[0]?.[0] : undefined) ?? ALL_TIME[1];
   // Rounded down, because an hourly rollup needs all of its minutes.
-  return Math.min(dueMs, bucketStart(neededMs, ROLLUP_BUCKET_MS['1h']));
+  return Math.min(dueMs, unwrittenMs, bucketStart(neededMs, ROLLUP_BUCKET_MS['1h']));
 }

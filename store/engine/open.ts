@@ -15,6 +15,7 @@ import { chunkFileId, chunkPath, type JobRunner, JobThread, type Places, placesO
 import { migrateSqliteRows } from './migrate-sqlite.ts';
 import { openFile } from './points.ts';
 import { Reserve } from './reserve.ts';
+import { ALL_TIME } from './rollup-backlog.ts';
 import { Space } from './space.ts';
 import { StoreState } from './state.ts';
 import type { Engine } from './types.ts';
@@ -94,6 +95,8 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     const damage = new Damage({ state, scrub, compactor, logLoss, nowNs: (policy) => expiry.nowNs(policy) });
     scrub.start();
     await replay({ state, compactor, log, expiry }, { position, logLoss });
+    // A lost record may have held rollups that a later one counts as written.
+    if (logLoss.records > 0) for (const { backlog } of state.catalogue.databases.values()) backlog.add([ALL_TIME]);
     const { writeQueueBytesMax } = limits;
     const catalogueFile = places.catalogue;
     const engine = new ColumnarEngine({

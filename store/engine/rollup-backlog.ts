@@ -1,4 +1,4 @@
-import { ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
+import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../core/protocol/index.ts';
 import { bucketStart, inBuckets, minus, type Span, union, without } from '../../core/time/index.ts';
 import type { SiteTime } from './site-time.ts';
 
@@ -10,7 +10,11 @@ const NOTED_MAX = 1_024;
 
 /** The form stored in the log and the catalogue. */
 export interface StoredBacklog {
+  /** `stale` and `unwritten` together, so that 0.4.0, which knows neither, writes those minutes. */
   spans: Span[];
+  stale?: Span[];
+  unwritten?: Span[];
+  unmatched?: Record<RollupLevel, Span[]>;
   time: SiteTime;
   /** Readings before this time may have expired, possibly under a previous retention setting. */
   expiredBeforeMs?: number | undefined;
@@ -35,6 +39,12 @@ export class RollupBacklog {
   time: SiteTime = { disputedMs: 0 };
   hold: StoredBacklog['hold'];
   expiredBeforeMs = ALL_TIME[0];
+  /** The time whose minute rollups are computed from the readings unless stored. Those readings do not expire. */
+  unwritten: Span[] = [];
+  /** The time in which no run has found the rollups equal to the readings. It is left to the checker. */
+  unmatched: Record<RollupLevel, Span[]> = { '1m': [ALL_TIME], '1h': [ALL_TIME] };
+  /** Counts renames and changes of policies, so that a run notices one. */
+  edits = 0;
   /** Set while the store writes rollups, so that those writes do not add to the backlog. */
   isWriting = false;
   #spans: Span[] = [ALL_TIME];
@@ -56,6 +66,25 @@ export class RollupBacklog {
   get watchedUntilMs(): number {
     const ends = [this.#spans, this.#shared ?? this.#spans].map((spans): Span => spans.at(-1) ?? [0, 0]);
     return Math.max(...ends.map(([fromMs, toMs]) => (toMs >= ALL_TIME[1] ? fromMs : ALL_TIME[1])));
+  }
+
+  /** The whole buckets whose rollups are known to equal the readings. */
+  matched(level: RollupLevel): Span[] {
+    this.#fold();
+    return minus(
+      [ALL_TIME],
+      inBuckets([...this.unmatched[level], ...this.#spans, ...this.#taken], ROLLUP_BUCKET_MS[level]),
+    );
+  }
+
+  /** The part of these whole buckets that no run has matched or is working on. */
+  unchecked(level: RollupLevel, spans: readonly Span[]): Span[] {
+    const whole = (some: Span[]): Span[] => inBuckets(some, ROLLUP_BUCKET_MS[level]);
+    return minus(spans, [...minus([ALL_TIME], whole(this.unmatched[level])), ...whole(this.#taken)]);
+  }
+
+  unmatch(level: RollupLevel, spans: readonly Span[]): void {
+    if (spans.length > 0) this.unmatched[level] = union(this.unmatched[level], spans);
   }
 
   /** Records a written point. This is a hot path, so repeats within a minute return early. */
@@ -96,8 +125,12 @@ export class RollupBacklog {
 
   snapshot(): StoredBacklog {
     this.#fold();
+    const stale = union(this.#spans, this.#taken);
     return {
-      spans: union(this.#spans, this.#taken),
+      spans: union(stale, this.unwritten),
+      stale,
+      unwritten: this.unwritten,
+      unmatched: { ...this.unmatched },
       time: this.time,
       hold: this.hold,
       expiredBeforeMs: this.expiredBeforeMs,
@@ -111,7 +144,10 @@ export class RollupBacklog {
     return now === before ? undefined : now;
   }
 
-  restore({ spans, time, hold, expiredBeforeMs = ALL_TIME[0] }: StoredBacklog): void {
+  restore(stored: StoredBacklog): void {
+    const { stale: spans = stored.spans, time, hold, expiredBeforeMs = ALL_TIME[0] } = stored;
+    this.unwritten = stored.unwritten ?? [];
+    this.unmatched = { '1m': [ALL_TIME], '1h': [ALL_TIME], ...stored.unmatched };
     this.#fold();
     this.#shared &&= union(this.#shared, minus(spans, this.#spans));
     this.#spans = spans;

@@ -5,6 +5,8 @@ import type { StoreSpace } from './types.ts';
 
 /** On a low disk, the write-ahead log is flushed after growing this much, since chunk files are many times smaller. */
 const LOG_GROWTH_BYTES = 4 * 1024 * 1024;
+/** Minute rollups never take the last of the free space and the reserve. */
+const LAST_BYTES = 2 * 1024 * 1024;
 
 interface Parts {
   state: StoreState;
@@ -17,6 +19,7 @@ interface Parts {
 export class Space implements StoreSpace {
   readonly #parts: Parts;
   #flushedLogBytes = 0;
+  #reserveBytesMax = 0;
   #isDeleting = false;
   onDeletion: (() => void) | undefined;
 
@@ -37,6 +40,22 @@ export class Space implements StoreSpace {
     const { state, reserve } = this.#parts;
     await reserve.release(state.points.memoryBytes / 4);
     await this.#flushLog();
+  }
+
+  /** Makes room for the minute rollups of expiring readings. Resolves false if there is none. */
+  async prepareMinutes(): Promise<boolean> {
+    const { state, reserve } = this.#parts;
+    if (!(await reserve.isDiskLow())) return true;
+    this.#reserveBytesMax = Math.max(this.#reserveBytesMax, await reserve.size());
+    await this.prepareDeletion();
+    // The owner must still be able to delete, which rewrites files.
+    const fileBytesMax = state.points.files.reduce((max, { file }) => Math.max(max, file.bytes), 0);
+    const keptBytes = Math.max(LAST_BYTES, Math.min(LAST_BYTES + fileBytesMax, this.#reserveBytesMax / 2));
+    return (await reserve.freeBytes()) + (await reserve.size()) >= keptBytes;
+  }
+
+  async sweepIfLow(): Promise<void> {
+    if (await this.#parts.reserve.isDiskLow()) await this.#parts.compactor.sweep();
   }
 
   noteDeletion(): void {

@@ -9,7 +9,7 @@ import {
 } from './catalogue/index.ts';
 import { toEraTime } from './era.ts';
 import { countIdleSeries } from './expired-series.ts';
-import { hasRollups } from './horizon.ts';
+import { hasRollups, isMinutes, noteExpired, readingsBehind } from './horizon.ts';
 import {
   type IngestContext,
   type IngestLimits,
@@ -22,7 +22,7 @@ import type { Change } from './journal/record.ts';
 import { Points } from './points.ts';
 import { ALL_TIME } from './rollup-backlog.ts';
 import { watchAll } from './rollup-watch.ts';
-import { type PointRange, rollupsToDelete } from './rollups/index.ts';
+import { type IsRedundant, type PointRange, rollupsToDelete } from './rollups/index.ts';
 import type { WriteRequest } from './types.ts';
 
 export const DEFAULT_POLICY = 'autogen';
@@ -59,13 +59,13 @@ export class StoreState {
   }
 
   /** Applies a write request. It may consume only part of a long body; the result's `taken` says how many bytes. */
-  write(request: WriteRequest, nowMs: number, expiryNs: ExpiryTime): IngestResult {
+  write(request: WriteRequest, nowMs: number, expiryNs: ExpiryTime, isRedundant?: IsRedundant): IngestResult {
     const fencedBy = request.fence && this.#admit(request.fence);
     if (fencedBy !== undefined) return nothingOf(request, fencedBy);
     this.#admission.at(nowMs);
     this.#countIdle(nowMs);
     const bounds = request.isOld ? this.#unbounded : { limits: this.#limits, admission: this.#admission };
-    return this.#ingest(request, nowMs, { ...bounds, expiryNs, isInTurns: true, requiresUtf8: true });
+    return this.#ingest(request, nowMs, { ...bounds, expiryNs, isRedundant, isInTurns: true, requiresUtf8: true });
   }
 
   /** Applies a logged request. It was acknowledged, so the current limits do not apply. */
@@ -94,7 +94,7 @@ export class StoreState {
   #ingest(
     request: WriteRequest,
     nowMs: number,
-    how: Pick<IngestContext, 'limits' | 'admission' | 'isInTurns' | 'requiresUtf8'> & {
+    how: Pick<IngestContext, 'limits' | 'admission' | 'isRedundant' | 'isInTurns' | 'requiresUtf8'> & {
       expiryNs: ExpiryTime | undefined;
     },
   ): IngestResult {
@@ -166,14 +166,20 @@ export class StoreState {
         // Freezes first, so that no flush holds one of the tombstones without the rewritten points.
         if (change.rewrite !== undefined && this.points.active.tables.size > 0) this.freeze();
         this.#deleteRollups(database, change.measurement, range);
-        for (const measurement of measurementsOf(database, change.measurement)) this.#deleteRange(measurement, range);
+        // A series of minutes lasts as long as its readings, which the rewrite may bring back.
+        const all = measurementsOf(database, change.measurement);
+        for (const measurement of new Set([...all.filter(isMinutes), ...all])) this.#deleteRange(measurement, range);
         for (const { policy, lines } of change.rewrite ?? []) {
           this.replay({ database: database.name, policy, body: Buffer.from(lines), stampUnitNs: 1n }, 0);
         }
+        for (const minutes of measurementsOf(database, change.measurement).filter(isMinutes))
+          this.#dropEmpty(minutes, change.keys);
         break;
       }
     }
-    if (rollupPolicies(database) !== policiesBefore) database.backlog.add([ALL_TIME]);
+    if (rollupPolicies(database) === policiesBefore) return;
+    database.backlog.add([ALL_TIME]);
+    database.backlog.unwritten = [];
   }
 
   /** Deletes the rollups that include the deleted points, and queues their buckets for recomputation. */
@@ -188,6 +194,7 @@ export class StoreState {
       const home = chain[at + 1];
       if (rollups === undefined || home === undefined) continue;
       this.#deleteRange(home, rollups);
+      home.rollup?.invalidate(rollups.recompute);
       database.backlog.add([rollups.recompute]);
     }
     // Also recomputes the rollup buckets at the end of the deleted range, which the delete removes whole.
@@ -198,15 +205,25 @@ export class StoreState {
   /** Marks rollups as unverified after a deletion, a retention change or a new default policy. */
   #invalidateRollups(database: DatabaseRecord, change: Change): void {
     if (change.type === 'createDatabase' || change.type === 'dropExpired' || change.type === 'rolledUp') return;
-    if (change.type === 'createPolicy' && change.isDefault !== true) return;
+    if (change.type === 'createPolicy' && change.isDefault !== true && change.durationNs === undefined) return;
+    // Rollups are deleted with their readings, so only the buckets that a range cuts can differ.
+    if (change.type === 'dropSeries' || change.type === 'dropMeasurement') return;
     const name = 'measurement' in change ? change.measurement : undefined;
-    const span: Span =
-      change.type === 'deleteRange'
-        ? [Number(BigInt(change.fromNs) / NS_PER_MS) - 1, Number(BigInt(change.toNs) / NS_PER_MS) + 1]
-        : [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+    let spans = [ALL_TIME];
+    if (change.type === 'deleteRange')
+      spans = [change.fromNs, change.toNs]
+        .map((ns) => Number(BigInt(ns) / NS_PER_MS))
+        .map((ms): Span => [ms - 1, ms + 1]);
+    else if (change.type === 'alterPolicy' || change.type === 'createPolicy') {
+      const policy = database.policies.get(change.name);
+      database.backlog.edits++;
+      const expired = policy === undefined ? [] : [noteExpired(policy)];
+      if (!change.isDefault || policy?.isDefault) spans = expired;
+    }
     for (const { measurements } of database.policies.values()) {
       for (const measurement of measurements.values()) {
-        if (name === undefined || name === measurement.name) measurement.rollup?.invalidate(span);
+        if (name === undefined || name === measurement.name)
+          for (const span of spans) measurement.rollup?.invalidate(span);
       }
     }
   }
@@ -270,7 +287,12 @@ export class StoreState {
       },
     ];
     this.catalogue.note(['addDeletion', id, measurement.id, JSON.stringify(series), fromNs, toNs, id]);
-    this.#dropSeries(measurement, keys, (known) => this.points.isEmpty(measurement, known.id));
+    this.#dropEmpty(measurement, keys);
+  }
+
+  #dropEmpty(measurement: MeasurementRecord, keys: readonly string[]): void {
+    const readings = readingsBehind(measurement)?.seriesByKey;
+    this.#dropSeries(measurement, keys, ({ id, key }) => !readings?.has(key) && this.points.isEmpty(measurement, id));
   }
 
   #dropSeries(

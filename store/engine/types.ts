@@ -36,6 +36,8 @@ export interface Measurement {
    * lacks the field.
    */
   newest?(series: Series, field: Field, fromNs: bigint): NewestValue | undefined;
+  /** Of the minute rollups: only the written points, without those that are computed from the readings. */
+  readonly stored?: Measurement;
   /** The hourly and minute rollups, longest buckets first. */
   rollups(): Rollup[];
   /**
@@ -56,6 +58,8 @@ export interface Measurement {
   indexedRows?(): number;
   release?(series: Series): void;
 }
+
+export type Progress = (done: number, total: number, what: string) => void;
 
 export interface NewestValue {
   timeNs: bigint;
@@ -255,7 +259,7 @@ export interface Engine {
   /** Removes expired files and returns the number of points removed. Queries hide expired points even before that. */
   expire(): Promise<number>;
   /** Updates the rollups of this store's own readings, and advances the database's expiry time. */
-  rollUp(request: RollupRequest): Promise<RollupOutcome>;
+  rollUp(request: RollupRequest, progress?: Progress): Promise<RollupOutcome>;
   compact(): Promise<Maintenance>;
   check(): Promise<Maintenance>;
   /** Copies the store into a new folder that a store can start from. Rejects if the folder exists, or `keepBytes` would not stay free on the store's disk. */

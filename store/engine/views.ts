@@ -1,6 +1,6 @@
 import { compareBytes } from '../../core/line-protocol/index.ts';
-import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
-import { bucketStart, type Span } from '../../core/time/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
+import { bucketStart, type Span, union } from '../../core/time/index.ts';
 import {
   type DatabaseRecord,
   type MeasurementRecord,
@@ -11,11 +11,12 @@ import {
 import { type Column, type Run, valueAt } from './columns.ts';
 import type { Damage } from './damage/index.ts';
 import { eraStartNs } from './era.ts';
-import { keepMsOf } from './horizon.ts';
+import { isMinutes, keepMsOf, readingsBehind } from './horizon.ts';
 import { newestValue } from './newest.ts';
 import type { Points } from './points.ts';
 import { ALL_TIME } from './rollup-backlog.ts';
 import { watch } from './rollup-watch.ts';
+import { completed, withUnwritten } from './rollups/index.ts';
 import { findPolicy } from './state.ts';
 import type { Database, Field, Measurement, RetentionPolicy, Rollup, ScanRange, ScanRow, Series } from './types.ts';
 
@@ -63,11 +64,31 @@ const NS_PER_MS = 1_000_000n;
 const LATEST_NS = 2n ** 63n - 1n;
 
 function measurementView(record: MeasurementRecord, context: ViewContext): Measurement {
+  const stored = storedView(record, context);
+  if (!isMinutes(record)) return stored;
+  const { fields, policy } = record;
+  const runs: Measurement['runs'] = (series, range) => {
+    const readings = readingsBehind(record);
+    if (readings === undefined) return stored.runs(series, range);
+    const oldestNs = policy.durationNs === 0n ? range.fromNs : context.nowNs(policy) - policy.durationNs;
+    return withUnwritten(
+      stored.runs(series, range),
+      { fields, raw: storedView(readings, context), key: series.key, unwritten: policy.database.backlog.unwritten },
+      oldestNs > range.fromNs ? { ...range, fromNs: oldestNs } : range,
+    );
+  };
+  // The cache of newest values follows only written points.
+  const { newest: _, ...rest } = stored;
+  return { ...rest, stored, runs, page: (series, some, range) => pageOf(runs(series, range), some, range) };
+}
+
+function storedView(record: MeasurementRecord, context: ViewContext): Measurement {
   const { points, nowNs } = context;
   const runs = (series: Series, range: Omit<ScanRange, 'rowsMax'>, field?: Field): Generator<Run> => {
     const { durationNs } = record.policy;
     const oldest = durationNs === 0n ? undefined : nowNs(record.policy) - durationNs;
     const query = { fromNs: range.fromNs, toNs: range.toNs, isDescending: range.descending, oldest };
+    if (isMinutes(record)) return completed(points.runs(record, series.id, query), record.fields);
     return points.runs(record, series.id, query, field?.id);
   };
   return {
@@ -97,6 +118,7 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
   if (home?.rollup === undefined || !source.policy.isDefault) return undefined;
   const { rollup: state, policy } = home;
   const { bucketMs } = state;
+  const backlog = source.name === MEASUREMENTS.reading ? policy.database.backlog : undefined;
   const unexpired = (spans: readonly Span[]): Span[] => {
     const horizons = [source.policy, policy].map((one) => Number(context.nowNs(one) / NS_PER_MS) - keepMsOf(one));
     // Also applies the plain retention cutoff, since the rollup backlog can move `horizons` back to points that already
@@ -110,8 +132,8 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
     level,
     bucketMs,
     measurement: measurementView(home, context),
-    verified: () => unexpired(state.verified),
-    pending: () => unexpired(state.pending),
+    verified: () => unexpired(union(state.verified, backlog?.matched(level) ?? [], Number.POSITIVE_INFINITY)),
+    pending: () => unexpired(backlog?.unchecked(level, state.pending) ?? state.pending),
     beginCheck(span) {
       state.beginCheck(span);
       for (const table of source.tables.values()) watch(table, source);

@@ -19,6 +19,7 @@ export function rollupRoute(app: FastifyInstance, { engine, authenticator, clock
   /** Per database: the run in progress, and outcomes not yet reported. */
   const runs = new Map<string, Promise<void>>();
   const unreported = new Map<string, RollupOutcome>();
+  const progress = new Map<string, [done: number, total: number, what: string]>();
   app.post(ROLLUPS_PATH, async (request, reply) => {
     const identity = await authenticate(authenticator, request, reply, parametersOf(request));
     if (identity === undefined) return reply;
@@ -30,7 +31,9 @@ export function rollupRoute(app: FastifyInstance, { engine, authenticator, clock
     const work = async (): Promise<void> => {
       while (runs.has(database)) await runs.get(database);
       if (answered.signal.aborted) return;
-      const run = engine.rollUp(asked).then((outcome) => {
+      progress.delete(database);
+      const started = engine.rollUp(asked, (...now) => progress.set(database, now));
+      const run = started.then((outcome) => {
         const { minutes = 0, hours = 0, kept = 0 } = unreported.get(database) ?? {};
         const sums = { minutes: minutes + outcome.minutes, hours: hours + outcome.hours, kept: kept + outcome.kept };
         unreported.set(database, { ...outcome, ...sums });
@@ -45,7 +48,7 @@ export function rollupRoute(app: FastifyInstance, { engine, authenticator, clock
       const isDone = await Promise.race([work().then(() => true), delay(clock, WAIT_MS, answered.signal)]);
       const outcome = isDone ? unreported.get(database) : undefined;
       if (outcome !== undefined) unreported.delete(database);
-      return outcome ?? { busy: true };
+      return outcome ?? { busy: true, progress: progress.get(database) };
     } catch (error) {
       return { error: messageOf(error) };
     } finally {

@@ -94,6 +94,8 @@ export class StoreMaintenance {
         if (await settlePolicy(member, policy, [readings], context.signal)) isChanged = true;
       }
       if (isChanged && isComplete) await saveDurations(coordinator, [secondsOf(keepMs)], context);
+      // An embedded store expires the readings once it has written their minutes.
+      if (isChanged && visits.some(({ outcome }) => outcome !== undefined)) await this.#visitAll(context);
       const kept = `readings are kept for ${keepMs / DAY_MS} days${isChanged ? ' from now on' : ''}`;
       return [kept, ...notes].join('; ');
     });
@@ -164,7 +166,7 @@ export class StoreMaintenance {
     member: RollupMember,
     wantedMs: number | undefined,
     ownS: readonly number[],
-    { signal }: JobContext,
+    { signal, progress }: JobContext,
   ): Promise<Visit> {
     const { database, retention, clock, isRolledUp } = this.#options;
     const policies = await readPolicies(member, database, signal);
@@ -181,7 +183,7 @@ export class StoreMaintenance {
       isTimeDoubtful: this.#isTimeDoubtful,
       isExpiringOnly: !isRolledUp,
     });
-    return { member, readings, outcome: await member.rollUp(request, signal) };
+    return { member, readings, outcome: await member.rollUp(request, signal, progress) };
   }
 }
 

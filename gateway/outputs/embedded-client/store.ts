@@ -133,7 +133,11 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   }
 
   /** Makes the store compute its own rollups. Undefined if it cannot, as with InfluxDB or version 0.2.0. */
-  async rollUp(request: () => RollupRequest, signal?: AbortSignal): Promise<RollupOutcome | undefined> {
+  async rollUp(
+    request: () => RollupRequest,
+    signal?: AbortSignal,
+    progress?: (done: number, total: number, what: string) => void,
+  ): Promise<RollupOutcome | undefined> {
     for (;;) {
       const sent = { method: 'POST', path: ROLLUPS_PATH, body: JSON.stringify(request()) } as const;
       const { status, body } = await this.#http.send(sent, signal);
@@ -142,6 +146,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
       const response = status === 200 ? tryParseJson(body, rollupResponseSchema) : undefined;
       if (response === undefined || 'minutes' in response) return response;
       if ('error' in response) throw new LatticeError('STORE_REJECTED', `${this.name}: ${response.error}`);
+      if (response.progress !== undefined) progress?.(...response.progress);
     }
   }
 

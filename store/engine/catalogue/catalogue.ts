@@ -2,7 +2,7 @@ import { isDerived, MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Deletion } from '../read/index.ts';
-import { RollupBacklog } from '../rollup-backlog.ts';
+import { ALL_TIME, RollupBacklog } from '../rollup-backlog.ts';
 import { RollupState } from '../rollup-state.ts';
 import type { Field, FieldType, Series } from '../types.ts';
 import type { CatalogueChange, StoredCatalogue } from './database-file.ts';
@@ -201,6 +201,8 @@ export class Catalogue {
   addField(measurement: MeasurementRecord, name: string, type: FieldType): Field {
     const known = measurement.fields.get(name);
     if (known !== undefined) measurement.layouts.clear();
+    // Booleans have no rollups, and need them as floats.
+    if (known?.type === 'boolean') measurement.policy.database.backlog.add([ALL_TIME]);
     const field: Field = { id: known?.id ?? measurement.fields.size, name, type };
     measurement.fields.set(name, field);
     this.note(['addField', measurement.id, field.id, name, type]);

@@ -3,6 +3,7 @@ import type { Span } from '../../../core/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import type { Compactor } from '../compactor.ts';
+import { readingsBehind } from '../horizon.ts';
 import type { StoredFile } from '../points.ts';
 import { ALL_TIME } from '../rollup-backlog.ts';
 import type { StoreState } from '../state.ts';
@@ -48,7 +49,11 @@ export class Damage implements StoreDamage {
     if (!state.points.lacksFiles) return found;
     const { policy } = record;
     const rollups = policy.isDefault ? ROLLUP_LEVELS.map((level) => policy.database.policies.get(level)) : [];
-    const read = [record, ...rollups.flatMap((home) => home?.measurements.get(record.name) ?? [])];
+    const read = [
+      record,
+      readingsBehind(record) ?? record,
+      ...rollups.flatMap((home) => home?.measurements.get(record.name) ?? []),
+    ];
     const isTouched = ({ measurement, firstSeries, lastSeries, fromNs, toNs }: LostChunk): boolean => {
       if (!read.includes(measurement) || fromNs > range.toNs || toNs < range.fromNs) return false;
       const ids = series?.map(({ key }) => measurement.seriesByKey.get(key)?.id ?? -1);

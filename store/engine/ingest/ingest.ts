@@ -35,6 +35,8 @@ export interface IngestContext {
   expiryNs: bigint | undefined;
   /** A measurement whose points are accepted at any age, so that they get rolled up. */
   rolledUp: string | undefined;
+  /** Selects lines that count as stored, but are neither kept nor logged. */
+  isRedundant?: ((series: SeriesRecord, line: ParsedLine, timeNs: bigint) => boolean) | undefined;
   stampUnitNs: bigint;
   rows?: BodyRows | undefined;
   /** Stop after about 10 ms of work; the caller then passes the rest of the body. */
@@ -83,7 +85,7 @@ export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
   let start = 0;
   let left = context.isInTurns ? TURN_LINES : Number.POSITIVE_INFINITY;
   while (start < bytes.length && left > 0) {
-    const next = applier.checksUtf8 ? -1 : quick.take(start);
+    const next = applier.checksUtf8 || context.isRedundant ? -1 : quick.take(start);
     if (next >= 0) {
       applier.outcome.stored++;
       start = next;
@@ -94,6 +96,7 @@ export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
     }
   }
   const { outcome, refused, quarantined } = applier;
+  outcome.stored += applier.redundant;
   return { outcome, refused, quarantined, taken: Math.min(start, bytes.length) };
 }
 
@@ -102,6 +105,7 @@ class LineApplier implements LineSink {
   readonly outcome: WriteOutcome = { stored: 0, malformed: [], dropped: 0 };
   readonly refused: number[] = [];
   quarantined = 0;
+  redundant = 0;
   /** Lines are checked individually only if the body has invalid UTF-8. */
   readonly checksUtf8: boolean;
   readonly #context: IngestContext;
@@ -156,7 +160,8 @@ class LineApplier implements LineSink {
     }
     const home = measurement ?? catalogue.addMeasurement(policy, key.measurement);
     const series = known ?? catalogue.addSeries(home, key.text);
-    this.#store(series, line, timeNs);
+    if (this.#context.isRedundant?.(series, line, timeNs)) this.redundant++;
+    else this.#store(series, line, timeNs);
     // Adds the series key to the fast path's index, unless it is there: some lines, such as those without a timestamp, always
     // come here.
     const spelling = Buffer.from(`${line.key} `);

@@ -1,15 +1,18 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
 import { bucketStart, type Span } from '../../../core/time/index.ts';
-import type { Database, Measurement, Series } from '../types.ts';
+import type { Database, Measurement, Progress, Series } from '../types.ts';
 import {
   addRun,
   type Buckets,
   bucketOf,
   coarser,
+  finite,
+  hasFields,
   inStoredOrder,
+  isMetric,
   isSameSummary,
   type MetricSource,
   rolledUpMetrics,
@@ -20,12 +23,15 @@ import {
 const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
 /** Limits the hours times metrics that are rolled up in one write request. */
 const PIECE_SIZE = 480;
+/** A minute with this many values of a metric is written at once: it is far smaller and faster to read than they are. */
+const DENSE_COUNT = 12;
 /** The tags that rollups keep; series that differ only in other tags are merged. */
 const GROUPED_BY = ['device', 'site'];
 /** Matches a series key with only the device and site tags, as gateways write it. */
 const GATEWAY_KEY = /^reading,device=[\w.-]+,site=[\w.-]+$/;
 
-type Source = 'raw' | RollupLevel;
+/** A level stands for its stored rollups; `view` also has the unwritten minutes. */
+type Source = 'raw' | 'view' | RollupLevel;
 
 /** One device's rollups to write, as line protocol with ms timestamps. */
 export interface Update {
@@ -34,11 +40,15 @@ export interface Update {
   /** The number of buckets whose stored rollup was kept although the readings differ. */
   kept: number;
   oldestMs: number;
+  /** The buckets whose rollups cannot stand in for the readings in a query. */
+  unmatched: Record<RollupLevel, Span[]>;
 }
 
 export interface RollupRules {
   /** Hourly rollups are skipped for hours that end after this time. */
   untilMs: number;
+  /** All minutes before this time are written, because their readings are about to expire. */
+  writtenBeforeMs: number;
   /** Per level, the time before which its source points may have expired. */
   partialBeforeMs: Record<RollupLevel, number>;
 }
@@ -53,6 +63,8 @@ export interface RollupRules {
 export class DeviceRollups {
   /** Maps a device's rollup series key to its raw series keys. */
   readonly #devices = new Map<string, string[]>();
+  /** The metrics known to have their fields among the minutes, which the view needs. */
+  readonly #declared = new WeakMap<Measurement['fields'], Set<string>>();
   readonly #database: Database;
   readonly #rules: RollupRules;
   readonly #pieceMs: number;
@@ -68,12 +80,15 @@ export class DeviceRollups {
     }
     // Of values with the same time, the last is that of the last key.
     for (const keys of this.#devices.values()) if (keys.length > 1) keys.sort(compareBytes);
-    for (const { key } of this.#measurement('1m')?.series() ?? []) getOrCreate(this.#devices, key, () => []);
+    for (const level of ROLLUP_LEVELS)
+      for (const { key } of this.#measurement(level)?.series() ?? []) getOrCreate(this.#devices, key, () => []);
   }
 
   /** Yields the rollup updates lazily, for the spans of each device's raw series. Each must be written before anything else changes the store. */
-  *updates(spansOf: (series: number[]) => readonly Span[]): Generator<Update> {
+  *updates(spansOf: (series: number[]) => readonly Span[], progress?: Progress): Generator<Update> {
+    let done = 0;
     for (const device of this.#devices.keys()) {
+      progress?.(done++, this.#devices.size, 'devices');
       // Joins spans that touch the same hour, since an hourly rollup is computed at once from its stored and new minutes.
       const joined: Span[] = [];
       for (const [fromMs, toMs] of spansOf(this.#series('raw', device).map(([, { id }]) => id))) {
@@ -93,7 +108,7 @@ export class DeviceRollups {
   #nextPiece(device: string, [fromMs, toMs]: Span): Span | undefined {
     if (toMs - fromMs <= this.#pieceMs) return fromMs < toMs ? [fromMs, toMs] : undefined;
     let firstMs = toMs;
-    for (const source of ['raw', '1m'] as const) {
+    for (const source of ['raw', ...ROLLUP_LEVELS] as const) {
       for (const [measurement, series] of this.#series(source, device)) {
         const [run] = runsIn(measurement, series, [bucketStart(fromMs, HOUR_MS), toMs]);
         if (run !== undefined) firstMs = Math.min(firstMs, bucketOf(run, run.from, HOUR_MS));
@@ -102,55 +117,95 @@ export class DeviceRollups {
     return firstMs < toMs ? [Math.max(fromMs, firstMs), Math.min(toMs, firstMs + this.#pieceMs)] : undefined;
   }
 
-  #compute(device: string, [fromMs, toMs]: Span): Update {
-    const readings = this.#read('raw', device, [fromMs, toMs], MINUTE_MS);
-    const update: Update = {
-      span: [fromMs, toMs],
-      lines: { '1m': [], '1h': [] },
-      kept: 0,
-      oldestMs: Math.min(...readings.keys()),
-    };
+  #compute(device: string, span: Span): Update {
+    const [fromMs, toMs] = span;
+    const [lines, unmatched] = [
+      { '1m': [], '1h': [] },
+      { '1m': [], '1h': [] },
+    ];
+    const update: Update = { span, lines, unmatched, kept: 0, oldestMs: Number.POSITIVE_INFINITY };
     const lastEndMs = bucketStart(this.#rules.untilMs, HOUR_MS);
     const hours: Span = [bucketStart(fromMs, HOUR_MS), Math.min(-bucketStart(-toMs, HOUR_MS), lastEndMs)];
     const hasHours = hours[0] < hours[1];
-    const minutes = this.#read(
-      '1m',
-      device,
-      hasHours ? [hours[0], Math.max(hours[1], toMs)] : [fromMs, toMs],
-      MINUTE_MS,
-    );
-    this.#apply('1m', device, readings, minutes, update);
-    if (!hasHours) return update;
-    const computed = coarser(minutes, HOUR_MS);
+    let computed = hasHours ? this.#hoursAlone(device, [hours[0], Math.max(hours[1], toMs)]) : undefined;
+    if (computed !== undefined) update.oldestMs = Math.max(fromMs, Math.min(...computed.keys()));
+    else {
+      const readings = this.#read('raw', device, span, MINUTE_MS);
+      const minutes = this.#read('1m', device, span, MINUTE_MS);
+      update.oldestMs = Math.min(...readings.keys());
+      this.#apply('1m', device, readings, minutes, update);
+      if (!hasHours) return update;
+      this.#read('view', device, [hours[0], fromMs], MINUTE_MS, minutes);
+      this.#read('view', device, [toMs, hours[1]], MINUTE_MS, minutes);
+      computed = coarser(minutes, HOUR_MS);
+    }
     computed.delete(lastEndMs);
     this.#apply('1h', device, computed, this.#read('1h', device, hours, HOUR_MS), update);
     return update;
   }
 
-  /** Adds line protocol for the changed rollups to `update`, and applies the same changes to `stored`. */
+  /** Fast path: the hours straight from the readings, if none of their minutes is stored or has to be. */
+  #hoursAlone(device: string, span: Span): Buckets | undefined {
+    const [home] = this.#series('1m', device);
+    if (home === undefined || span[0] < this.#rules.writtenBeforeMs || this.#isMerged(device)) return undefined;
+    const [stored] = runsIn(...home, span);
+    if (stored !== undefined) return undefined;
+    const hours = this.#read('raw', device, span, HOUR_MS);
+    for (const metrics of hours.values())
+      for (const [name, summary] of metrics)
+        if (isWorthWriting(summary) || !this.#isDeclared(home[0], name)) return undefined;
+    return hours;
+  }
+
+  /** Whether the device has series with further tags. The view reads only the series with the rollup's own key. */
+  #isMerged(device: string): boolean {
+    return this.#devices.get(device)?.some((key) => key !== device) ?? false;
+  }
+
+  #isDeclared({ fields }: Measurement, metric: string): boolean {
+    const declared = getOrCreate(this.#declared, fields, () => new Set<string>());
+    if (!declared.has(metric) && hasFields(fields, metric)) declared.add(metric);
+    return declared.has(metric);
+  }
+
+  /** Adds line protocol for the changed rollups that must be written to `update`, and applies all changes to `stored`. */
   #apply(level: RollupLevel, device: string, computed: Buckets, stored: Buckets, update: Update): void {
+    const unmatch = (startMs: number) => update.unmatched[level].push([startMs, startMs + ROLLUP_BUCKET_MS[level]]);
+    for (const startMs of stored.keys()) if (!computed.has(startMs)) unmatch(startMs);
+    const home = level === '1m' ? this.#series(level, device)[0]?.[0] : undefined;
+    const isMerged = this.#isMerged(device);
+    // The first minute of a device or metric is written whole, which creates its series and fields.
+    const written = new Set<string>();
+    const isKnown = (name: string) => written.has(name) || (home !== undefined && this.#isDeclared(home, name));
     for (const [startMs, metrics] of computed) {
-      const known = getOrCreate(stored, startMs, () => new Map<string, Summary>());
+      const known = stored.get(startMs);
+      if (known === undefined) stored.set(startMs, metrics);
+      let isDue = level === '1h' || isMerged || known !== undefined || startMs < this.#rules.writtenBeforeMs;
+      for (const [name, summary] of metrics) isDue ||= isWorthWriting(summary) || !isKnown(name);
+      if (!isDue) continue;
       const mayBePartial = startMs < this.#rules.partialBeforeMs[level];
       const fields: string[] = [];
       let isKept = false;
       for (const [name, summary] of metrics) {
-        const before = known.get(name);
+        const before = known?.get(name);
+        if (!Number.isFinite(summary.sum)) unmatch(startMs);
         if (isSameSummary(summary, before)) continue;
         if (before !== undefined && (mayBePartial ? summary.count <= before.count : summary.count < before.count)) {
           isKept = true;
           continue;
         }
-        known.set(name, summary);
-        fields.push(fieldsOf(name, summary));
+        known?.set(name, summary);
+        fields.push(fieldsOf(name, summary, level === '1m' && known === undefined && isKnown(name)));
+        written.add(name);
       }
       if (isKept) update.kept++;
+      if (isKept || isMerged || (known?.size ?? 0) > metrics.size) unmatch(startMs);
       if (fields.length > 0) update.lines[level].push(`${device} ${fields.join(',')} ${startMs}`);
     }
   }
 
-  #read(source: Source, device: string, span: Span, bucketMs: number): Buckets {
-    const buckets: Buckets = new Map();
+  #read(source: Source, device: string, span: Span, bucketMs: number, buckets: Buckets = new Map()): Buckets {
+    if (span[0] >= span[1]) return buckets;
     for (const [measurement, series] of this.#series(source, device)) {
       for (const run of runsIn(measurement, series, span)) {
         addRun(buckets, run, this.#metricsOf(source, measurement), bucketMs);
@@ -171,8 +226,10 @@ export class DeviceRollups {
   }
 
   #measurement(source: Source): Measurement | undefined {
-    const policy = source === 'raw' ? this.#database.defaultPolicy : this.#database.policy(source);
-    return policy?.measurement(MEASUREMENTS.reading);
+    const policy =
+      source === 'raw' ? this.#database.defaultPolicy : this.#database.policy(source === 'view' ? '1m' : source);
+    const measurement = policy?.measurement(MEASUREMENTS.reading);
+    return (source === '1m' && measurement?.stored) || measurement;
   }
 
   #metricsOf(source: Source, { fields }: Measurement): MetricSource[] {
@@ -185,9 +242,7 @@ export class DeviceRollups {
 }
 
 function rawMetrics(fields: Measurement['fields']): MetricSource[] {
-  return [...fields.values()]
-    .filter(({ name, type }) => (type === 'float' || type === 'integer') && name !== 'seq')
-    .map(({ name, id }) => ({ name, places: [id] }));
+  return [...fields.values()].filter(isMetric).map(({ name, id }) => ({ name, places: [id] }));
 }
 
 export function rollupKey(series: Series): string {
@@ -198,10 +253,11 @@ export function rollupKey(series: Series): string {
   return MEASUREMENTS.reading + kept.join('');
 }
 
-/** Line protocol has no infinity, and a sum that overflows must not stop retention. */
-const finite = (value: number): number => Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, value || 0));
+const isWorthWriting = ({ sum, count, minutes }: Summary): boolean =>
+  count >= DENSE_COUNT * minutes || !Number.isFinite(sum);
 
-function fieldsOf(metric: string, { sum, count, min, max, last }: Summary): string {
+function fieldsOf(metric: string, { sum, count, min, max, last }: Summary, mayBeShort: boolean): string {
   const name = escapeName(metric);
+  if (mayBeShort && count === 1) return `${name}_sum=${sum},${name}_count=1i`;
   return `${name}_sum=${finite(sum)},${name}_count=${finite(count)}i,${name}_min=${finite(min)},${name}_max=${finite(max)},${name}_last=${finite(last)}`;
 }

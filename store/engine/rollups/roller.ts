@@ -1,15 +1,17 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
+import { serial } from '../../../core/collections/serial.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../../core/store-client/index.ts';
-import { bucketStart, type Clock, inBuckets, type Span, union, without } from '../../../core/time/index.ts';
-import type { DatabaseRecord } from '../catalogue/index.ts';
-import { hasRollups, keepMsOf } from '../horizon.ts';
+import { bucketStart, type Clock, inBuckets, minus, type Span, union, without } from '../../../core/time/index.ts';
+import type { DatabaseRecord, PolicyRecord } from '../catalogue/index.ts';
+import { hasRollups, keepMsOf, noteExpired } from '../horizon.ts';
 import { ALL_TIME, type StoredBacklog } from '../rollup-backlog.ts';
 import { watchAll } from '../rollup-watch.ts';
 import { nextSiteTime, UNSET_CLOCK_BEFORE_MS } from '../site-time.ts';
-import type { Database, RetentionPolicy, WriteOutcome, WriteRequest } from '../types.ts';
+import type { Database, Progress, RetentionPolicy, WriteOutcome, WriteRequest } from '../types.ts';
 import { DeviceRollups, type Update } from './device-rollups.ts';
+import { bucketOf, inStoredOrder, runsIn } from './summaries.ts';
 
 const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
 /** Grace period after a minute ends; a later reading causes a recomputation. */
@@ -17,9 +19,16 @@ const REST_MS = 10_000;
 /** Time and output budget between yields to other requests. */
 const TURN_MS = 10;
 const TURN_CHARACTERS = 64 * 1024;
+const DAY_MS = 24 * HOUR_MS;
+/** Unwritten minutes are written in steps of this length, each of which lets its readings expire. */
+const STEP_MS = 4 * DAY_MS;
 const HOLD_MS = HOUR_MS;
 /** The longest that a forward clock jump is distrusted when raw readings are kept forever, so that rollups do not expire early. */
-const JUMP_WAIT_MS = 30 * 24 * HOUR_MS;
+const JUMP_WAIT_MS = 30 * DAY_MS;
+const NO_ROOM =
+  'The minute rollups of expiring readings do not fit. Free some space, delete readings, or lower retention.minutesDays.';
+
+type Written = Pick<RollupOutcome, 'minutes' | 'hours'>;
 
 export interface RollerHost {
   record: DatabaseRecord;
@@ -27,6 +36,9 @@ export interface RollerHost {
   clock: Pick<Clock, 'monotonicMs'>;
   openedMs: number;
   ownMs(): number;
+  /** The time from which a policy's retention counts back. */
+  nowNs(policy: PolicyRecord): bigint;
+  space: { prepareMinutes(): Promise<boolean>; sweepIfLow(): Promise<void> };
   /** Yields to other requests, and resolves when there is room for more in-memory points. */
   pause(): Promise<void>;
   /** Must apply the write synchronously, so that no delete falls between computing a rollup and writing it. */
@@ -40,7 +52,7 @@ export interface RollerHost {
 export class Roller {
   readonly #host: RollerHost;
   #reportedAtMs: number;
-  #running: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = serial();
   /** Set after a failed write, whose rollups may be in memory only. */
   #isUnsynced = false;
   /** Whether, in this run, new readings may have timestamps that are too early. */
@@ -52,14 +64,21 @@ export class Roller {
   }
 
   /** Rejects with a write's error, or with STORE_REJECTED after rolling up everything else. */
-  run(request: RollupRequest): Promise<RollupOutcome> {
+  run(request: RollupRequest, progress?: Progress): Promise<RollupOutcome> {
     const reportedAtMs = this.#host.clock.monotonicMs();
-    const done = this.#running.then(() => this.#run(request, reportedAtMs));
-    this.#running = done.catch(() => {});
-    return done;
+    return this.#inTurn(() => this.#run(request, reportedAtMs, progress));
   }
 
-  async #run({ nowMs, isTimeDoubtful, isExpiringOnly }: RollupRequest, reportedAtMs: number): Promise<RollupOutcome> {
+  /** Writes all unwritten minutes, and then makes a change that separates them from their readings. */
+  detach(change: () => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      await this.#writeMinutes(() => ALL_TIME[1], { minutes: 0, hours: 0 });
+      await change();
+    });
+  }
+
+  async #run(request: RollupRequest, reportedAtMs: number, progress?: Progress): Promise<RollupOutcome> {
+    const { nowMs, isTimeDoubtful, isExpiringOnly } = request;
     const { record, view, ownMs, save } = this.#host;
     const { backlog } = record;
     const keepMs = keepMsOf(view.defaultPolicy);
@@ -81,19 +100,82 @@ export class Roller {
     let refusal: string | undefined;
     if (hasRollups(record)) {
       const untilMs = isExpiringOnly ? Math.max(ALL_TIME[0], nowMs - keepMs + 2 * HOUR_MS) : nowMs - REST_MS;
-      refusal = await this.#rollUp(bucketStart(untilMs, MINUTE_MS), outcome);
+      refusal = await this.#rollUp(bucketStart(untilMs, MINUTE_MS), outcome, progress);
     } else if (this.#mayBeBehind) this.#hold(ALL_TIME[0]);
+    for (const policy of record.policies.values()) noteExpired(policy);
     await save(backlog.snapshot());
-    if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', `The store refused a rollup: ${refusal}.`);
+    await this.#writeMinutes(() => this.#expiringMs, outcome, progress);
+    assertAccepted(refusal);
     return outcome;
   }
 
-  /** Resolves with the reason if a rollup was rejected; its span stays in the backlog. */
-  async #rollUp(untilMs: number, outcome: RollupOutcome): Promise<string | undefined> {
-    const { record, view, clock, pause, seal } = this.#host;
+  /** The end of the hour whose readings are expiring. */
+  get #expiringMs(): number {
+    const { record, view } = this.#host;
+    const dueMs = (record.backlog.time.nowMs ?? ALL_TIME[0]) - keepMsOf(view.defaultPolicy);
+    return Math.max(ALL_TIME[0], bucketStart(dueMs, HOUR_MS) + HOUR_MS);
+  }
+
+  /** Writes the unwritten minutes before a time, oldest first. The time is read for each step, since the retention may change. */
+  async #writeMinutes(beforeMs: () => number, written: Written, progress?: Progress): Promise<void> {
+    const { record, view, clock, space, pause, save } = this.#host;
     const { backlog } = record;
-    if (this.#isUnsynced) await seal();
+    const partialBeforeMs = { '1m': ALL_TIME[1], '1h': ALL_TIME[1] };
+    const rules = { untilMs: ALL_TIME[0], writtenBeforeMs: ALL_TIME[1], partialBeforeMs };
+    const due = (): Span | undefined => without(backlog.unwritten, [beforeMs(), ALL_TIME[1]])[0];
+    for (let span = due(), days = 0; span !== undefined; span = due()) {
+      const { edits } = backlog;
+      const fromMs = await this.#firstNeededMs(span);
+      // Time without minutes to write is a step of its own, which needs no space.
+      const toMs = fromMs > span[0] + HOUR_MS ? fromMs : Math.min(span[1], bucketStart(fromMs + STEP_MS, HOUR_MS));
+      progress?.(Math.floor(days), Math.ceil(days + (span[1] - fromMs) / DAY_MS), 'days');
+      if (fromMs < toMs) {
+        let hasRoom = await space.prepareMinutes();
+        await this.#sync();
+        const all = new DeviceRollups(view, rules).updates(() => [[fromMs, toMs]]);
+        for (const updates of inTurns(all, clock)) {
+          if (!hasRoom && updates.some(({ lines }) => lines['1m'].length > 0))
+            throw new LatticeError('DISK_FULL', NO_ROOM);
+          assertAccepted(await this.#write(updates, written));
+          hasRoom = await space.prepareMinutes();
+          await pause();
+        }
+      }
+      // A device that was renamed meanwhile may have been skipped.
+      if (edits !== backlog.edits) continue;
+      days += (toMs - fromMs) / DAY_MS;
+      backlog.unwritten = without(backlog.unwritten, [ALL_TIME[0], toMs]);
+      await save(backlog.snapshot());
+      await space.sweepIfLow();
+    }
+  }
+
+  /** Skips the start of a span, as far as its minutes have expired or it has no readings. */
+  async #firstNeededMs([startMs, endMs]: Span): Promise<number> {
+    const { record, view, nowNs, pause } = this.#host;
+    const policy = record.policies.get('1m');
+    const fromMs = policy ? Math.max(startMs, Number(nowNs(policy) / 1_000_000n) - keepMsOf(policy)) : endMs;
+    const raw = view.defaultPolicy?.measurement(MEASUREMENTS.reading);
+    let firstMs = endMs;
+    for (const [at, series] of inStoredOrder(raw?.series()).entries()) {
+      if (raw === undefined || firstMs <= fromMs) break;
+      const [run] = runsIn(raw, series, [fromMs, firstMs]);
+      if (run !== undefined) firstMs = Math.max(fromMs, bucketOf(run, run.from, HOUR_MS));
+      if (at % 500 === 499) await pause();
+    }
+    return firstMs;
+  }
+
+  async #sync(): Promise<void> {
+    if (this.#isUnsynced) await this.#host.seal();
     this.#isUnsynced = false;
+  }
+
+  /** Resolves with the reason if a rollup was rejected; its span stays in the backlog. */
+  async #rollUp(untilMs: number, outcome: RollupOutcome, progress?: Progress): Promise<string | undefined> {
+    const { record, view, clock, pause } = this.#host;
+    const { backlog } = record;
+    await this.#sync();
     const dueMs = (policy: RetentionPolicy | undefined): number =>
       Math.max(ALL_TIME[0], (backlog.time.nowMs ?? untilMs) - keepMsOf(policy));
     backlog.expiredBeforeMs = Math.max(backlog.expiredBeforeMs, dueMs(view.defaultPolicy));
@@ -105,6 +187,9 @@ export class Roller {
     let undone = taken;
     try {
       watchAll(record);
+      const rules = { untilMs, partialBeforeMs, writtenBeforeMs: this.#expiringMs };
+      backlog.unwritten = union(backlog.unwritten, without(taken, [ALL_TIME[0], rules.writtenBeforeMs]));
+      for (const level of ROLLUP_LEVELS) backlog.unmatched[level] = minus(backlog.unmatched[level], shared);
       const byStart = new Map<number, Span[]>();
       // One device's late readings must not make the store read that time again for all others.
       const spansOf = (series: readonly number[]): Span[] => {
@@ -120,7 +205,8 @@ export class Roller {
       let later: Span[] = [[untilMs, -bucketStart(-untilMs, HOUR_MS)]];
       let refusal: string | undefined;
       await pause();
-      for (const updates of inTurns(new DeviceRollups(view, { untilMs, partialBeforeMs }).updates(spansOf), clock)) {
+      for (const updates of inTurns(new DeviceRollups(view, rules).updates(spansOf, progress), clock)) {
+        this.#note(updates, outcome);
         const reason = await this.#write(updates, outcome);
         refusal ??= reason;
         if (reason !== undefined)
@@ -137,12 +223,22 @@ export class Roller {
     }
   }
 
-  async #write(updates: readonly Update[], outcome: RollupOutcome): Promise<string | undefined> {
-    const { record, commit } = this.#host;
+  #note(updates: readonly Update[], outcome: RollupOutcome): void {
+    const { backlog } = this.#host.record;
     for (const { kept, oldestMs } of updates) {
       outcome.kept += kept;
       if (oldestMs < (this.#mayBeBehind ? ALL_TIME[1] : UNSET_CLOCK_BEFORE_MS)) this.#hold(oldestMs);
     }
+    const [minutes = [], hours = []] = ROLLUP_LEVELS.map((level) =>
+      updates.flatMap(({ unmatched }) => unmatched[level]),
+    );
+    backlog.unmatch('1m', minutes);
+    // Hours are computed from those minutes.
+    backlog.unmatch('1h', minutes.concat(hours));
+  }
+
+  async #write(updates: readonly Update[], outcome: Written): Promise<string | undefined> {
+    const { record, commit } = this.#host;
     record.backlog.isWriting = true;
     const writes = ROLLUP_LEVELS.map((policy) => {
       const body = Buffer.from(updates.flatMap(({ lines }) => lines[policy]).join('\n'));
@@ -161,6 +257,10 @@ export class Roller {
     const { backlog } = this.#host.record;
     backlog.hold = { fromMs: Math.min(fromMs, backlog.hold?.fromMs ?? fromMs), leftMs: HOLD_MS };
   }
+}
+
+function assertAccepted(refusal: string | undefined): void {
+  if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', `The store refused a rollup: ${refusal}.`);
 }
 
 function* inTurns(updates: Iterable<Update>, clock: RollerHost['clock']): Generator<Update[]> {

@@ -3,15 +3,24 @@ import { ROLLUP_PARTS, type RollupPart, rollupField } from '../../../core/protoc
 import type { Span } from '../../../core/time/index.ts';
 import type { Run } from '../columns.ts';
 import { ERA_S } from '../era.ts';
-import type { Measurement, Series } from '../types.ts';
+import type { Field, Measurement, Series } from '../types.ts';
 
 const NS_PER_MS = 1_000_000;
+export const MINUTE_NS = 60_000 * NS_PER_MS;
 const COUNT_SUFFIX = rollupField('', 'count');
 /** Sums depend on the order of addition. The tolerance is this times the largest value times the count squared. */
 const ROUNDING = 1e-15;
 
-/** One metric in one bucket. `lastAt` orders the values of a bucket. */
-export type Summary = Record<RollupPart, number> & { lastAt: number };
+/** One metric in one bucket. */
+export interface Summary extends Record<RollupPart, number> {
+  /** Orders the values of a bucket. */
+  lastAt: number;
+  /** The number of minutes with a value. */
+  minutes: number;
+  /** The last minute is added up apart from the earlier ones, so that an hour's sum is exactly that of its minutes. */
+  minuteSum: number;
+  earlierSum: number;
+}
 /** Keyed by bucket start (ms), then by metric. Empty entries are absent. */
 export type Buckets = Map<number, Map<string, Summary>>;
 
@@ -19,6 +28,18 @@ export type Buckets = Map<number, Map<string, Summary>>;
 export interface MetricSource {
   name: string;
   places: readonly number[];
+}
+
+export const isMetric = ({ name, type }: Field): boolean => (type === 'float' || type === 'integer') && name !== 'seq';
+
+/** Line protocol has no infinity, and a sum that overflows must not stop retention. */
+export const finite = (value: number): number => Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, value || 0));
+
+/** Whether a metric has all its rollup fields, with the types that the store writes. */
+export function hasFields(fields: Measurement['fields'] | undefined, metric: string): boolean {
+  return ROLLUP_PARTS.every(
+    (part) => fields?.get(rollupField(metric, part))?.type === (part === 'count' ? 'integer' : 'float'),
+  );
 }
 
 export function rolledUpMetrics({ fields }: Pick<Measurement, 'fields'>): MetricSource[] {
@@ -64,23 +85,33 @@ export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSourc
     const columns = places.map((place) => run.column(place)?.values);
     if (columns.includes(undefined)) continue;
     const [, counts, mins = sums, maxs = sums, lasts = sums] = columns;
-    let summary: Summary | undefined;
-    let endNs = Number.NEGATIVE_INFINITY;
-    for (let row = run.from; row < run.to; row++) {
-      if (Number.isNaN(sums[row])) continue;
-      const atNs = run.timesNs[row] as number;
-      if (summary === undefined || atNs >= endNs) {
+    const { timesNs, to } = run;
+    for (let row = run.from; row < to; ) {
+      if (Number.isNaN(sums[row])) row++;
+      else {
         const startMs = bucketOf(run, row, bucketMs);
-        summary = summaryIn(buckets, startMs, name);
-        endNs = (startMs + bucketMs - run.era * ERA_S * 1_000) * NS_PER_MS;
+        const endNs = (startMs + bucketMs - run.era * ERA_S * 1_000) * NS_PER_MS;
+        const summary = summaryIn(buckets, startMs, name);
+        let minuteEndNs = (Math.floor(summary.lastAt / MINUTE_NS) + 1) * MINUTE_NS;
+        for (; row < to && (timesNs[row] as number) < endNs; row++) {
+          const atNs = timesNs[row] as number;
+          if (Number.isNaN(sums[row])) continue;
+          if (atNs >= minuteEndNs) {
+            minuteEndNs = (Math.floor(atNs / MINUTE_NS) + 1) * MINUTE_NS;
+            summary.earlierSum += summary.minuteSum;
+            summary.minuteSum = 0;
+            summary.minutes++;
+          }
+          summary.minuteSum += sums[row] as number;
+          summary.count += counts === undefined ? 1 : (counts[row] as number);
+          summary.min = Math.min(summary.min, mins[row] as number);
+          summary.max = Math.max(summary.max, maxs[row] as number);
+          if (atNs < summary.lastAt) continue;
+          summary.last = lasts[row] as number;
+          summary.lastAt = atNs;
+        }
+        summary.sum = summary.earlierSum + summary.minuteSum;
       }
-      summary.sum += sums[row] as number;
-      summary.count += counts?.[row] ?? 1;
-      summary.min = Math.min(summary.min, mins[row] as number);
-      summary.max = Math.max(summary.max, maxs[row] as number);
-      if (atNs < summary.lastAt) continue;
-      summary.last = lasts[row] as number;
-      summary.lastAt = atNs;
     }
   }
 }
@@ -108,6 +139,7 @@ export function isSameSummary(a: Summary, b: Summary | undefined): boolean {
 function summaryIn(buckets: Buckets, startMs: number, metric: string): Summary {
   const metrics = getOrCreate(buckets, startMs, () => new Map<string, Summary>());
   return getOrCreate(metrics, metric, () => {
-    return { sum: 0, count: 0, min: Number.POSITIVE_INFINITY, max: Number.NEGATIVE_INFINITY, last: 0, lastAt: -1 };
+    const [min, max] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
+    return { sum: 0, count: 0, min, max, last: 0, lastAt: -1, minutes: 0, minuteSum: 0, earlierSum: 0 };
   });
 }

@@ -24,30 +24,31 @@ const old = course('pump', START_MS - 20 * DAY, START_MS, 17 * MINUTE);
 const within = (days: number): number => old.filter(([, atMs]) => atMs >= START_MS + MINUTE - days * DAY).length;
 
 it('recomputes rollups whose loss was accepted, and does not answer queries from them meanwhile', async () => {
+  const old = course('pump', START_MS - 20 * DAY, START_MS, HOUR);
   await store.write(old);
   await store.rollUp();
   await store.engine.check();
-  const minutes = () =>
+  const hours = () =>
     store.engine
       .database('db')!
       .defaultPolicy!.measurement('reading')!
       .rollups()
-      .find(({ level }) => level === '1m')!;
+      .find(({ level }) => level === '1h')!;
   const checker = new RollupChecker({ engine: store.engine, clock: store.time, log: pino({ level: 'silent' }) });
   await checker.run();
   const isVerified = () =>
-    minutes()
+    hours()
       .verified()
       .some(([fromMs, toMs]) => fromMs <= old[0]![1] && old[0]![1] < toMs);
   expect(isVerified()).toBe(true);
-  // Damage the largest chunk file, which holds the minute rollups: they have five fields for each reading.
+  // Damage the largest chunk file, which holds the hour rollups: they have five fields for each reading.
   spoilFirstChunk(chunkFiles(store.dataDir)[0]!);
   await store.open();
   const [loss] = store.engine.damage.losses();
-  expect(loss?.text).toMatch(/points of db.1m .* recomputes/);
+  expect(loss?.text).toMatch(/points of db.1h .* recomputes/);
   await loss!.settle();
   await store.open();
-  expect(store.rollups('1m').size).toBeLessThan(old.length);
+  expect(store.rollups('1h').size).toBeLessThan(old.length);
   expect(isVerified()).toBe(false);
   await store.rollUp();
   expectRollups(old);
@@ -55,12 +56,13 @@ it('recomputes rollups whose loss was accepted, and does not answer queries from
 
 it('verifies new hours before a backlog of minutes, and nothing that has expired', async () => {
   await store.keep('autogen', 5);
-  await store.write(old);
+  // A run leaves the rollups of a series with further tags to the checker.
+  await store.writeLines(old.map(([device, atMs]) => `${keyOf(device)},zone=1 t=1 ${atMs}`));
   await store.rollUp();
   const { beginCheck } = RollupState.prototype;
   const checks: { state: RollupState; fromMs: number }[] = [];
   const spy = vi.spyOn(RollupState.prototype, 'beginCheck').mockImplementation(function (this: RollupState, span) {
-    if (checks.push({ state: this, fromMs: span[0] }) === 20) checks[0]!.state.noteRolledUp(START_MS - DAY);
+    if (checks.push({ state: this, fromMs: span[0] }) === 20) checks[0]!.state.noteRolledUp(old.at(-9)![1]);
     beginCheck.call(this, span);
   });
   const checker = new RollupChecker({ engine: store.engine, clock: store.time, log: pino({ level: 'silent' }) });

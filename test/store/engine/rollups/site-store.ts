@@ -1,5 +1,6 @@
 import { type Clock, VirtualClock } from '../../../../core/time/index.ts';
 import type { Engine, EngineLimits } from '../../../../store/engine/index.ts';
+import type { Progress } from '../../../../store/engine/types.ts';
 import { tempFolder } from '../../servers.ts';
 import { LIMITS, openHere } from '../engine-support.ts';
 
@@ -7,7 +8,7 @@ export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 export const START_MS = Date.UTC(2026, 5, 1);
-const ALL = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n, descending: false, rowsMax: 1e9 };
+export const ALL = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n, descending: false, rowsMax: 1e9 };
 
 export type Reading = [device: string, atMs: number, value: number];
 
@@ -48,8 +49,8 @@ export class SiteStore {
     return this.engine.alterPolicy('db', policy, { durationNs: BigInt(days * DAY) * 1_000_000n });
   }
 
-  writeLines(lines: readonly string[]) {
-    return this.engine.write({ database: 'db', body: Buffer.from(lines.join('\n')), stampUnitNs: 1_000_000n });
+  writeLines(lines: readonly string[], policy?: string) {
+    return this.engine.write({ database: 'db', policy, body: Buffer.from(lines.join('\n')), stampUnitNs: 1_000_000n });
   }
 
   write(readings: readonly Reading[]) {
@@ -60,9 +61,21 @@ export class SiteStore {
     return this.engine.deleteRange('db', 'reading', [{ key }], BigInt(fromMs) * 1_000_000n, BigInt(toMs) * 1_000_000n);
   }
 
-  rollUp(isTimeDoubtful = false) {
+  async erase(device: string, fromMs: number, toMs: number): Promise<void> {
+    const request = { database: 'db', site: 'home', device, metrics: ['t'], atMs: 0, fromMs, toMs };
+    let startMs = await this.engine.erase(request);
+    while (startMs !== undefined) startMs = await this.engine.erase({ ...request, startMs });
+  }
+
+  /** Stops the store after some steps of a run, and opens it again. Closing flushes nothing, so the log is replayed. */
+  async killDuringRun(steps: number): Promise<void> {
+    await this.rollUp(false, () => steps-- === 0 && this.engine.close()).catch(() => {});
+    await this.open();
+  }
+
+  rollUp(isTimeDoubtful = false, progress?: Progress) {
     const nowMs = this.time.wallMs() + this.errorMs;
-    return this.engine.rollUp({ database: 'db', nowMs, isTimeDoubtful, isExpiringOnly: false });
+    return this.engine.rollUp({ database: 'db', nowMs, isTimeDoubtful, isExpiringOnly: false }, progress);
   }
 
   /** Removes all data beyond retention from the disk. */

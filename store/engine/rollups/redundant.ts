@@ -1,0 +1,35 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import type { ParsedLine } from '../../../core/line-protocol/index.ts';
+import { bucketStart, type Span } from '../../../core/time/index.ts';
+import type { Run } from '../columns.ts';
+import { toEraTime } from '../era.ts';
+import { between } from '../read/index.ts';
+import type { Measurement, Series } from '../types.ts';
+import { runsIn } from './summaries.ts';
+
+const HOUR_MS = 3_600_000;
+
+export type IsRedundant = (series: Series, line: ParsedLine, timeNs: bigint) => boolean;
+
+/**
+ * Detects written minutes that the readings give anyway, so that a copy of a store is no larger than the original. It is valid for
+ * one slice of a request, which must store all other lines. An hour with a stored minute takes every line.
+ */
+export function redundantIn(minutes: Measurement): IsRedundant {
+  const hours = new Map<string, Run[]>();
+  return (series, { names, values }, timeNs) => {
+    if (minutes.find(series.key) !== series) return false;
+    const startMs = bucketStart(Number(timeNs / 1_000_000n), HOUR_MS);
+    const runs = getOrCreate(hours, `${series.id} ${startMs}`, () => {
+      const hour: Span = [startMs, startMs + HOUR_MS];
+      const [stored] = runsIn(minutes.stored ?? minutes, series, hour);
+      return stored === undefined ? [...runsIn(minutes, series, hour)] : [];
+    });
+    const { offsetNs } = toEraTime(timeNs);
+    const row = runs.map((run) => between(run, offsetNs, offsetNs)).find(({ from, to }) => from < to);
+    const computed = (name: string) => row?.column(minutes.fields.get(name)?.id ?? -1)?.values[row.from];
+    if (names.every((name, at) => computed(name) === Number(values[at]))) return true;
+    runs.length = 0;
+    return false;
+  };
+}
