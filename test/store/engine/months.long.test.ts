@@ -148,7 +148,12 @@ test('a policy has at most 257 partitions', () => {
 test('the parts of one flush stay newer than earlier writes when they meet in a partition', () => {
   const files = [1, 2, 3, 4, 4].map((generation, at) => ({
     file: { isComplete: true, bytes: at < 4 ? 100 : 100_000 },
-    ...{ generation, rows: 1, firstNs: 0n, lastNs: 0n, months: [0], eraRows: new Map() },
+    generation,
+    rows: 1,
+    firstNs: 0n,
+    lastNs: 0n,
+    months: [0],
+    eraRows: new Map(),
   })) as unknown as StoredFile[];
   const due = (some: StoredFile[]) => dueRewrites(some, { durationNs: 0n, nowNs: 0n }, { isFull: false, stepBytes: 1 });
   expect([...due(files.slice(0, 4))]).toHaveLength(1);
