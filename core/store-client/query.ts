@@ -3,11 +3,18 @@ import { tryParseJson } from '../bytes/index.ts';
 import { systemClock } from '../time/index.ts';
 import { HttpClient, type HttpTarget, unreachableAt } from './http-client.ts';
 
+const isCell = (cell: unknown): boolean =>
+  cell === null || Number.isFinite(cell) || typeof cell === 'string' || typeof cell === 'boolean';
+/** Checked by hand, since a schema for each cell takes several times as long as parsing the JSON. */
+const rowsSchema = z.custom<(string | number | boolean | null)[][]>(
+  (rows) => Array.isArray(rows) && rows.every((row) => Array.isArray(row) && row.every(isCell)),
+);
+
 const seriesSchema = z.object({
   name: z.string().optional(),
   tags: z.record(z.string(), z.string()).optional(),
   columns: z.array(z.string()),
-  values: z.array(z.array(z.union([z.string(), z.number(), z.boolean(), z.null()]))).default([]),
+  values: rowsSchema.default([]),
 });
 export type Series = z.output<typeof seriesSchema>;
 

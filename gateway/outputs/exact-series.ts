@@ -27,7 +27,7 @@ export function exactSeries(answer: Answer): ExactSeries[] {
   return series.map(({ tags = {}, columns }, at) => ({
     tags,
     columns: columns.slice(1),
-    rows: (exact[at]?.values ?? []).map(([time, ...values]) => ({ timeNs: stampOf(String(time)), values })),
+    rows: (exact[at]?.values ?? []).map((row) => ({ timeNs: stampOf(String(row[0])), values: row.slice(1) })),
   }));
 }
 

@@ -38,6 +38,8 @@ export interface RepairOptions {
   span: Stretch;
   /** Skips rollups, for a target that has none. */
   isDefaultOnly?: boolean;
+  /** By default the newest days come first, since those are queried most. */
+  isOldestFirst?: boolean;
   /** Selects the devices to repair. For a series without a device, `device` is empty, so select by measurement. Default: all. */
   isWanted?: (device: string, measurement: string) => boolean;
   /** Changes or omits each point, for a source that has not had the site's deletions and renames. */
@@ -55,7 +57,7 @@ export interface RepairCounts {
   /** Points written, including any that the target already had. */
   copied: number;
   refused: number;
-  /** The timestamp that the comparison has reached; it runs from the newest data to the oldest. */
+  /** The timestamp that the comparison has reached. */
   atMs: number;
 }
 
@@ -98,7 +100,7 @@ class Repair {
       // Skips data that is about to expire. Starts on a whole hour, so that the target does not roll up a partial hour.
       const oldestMs = Math.max(span[0], bucketStart(clock.wallMs() - policy.keepMs + DAY_MS, HOUR_MS));
       for (const place of await this.#places(policy)) {
-        for (const stretch of await this.#inDoubt(place, [oldestMs, span[1]])) {
+        for (const stretch of this.#inOrder(await this.#inDoubt(place, [oldestMs, span[1]]))) {
           const bounds = await this.#boundsOf(place, stretch);
           if (bounds !== undefined) due.push([place, bounds]);
         }
@@ -109,13 +111,13 @@ class Repair {
     return this.#counts;
   }
 
-  /** The range without the days that have the same hashes in both stores, newest first. */
+  /** The range without the days that have the same hashes in both stores. */
   async #inDoubt({ policy, other, measurement }: Place, stretch: Stretch): Promise<Stretch[]> {
     const [to, { signal }] = [this.#to, this.#options];
     if (stretch[1] - stretch[0] < DAY_MS || !('days' in to)) return [stretch];
     const target = await to.days?.(other, measurement, signal);
     const source = target && (await this.#from.days?.(policy, measurement, signal));
-    return minus([[...stretch]], source ? equalSpans([source], [target]) : []).reverse();
+    return minus([[...stretch]], source ? equalSpans([source], [target]) : []);
   }
 
   async #places({ name: policy, other, isDefault }: RepairPolicy): Promise<Place[]> {
@@ -148,21 +150,20 @@ class Repair {
     return [Math.max(firstMs, Math.floor(fromMs)), Math.min(lastMs + 1, toMs)];
   }
 
-  /** Repairs one measurement, newest days first, since those are queried most. */
   async #repairPlace(place: Place, [firstMs, endMs]: Stretch): Promise<void> {
-    const firstDayMs = Math.floor(firstMs / DAY_MS) * DAY_MS;
-    for (let toMs = endMs; toMs > firstDayMs; ) {
-      const fromMs = Math.max(firstDayMs, (Math.ceil(toMs / DAY_MS) - STRETCH_DAYS) * DAY_MS);
+    const starts: number[] = [];
+    for (let ms = bucketStart(firstMs, DAY_MS); ms < endMs; ms += STRETCH_DAYS * DAY_MS) starts.push(ms);
+    for (const fromMs of this.#inOrder(starts)) {
+      const toMs = Math.min(endMs, fromMs + STRETCH_DAYS * DAY_MS);
       const days = await this.#lacking(place, [Math.max(fromMs, firstMs), toMs], DAY_MS);
-      for (const dayMs of [...days.keys()].sort((a, b) => b - a)) {
+      for (const dayMs of this.#inOrder([...days.keys()].sort((a, b) => a - b))) {
         const day: Stretch = [Math.max(dayMs, firstMs), Math.min(dayMs + DAY_MS, toMs)];
         for (const { fromMs, toMs, ...found } of joined(await this.#lacking(place, day, HOUR_MS))) {
           await this.#copy(place, [Math.max(fromMs, day[0]), Math.min(toMs, day[1])], found);
         }
       }
       this.#days.done += daysIn([fromMs, toMs]);
-      toMs = fromMs;
-      this.#counts.atMs = toMs;
+      this.#counts.atMs = fromMs;
       this.#tell();
     }
   }
@@ -231,6 +232,10 @@ class Repair {
     return result;
   }
 
+  #inOrder<T>(oldestFirst: T[]): T[] {
+    return this.#options.isOldestFirst ? oldestFirst : oldestFirst.reverse();
+  }
+
   #tell(): void {
     this.#options.onProgress?.({ ...this.#counts }, this.#days);
   }
@@ -257,13 +262,15 @@ export function pointsOf({ measurement, fields }: RepairPlace, { tags, columns, 
   const types = new Map(fields.map(({ name, type }) => [name, type]));
   const present = Object.fromEntries(Object.entries(tags).filter(([, value]) => value !== ''));
   return rows.map(({ timeNs, values }) => {
-    const known = columns.flatMap((name, at): [string, string | number | bigint | boolean][] => {
+    const known: [string, Point['fields'][string]][] = [];
+    for (let at = 0; at < columns.length; at++) {
+      const name = columns[at] as string;
       const value = values[at];
-      if (value === null || value === undefined) return [];
+      if (value === null || value === undefined) continue;
       const isWhole = types.get(name) === 'integer';
       // Converts by the field's declared type, since JSON does not distinguish an integer field from a float one.
-      return [[name, isWhole ? BigInt(value) : typeof value === 'bigint' ? Number(value) : value]];
-    });
+      known.push([name, isWhole ? BigInt(value) : typeof value === 'bigint' ? Number(value) : value]);
+    }
     return { measurement, tags: present, fields: Object.fromEntries(known), timeNs };
   });
 }

@@ -84,6 +84,21 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       expect(await run()).toMatchObject({ differed: 0, copied: 0 });
     });
 
+    it('shares the work with a repair from the other end, and reports its days', async () => {
+      let progress: object | undefined;
+      const firstCopied = async (isOldestFirst: boolean): Promise<number> => {
+        const [stop, times] = [new AbortController(), [] as number[]];
+        const onCopied = (atMs: number): void => stop.abort(times.push(atMs));
+        await expect(run({ isOldestFirst, onCopied, signal: stop.signal })).rejects.toBeDefined();
+        return Math.floor((times[0]! / 1_000 - START_S) / DAY_S);
+      };
+      expect([await firstCopied(true), await firstCopied(false)]).toEqual([0, DAYS - 1]);
+      const { copied } = await run({ isOldestFirst: true, onProgress: (_: unknown, days: object) => (progress = days) });
+      expect(copied).toBe(lines.length / 3);
+      const days = start === startEmbedded ? 1 : DAYS;
+      expect(progress).toEqual({ done: days, total: days });
+    });
+
     it('copies the hours that differ and no others', async () => {
       const isGone = (at: number): boolean => at === 17 || (at >= 1_000 && at < 1_003);
       await ask(to.url, { q: 'CREATE DATABASE lattice' });
