@@ -37,13 +37,13 @@ interface SlabColumn extends Column {
 
 const slabs = new WeakMap<HeadRows, Slab>();
 
-/** One series' rows in time order. For duplicate timestamps, each field's last value wins. */
-export function headRun(head: HeadRows, series: number): Run | undefined {
+/** One series' rows from `firstRow` on, in time order. For duplicate timestamps, each field's last value wins. */
+export function headRun(head: HeadRows, series: number, firstRow = 0): Run | undefined {
   const { timesNs: stamps, previous } = head;
   const newest = head.last[series] ?? 0;
-  if (newest === 0) return undefined;
+  if (newest <= firstRow) return undefined;
   let count = 0;
-  for (let at = newest; at !== 0; at = previous[at - 1] as number) count++;
+  for (let at = newest; at > firstRow; at = previous[at - 1] as number) count++;
   const slab = slabFor(head, count);
   const { rows, timesNs } = slab;
   const from = slab.used;

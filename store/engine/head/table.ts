@@ -26,7 +26,7 @@ const RUN_ROWS_MIN = 256;
 /** Cached time-sorted points by series, each with the series' newest row at the time they were sorted. */
 interface KeptRuns {
   rows: number;
-  bySeries: Map<number, { newest: number; run: Run }>;
+  bySeries: Map<number, { newest: number; firstRow: number; run: Run }>;
 }
 
 export class HeadColumn implements Column {
@@ -81,6 +81,9 @@ export class HeadTable implements HeadRows {
   /** The cache of sorted points; held weakly, because it duplicates the table's data. */
   #runs: WeakRef<KeptRuns> | undefined;
 
+  /** The row count and `lastNs` each time that the table grew. */
+  readonly #marks: { rows: number; lastNs: number }[] = [];
+
   /** Appending a row before this timestamp calls #onWatched. */
   #watchedNs = Number.NEGATIVE_INFINITY;
   #onWatched: (offsetNs: number, series: number) => void = () => {};
@@ -115,20 +118,21 @@ export class HeadTable implements HeadRows {
     this.#onWatched = onWatched;
   }
 
-  /** A series' points in time order, cached so that a paged query sorts them once. */
-  run(series: number): Run | undefined {
+  /** A series' points in time order, cached so that a paged query sorts them once. Those before `fromNs` may be missing. */
+  run(series: number, fromNs = 0): Run | undefined {
+    const firstRow = fromNs > this.firstNs ? (this.#marks.findLast(({ lastNs }) => lastNs < fromNs)?.rows ?? 0) : 0;
     const newest = this.last[series] ?? 0;
     let kept = this.#runs?.deref();
     const known = kept?.bySeries.get(series);
-    if (known?.newest === newest) return known.run;
-    const run = headRun(this, series);
+    if (known?.newest === newest && known.firstRow <= firstRow) return known.run;
+    const run = headRun(this, series, firstRow);
     if (run === undefined || rowsIn(run) < RUN_ROWS_MIN) return run;
     if (kept === undefined || kept.rows > RUN_ROWS_MAX) {
       kept = { rows: 0, bySeries: new Map() };
       this.#runs = new WeakRef(kept);
     }
     kept.rows += rowsIn(run) - rowsIn(kept.bySeries.get(series)?.run);
-    kept.bySeries.set(series, { newest, run });
+    kept.bySeries.set(series, { newest, firstRow, run });
     return run;
   }
 
@@ -143,6 +147,7 @@ export class HeadTable implements HeadRows {
 
   #grow(): void {
     const from = this.capacity;
+    this.#marks.push({ rows: this.rows, lastNs: this.lastNs });
     const columns = this.columns.filter((column) => column !== undefined);
     if (from === this.timesNs.length) {
       const length = from * (from < MAPPED_ROWS ? 2 : MAPPED_GROWTH);

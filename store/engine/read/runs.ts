@@ -11,7 +11,8 @@ export interface Source {
   readonly lastNs: number;
   /** Greater for later writes. */
   readonly generation: number;
-  read(): Run[];
+  /** May omit the points before `fromNs`. */
+  read(fromNs?: number): Run[];
 }
 
 export interface RunRange {
@@ -41,7 +42,7 @@ export function* readRuns(sources: readonly Source[], range: RunRange): Generato
   let held: Held[] = [];
   for (let index = 0; index < wanted.length; index++) {
     const source = wanted[index] as Source;
-    for (const run of source.read())
+    for (const run of source.read(offsetIn(source.era, from)))
       hold(held, source.generation, between(run, offsetIn(source.era, from), offsetIn(source.era, to)));
     const next = wanted[index + 1];
     const only = held.length === 1 ? held[0]?.run : undefined;

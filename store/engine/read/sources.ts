@@ -44,8 +44,8 @@ export function headSource(
     firstNs: table.firstNs,
     lastNs: table.lastNs,
     generation,
-    read() {
-      const run = table.run(series);
+    read(fromNs) {
+      const run = table.run(series, fromNs);
       return run === undefined ? [] : withoutDeleted(run, series, generation, deletions);
     },
   };

@@ -93,7 +93,10 @@ function suite(name: string, start: () => Promise<TestServer>): void {
         return Math.floor((times[0]! / 1_000 - START_S) / DAY_S);
       };
       expect([await firstCopied(true), await firstCopied(false)]).toEqual([0, DAYS - 1]);
-      const { copied } = await run({ isOldestFirst: true, onProgress: (_: unknown, days: object) => (progress = days) });
+      const { copied } = await run({
+        isOldestFirst: true,
+        onProgress: (_: unknown, days: object) => (progress = days),
+      });
       expect(copied).toBe(lines.length / 3);
       const days = start === startEmbedded ? 1 : DAYS;
       expect(progress).toEqual({ done: days, total: days });

@@ -63,3 +63,12 @@ it('keeps the sorted run of a long series only', () => {
   expect(table.run(0)).not.toBe(table.run(0));
   expect(table.run(1)).toBe(table.run(1));
 });
+
+it('skips older rows for a recent range, but none that was written ahead of its time', () => {
+  const table = new HeadTable(0, 2, { bytes: 0 });
+  const timesFrom = (fromNs: number): number[] => pointsOf(table.run(0, fromNs)).map((point) => (point as [number])[0]);
+  for (let row = 0; row < 30_000; row++) table.append(0, row === 9_000 ? 20_000.5 : row);
+  expect(timesFrom(29_000).length).toBeLessThan(5_000);
+  for (const fromNs of [28_672, 28_671, 20_000, 255, 0, 25_000])
+    expect(timesFrom(fromNs).filter((ns) => ns >= fromNs)).toHaveLength(30_000 - fromNs + Number(fromNs === 20_000));
+});
