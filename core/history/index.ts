@@ -42,6 +42,7 @@ export {
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans, eachStretch, exportMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
+export { MOVE_PATH, type MoveStep, type MoveStepRequest, moveStepRequestSchema, moveStepSchema } from './move.ts';
 export { nearNames } from './near-names.ts';
 export { periodsOf } from './periods.ts';
 export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeMsOf, timeRangeOf } from './selection.ts';

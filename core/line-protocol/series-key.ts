@@ -67,7 +67,7 @@ function measurementIfCanonical(text: string): string | undefined {
   return measurement;
 }
 
-function formatSeriesKey(key: SeriesKey): string {
+export function formatSeriesKey(key: SeriesKey): string {
   let text = escapeMeasurement(key.measurement);
   for (const [name, value] of key.tags) text += `,${escapeName(name)}=${escapeName(value)}`;
   return text;

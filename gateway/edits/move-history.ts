@@ -1,15 +1,18 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
-import { MEASUREMENTS, type Point, ROLLUP_PARTS, rollupField } from '../../core/protocol/index.ts';
-import { pointsOf, type RepairSide } from '../outputs/index.ts';
+import { ALL_TIME, msOf } from '../../core/history/index.ts';
+import { MEASUREMENTS, type Point, ROLLUP_LEVELS, ROLLUP_PARTS, rollupField } from '../../core/protocol/index.ts';
+import { type EmbeddedStoreClient, pointsOf, type RepairSide, readPolicies } from '../outputs/index.ts';
 import type { Move } from './log.ts';
-import { fieldsIn, levelsIn, ofDevice, sourceOf } from './queries.ts';
+import { fieldsIn, ofDevice, sourceOf } from './queries.ts';
 
 const PAGE_POINTS = 2_000;
+/** How far beyond a page its readings may be shifted; see `beside`. */
+const SHIFT_NS_MAX = 1_000n;
 
 export interface MoveOptions {
   site: string;
-  store: RepairSide;
+  store: EmbeddedStoreClient;
   /** Where the points go: `store` itself, or its group if the new name belongs to other members. */
   target: RepairSide;
   measurement?: string;
@@ -24,24 +27,43 @@ export type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress' | 'onStale
 };
 
 /**
- * Copies a device's readings, rollups, alerts and gaps to another name, page by page, and then deletes them. It can be repeated after an
- * interruption. Rejects with the store's errors.
+ * Moves a device's readings, rollups, alerts and gaps to another name. What the store cannot move itself is copied page by page, and then
+ * deleted. It can be repeated after an interruption. Rejects with the store's errors.
  */
 export async function moveHistory(move: Move, options: MoveOptions): Promise<void> {
-  const { site, store, signal } = options;
-  const since = move.fromMs === undefined ? '' : ` AND time >= ${move.fromMs}ms`;
-  const where = ofDevice(site, move.from) + since + (move.untilMs === undefined ? '' : ` AND time < ${move.untilMs}ms`);
+  const { site, store, target, signal, onProgress } = options;
+  const { from, to, fromMs: firstMs = ALL_TIME.fromMs, untilMs: toMs = ALL_TIME.toMs } = move;
+  const during = (startMs: number, endMs: number): string =>
+    `${ofDevice(site, from)}${startMs > ALL_TIME.fromMs ? ` AND time >= ${startMs}ms` : ''} AND time < ${endMs}ms`;
+  for (let fromMs = firstMs, copiedMs = 0; fromMs < toMs; ) {
+    const step = store === target ? await store.move({ site, from, to, fromMs, toMs }, signal) : undefined;
+    if (step !== undefined && step.span === undefined) break;
+    const [startMs, endMs] = step?.span ?? [fromMs, toMs];
+    // Each copy in a row is twice as long, so that a long overlap of two histories takes few steps.
+    fromMs = step?.isMoved ? endMs : Math.min(toMs, endMs + copiedMs);
+    copiedMs = step?.isMoved ? 0 : copiedMs + fromMs - startMs;
+    if (step?.isMoved) onProgress(`readings moved up to ${dayOf(endMs)}`);
+    else await copyReadings(move, during(startMs, fromMs), options);
+  }
+  // The alerts of groups and of the whole site are stored under the name `site`.
+  for (const measurement of from === 'site' ? [MEASUREMENTS.gap] : [MEASUREMENTS.gap, MEASUREMENTS.alert]) {
+    await copy(move, during(firstMs, toMs), undefined, { ...options, measurement });
+    await store.query(`DELETE FROM "${measurement}" WHERE ${during(firstMs, toMs)}`, signal);
+  }
+}
+
+export const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+
+async function copyReadings(move: Move, where: string, options: MoveOptions): Promise<void> {
+  const { store, signal } = options;
   const countReadings = () => store.query(`SELECT count(*) FROM ${sourceOf()} WHERE ${where}`, signal);
   const before = await countReadings();
-  for (const policy of [undefined, ...(await levelsIn(store, signal))]) await copy(move, where, policy, options);
+  // DELETE covers every policy, also those that a user has added.
+  const others = (await readPolicies(store, store.database, signal)).filter(({ isDefault }) => !isDefault);
+  for (const policy of [undefined, ...others.map(({ name }) => name)]) await copy(move, where, policy, options);
   if (!isDeepStrictEqual(await countReadings(), before))
     throw new LatticeError('STORE_BUSY', `Readings of ${move.from} are still arriving.`);
   await store.query(`DELETE FROM ${sourceOf()} WHERE ${where}`, signal);
-  // The alerts of groups and of the whole site are stored under the name `site`.
-  for (const measurement of move.from === 'site' ? [MEASUREMENTS.gap] : [MEASUREMENTS.gap, MEASUREMENTS.alert]) {
-    await copy(move, where, undefined, { ...options, measurement });
-    await store.query(`DELETE FROM "${measurement}" WHERE ${where}`, signal);
-  }
 }
 
 async function copy({ to }: Move, where: string, policy: string | undefined, options: MoveOptions): Promise<void> {
@@ -52,7 +74,7 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
     return found.map((series) => pointsOf({ policy: '', measurement, fields }, series));
   };
   const page = `GROUP BY * LIMIT ${PAGE_POINTS}`;
-  for (let after = '', copied = 0; ; ) {
+  for (let after = ''; ; ) {
     const series = await read(store, `${where}${after} ${page}`);
     // LIMIT applies to each series, so the page ends where the first full one does.
     const ends = series.flatMap((points) => points[PAGE_POINTS - 1]?.timeNs ?? []);
@@ -60,48 +82,50 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
     const points = series.flat().filter(({ timeNs }) => endNs === undefined || timeNs <= endNs);
     if (points.length === 0) return;
     const times = points.map(({ timeNs }) => timeNs).sort((one, other) => Number(one - other));
-    const moved = new Map(points.map((point) => ({ ...point, tags: { ...point.tags, device: to } })).map(keyed));
-    const written = new Map(moved);
-    const sharedMs: number[] = [];
+    const lastNs = times.at(-1) as bigint;
+    const moved = points.map((point) => ({ ...point, tags: { ...point.tags, device: to } }));
+    const [movedMs, taken] = [new Set(points.map(msOf)), new Map<string, Point>()];
     // Pages through the target's points of the same time, of which there may be many more.
     for (let fromNs = times[0]; fromNs !== undefined; ) {
-      const range = `time >= ${fromNs} AND time <= ${times.at(-1)}`;
+      const range = `time >= ${fromNs} AND time <= ${lastNs + SHIFT_NS_MAX}`;
       const existing = await read(target, `${ofDevice(site, to)} AND ${range} ${page}`);
-      for (const [key, known] of existing.flat().map(keyed)) {
-        const point = moved.get(key);
-        if (point === undefined) continue;
-        if (policy !== undefined) sharedMs.push(Number(point.timeNs / 1_000_000n));
-        written.set(key, policy === undefined ? beside(point, known) : fuller(point, known));
-      }
+      for (const known of existing.flat()) if (movedMs.has(msOf(known))) taken.set(keyOf(known), known);
       const full = existing.flatMap((each) => each[PAGE_POINTS - 1]?.timeNs ?? []);
       fromNs = full.length === 0 ? undefined : full.reduce((one, other) => (one < other ? one : other)) + 1n;
     }
+    const isRollup = ROLLUP_LEVELS.some((level) => level === policy);
+    const sharedMs = isRollup ? moved.filter((point) => taken.has(keyOf(point))).map(msOf) : [];
+    const written = moved.map((point) => (isRollup ? fuller(point, taken.get(keyOf(point))) : beside(point, taken)));
     if (sharedMs.length > 0) await options.onStaleRollups?.(sharedMs);
-    const left = [...written.values()].filter(({ fields }) => Object.keys(fields).length > 0);
+    const left = written.filter(({ fields }) => Object.keys(fields).length > 0);
     const { rejected } = await target.writeTo(left, { signal, ...(policy && { policy }) });
     const refusal = rejected.find(({ reason }) => !reason.includes('beyond retention'));
     if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', `${target.name}: ${refusal.reason}`);
-    copied += points.length;
-    onProgress(`${copied} ${policy === undefined ? `${measurement}s` : `${policy} rollups`} copied`);
+    const reached = dayOf(msOf({ timeNs: lastNs }));
+    onProgress(`${policy === undefined ? `${measurement}s` : `${policy} rollups`} copied up to ${reached}`);
     if (endNs === undefined) return;
     after = ` AND time > ${endNs}`;
   }
 }
 
-function keyed(point: Point): [string, Point] {
-  return [`${point.timeNs} ${JSON.stringify(Object.entries(point.tags).sort())}`, point];
-}
+const keyOf = ({ timeNs, tags }: Point): string => `${timeNs} ${JSON.stringify(Object.entries(tags).sort())}`;
 
-/** A reading with the timestamp of another one goes a nanosecond later, unless that is its own copy, which a replica may lack. */
-function beside(point: Point, known: Point): Point {
-  return isDeepStrictEqual(point.fields, known.fields) ? point : { ...point, timeNs: point.timeNs + 1n };
+/** Gives a reading the first nanosecond that is free or holds its own copy, which a replica may lack. */
+function beside(point: Point, taken: Map<string, Point>): Point {
+  const key = keyOf(point);
+  const known = taken.get(key);
+  if (known !== undefined && !isDeepStrictEqual(point.fields, known.fields))
+    return beside({ ...point, timeNs: point.timeNs + 1n }, taken);
+  taken.set(key, point);
+  return point;
 }
 
 /**
  * Keeps the summaries that count at least as much as the target's. Adding them up could not be repeated; the rollup job recomputes a shared
  * bucket from the readings.
  */
-function fuller(point: Point, known: Point): Point {
+function fuller(point: Point, known: Point | undefined): Point {
+  if (known === undefined) return point;
   const suffix = new RegExp(`_(${ROLLUP_PARTS.join('|')})$`);
   const isFuller = ([name]: [string, unknown]): boolean => {
     const count = rollupField(name.replace(suffix, ''), 'count');

@@ -1,12 +1,13 @@
-import { hasCondition, isWholeReading, matchesPattern, selectsField } from '../../core/history/index.ts';
+import { hasCondition, isWholeReading, matchesPattern, selectsField, selectsValue } from '../../core/history/index.ts';
 import type { DeleteMatch } from '../../core/operations/edits.ts';
 import { isRawField, ROLLUP_BUCKET_MS, rollupField, textField } from '../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../core/store-client/index.ts';
-import { bucketStart } from '../../core/time/index.ts';
+import { bucketStart, type Span } from '../../core/time/index.ts';
 import type { Deletion } from './log.ts';
 import { devicesIn, endMsOf, fieldsIn, levelsIn, literal, type Reader, sourceOf } from './queries.ts';
 
 const SAMPLES = 3;
+const WINDOWS = 400;
 const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 const COUNT_SUFFIX = rollupField('', 'count');
 
@@ -25,7 +26,8 @@ export async function previewDeletion(store: Reader, site: string, deletion: Omi
   if (devices.length === 0) return { matches, known };
   const named = devices.map((name) => name.replace(/[^\w-]/gu, (sign) => `\\x{${sign.codePointAt(0)?.toString(16)}}`));
   const ofDevices = `"site" = ${literal(site)} AND "device" =~ /^(${named.join('|')})$/`;
-  const expiredMs = bucketStart(Math.min(toMs, (await endMsOf(store, ofDevices, 'ASC')) ?? toMs), HOUR_MS);
+  const oldestMs = Math.min(toMs, (await endMsOf(store, ofDevices, 'ASC')) ?? toMs);
+  const expiredMs = bucketStart(oldestMs, HOUR_MS);
   // A companion goes with its metric, and is not listed beside it.
   const isCompanion = (name: string): boolean =>
     !deletion.metrics?.includes(name) && (isRawField(name) || known.metrics.some((one) => textField(one) === name));
@@ -37,7 +39,10 @@ export async function previewDeletion(store: Reader, site: string, deletion: Omi
     const column = (part?: 'count' | 'min' | 'max'): string =>
       metric === undefined ? '*' : quoteIdentifier(part ? rollupField(metric, part) : metric);
     const ofRange = `${ofDevices} AND time >= ${fromMs}ms`;
-    const raw = `FROM ${sourceOf()} WHERE ${ofRange} AND time < ${toMs}ms${conditionOf(deletion, [column()])}`;
+    const span: Span = [Math.max(fromMs, oldestMs), toMs];
+    const isSearch = hasCondition(deletion) && fields.get(metric ?? '') === 'float';
+    const where = `${ofDevices} AND ${during(isSearch ? await narrowed(store, column(), ofDevices, span, deletion) : [fromMs, toMs])}`;
+    const raw = `FROM ${sourceOf()} WHERE ${where}${conditionOf(deletion, [column()])}`;
     const expired = `FROM ${sourceOf('1h')} WHERE ${ofRange} AND time < ${expiredMs}ms${conditionOf(deletion, [column('min'), column('max')])}`;
     const found = new Set<string>();
     const count = async (counted: string, rest: string): Promise<number> => {
@@ -67,6 +72,26 @@ export async function previewDeletion(store: Reader, site: string, deletion: Omi
     matches.push({ metric, devices: [...found], ...counts, firstMs, lastMs, samples });
   }
   return { matches, known };
+}
+
+const during = ([fromMs, toMs]: Span): string => `time >= ${fromMs}ms AND time < ${toMs}ms`;
+
+/** Trims a span to the windows whose extremes allow a selected value. Rollups give those, whereas a condition reads every row. */
+async function narrowed(
+  store: Reader,
+  column: string,
+  where: string,
+  span: Span,
+  deletion: Omit<Deletion, 'id'>,
+): Promise<Span> {
+  const { value = Number.NaN } = deletion;
+  const widthMs = Math.max(1, Math.ceil((span[1] - span[0]) / WINDOWS / HOUR_MS)) * HOUR_MS;
+  const windows = `WHERE ${where} AND ${during(span)} GROUP BY time(${widthMs}ms) fill(none)`;
+  const [found] = await store.query(`SELECT min(${column}), max(${column}) FROM ${sourceOf()} ${windows}`);
+  const starts = ((found?.values ?? []) as [number, number, number][]).flatMap(([ms, min, max]) =>
+    selectsValue(deletion, min) || selectsValue(deletion, max) || (min < value && value < max) ? ms : [],
+  );
+  return [Math.max(span[0], starts[0] ?? span[1]), Math.min(span[1], (starts.at(-1) ?? span[1]) + widthMs)];
 }
 
 function conditionOf({ value, above, below }: Omit<Deletion, 'id'>, columns: readonly string[]): string {

@@ -6,7 +6,7 @@ import { bucketStart } from '../../core/time/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 import { EditedCopy } from './edited-copy.ts';
 import type { Deletion, Edit } from './log.ts';
-import { moveHistory, type Work } from './move-history.ts';
+import { dayOf, moveHistory, type Work } from './move-history.ts';
 import { devicesIn, ofDevice, sourceOf, unkeptRanges } from './queries.ts';
 
 const PAGE_POINTS = 5_000;
@@ -63,7 +63,7 @@ export class EditedStore {
       if (!outputOf(this.config).isEmbedded) await this.#deleteInInflux({ ...edit, toMs }, device, work);
       for (let startMs: number | undefined; outputOf(this.config).isEmbedded; ) {
         startMs = (await client.erase({ ...erasure, toMs, site, device, startMs }, signal)).nextMs;
-        const reached = startMs === undefined ? '' : `, at ${new Date(startMs).toISOString().slice(0, 10)}`;
+        const reached = startMs === undefined ? '' : `, at ${dayOf(startMs)}`;
         onProgress(`device ${at + 1} of ${devices.length}${reached}`);
         if (startMs === undefined) break;
       }

@@ -2,7 +2,7 @@ import { existsSync, statSync } from 'node:fs';
 import { release } from '../../core/bytes/index.ts';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { EraseRequest } from '../../core/history/index.ts';
+import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
@@ -18,6 +18,7 @@ import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
 import { type Change, encodeChange, encodeWrite } from './journal/record.ts';
 import type { JobResult } from './maintenance/index.ts';
+import { planMove } from './move.ts';
 import { type IsRedundant, Roller, redundantIn } from './rollups/index.ts';
 import type { Space } from './space.ts';
 import type { StoreState } from './state.ts';
@@ -157,6 +158,17 @@ export class ColumnarEngine implements Engine {
     const { change, nextMs } = database === undefined ? {} : planErasure(database, request);
     if (change !== undefined) await this.#change(change);
     return nextMs;
+  }
+
+  async move(request: MoveStepRequest): Promise<MoveStep> {
+    const { points, catalogue } = this.#state;
+    // An earlier step that failed is in memory only, and would pass for done.
+    if (points.frozen.some(({ unloggedRewrites }) => unloggedRewrites > 0)) await this.#compactor.seal();
+    while (this.#compactor.isFull) await this.#compactor.room();
+    const database = catalogue.databases.get(request.database);
+    const [step, change] = database === undefined ? [{ isMoved: false }] : planMove(points, database, request);
+    if (change !== undefined) await Promise.all([this.#change(change), this.#compactor.seal()]);
+    return step;
   }
 
   async write(request: WriteRequest): Promise<WriteOutcome> {

@@ -20,9 +20,10 @@ import {
 } from '../../core/protocol/index.ts';
 import { escapeName } from '../../core/store-client/index.ts';
 import { bucketStart } from '../../core/time/index.ts';
+import { valueAt } from './columns.ts';
 import { linesOf } from './export.ts';
 import type { Change } from './journal/record.ts';
-import { rolledUpMetrics } from './rollups/index.ts';
+import { bucketOf, rolledUpMetrics } from './rollups/index.ts';
 import type { Database, Field, Measurement, ScanRange, ScanRow, Series } from './types.ts';
 
 /*
@@ -33,6 +34,10 @@ import type { Database, Field, Measurement, ScanRange, ScanRow, Series } from '.
 const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 /** A step ends with the hour of this many rows. */
 const STEP_ROWS = 4_000;
+/** The same where nothing is written back. */
+const WHOLE_STEP_ROWS = 16_000;
+/** A step searches this many rows for a selected value. */
+const SEARCH_ROWS = 250_000;
 
 interface Source {
   policy: string;
@@ -67,15 +72,41 @@ function rangeOf(fromMs: number, toMs: number, rowsMax = Number.POSITIVE_INFINIT
 /** Plans the next step of a deletion. Apply the change before anything else changes the store. */
 export function planErasure(database: Database, request: EraseRequest): { change?: Change; nextMs?: number } {
   const sources = sourcesOf(database, request);
-  const [startMs, lastMs] = [request.startMs ?? bucketStart(request.fromMs, HOUR_MS), hourAfter(request.toMs - 1)];
-  let endMs = lastMs;
-  for (const { measurement, series } of sources) {
-    const row = measurement.page(series, [], rangeOf(startMs, endMs, STEP_ROWS))[STEP_ROWS - 1];
-    if (row !== undefined) endMs = hourAfter(msOf(row));
+  const lastMs = hourAfter(request.toMs - 1);
+  const searchedMs = request.startMs ?? bucketStart(request.fromMs, HOUR_MS);
+  const startMs = sources.reduce((toMs, source) => search(source, request, searchedMs, toMs), lastMs);
+  if (startMs >= lastMs) return {};
+  if (startMs > (request.startMs ?? startMs)) return { nextMs: startMs };
+  const endOf = (toMs: number, rowsMax: number): number =>
+    sources.reduce((endMs, { measurement, series }) => {
+      const row = measurement.page(series, [], rangeOf(startMs, endMs, rowsMax))[rowsMax - 1];
+      return row === undefined ? endMs : hourAfter(msOf(row));
+    }, toMs);
+  const isDefault = ({ policy }: Table): boolean => policy === database.defaultPolicy?.name;
+  const nextOf = (endMs: number) => (endMs < lastMs ? { nextMs: endMs } : {});
+  const changeOf = ({ fromNs, toNs }: ScanRange, rewrite: { policy?: string; lines: string }[]): Change => ({
+    type: 'deleteRange',
+    database: database.name,
+    measurement: MEASUREMENTS.reading,
+    keys: [...new Set(sources.map(({ series }) => series.key))],
+    fromNs: String(fromNs),
+    toNs: String(toNs),
+    rewrite,
+  });
+  if (isWholeReading(request) && startMs >= request.fromMs && startMs + HOUR_MS <= request.toMs) {
+    // Nothing is left of these hours, so their rollups need not be read.
+    const endMs = endOf(bucketStart(request.toMs, HOUR_MS), WHOLE_STEP_ROWS);
+    const range = rangeOf(startMs, endMs);
+    const raw = sources.filter((source) => !isRollup(source)).map((source) => tableOf(source, range));
+    if (raw.every((table) => keptIn(database, table, request).size === 0)) {
+      const marks = raw.filter(isDefault).flatMap((table) => markLines({ ...table, after: [] }, request));
+      return { change: changeOf(range, [{ lines: marks.join('\n') }]), ...nextOf(endMs) };
+    }
   }
-  const next = endMs < lastMs ? { nextMs: endMs } : {};
+  const endMs = endOf(lastMs, STEP_ROWS);
+  const next = nextOf(endMs);
   const tables = sources.map((source) => tableOf(source, rangeOf(startMs, endMs)));
-  const readings = tables.filter(({ policy }) => policy === database.defaultPolicy?.name);
+  const readings = tables.filter(isDefault);
   for (const table of tables) if (!isRollup(table)) eraseReadings(table, request, keptIn(database, table, request));
   const finer = [readings];
   for (const level of ROLLUP_LEVELS) {
@@ -86,34 +117,51 @@ export function planErasure(database: Database, request: EraseRequest): { change
   const changedMs = tables.flatMap(({ before, after }) => after.filter((row, at) => row !== before[at]).map(msOf));
   if (changedMs.length === 0) return next;
   changedMs.sort((one, other) => one - other);
-  const { fromNs, toNs } = rangeOf(bucketStart(changedMs[0] as number, HOUR_MS), hourAfter(changedMs.at(-1) as number));
+  const range = rangeOf(bucketStart(changedMs[0] as number, HOUR_MS), hourAfter(changedMs.at(-1) as number));
   const isLeft = ([ns, ...values]: ScanRow): boolean =>
-    ns >= fromNs && ns <= toNs && values.some((one) => one !== null);
+    ns >= range.fromNs && ns <= range.toNs && values.some((one) => one !== null);
   const rewrite = tables.map(({ policy, key, fields, after }) => ({
     policy,
     lines: linesOf(key, fields, after.filter(isLeft)),
   }));
-  const change: Change = {
-    type: 'deleteRange',
-    database: database.name,
-    measurement: MEASUREMENTS.reading,
-    keys: [...new Set(tables.map(({ key }) => key))],
-    fromNs: String(fromNs),
-    toNs: String(toNs),
-    rewrite: [...rewrite, { lines: readings.flatMap((table) => markLines(table, request)).join('\n') }],
-  };
-  return { change, ...next };
+  const marks = readings.flatMap((table) => markLines(table, request));
+  return { change: changeOf(range, [...rewrite, { lines: marks.join('\n') }]), ...next };
+}
+
+/** Skips the hours without a selected value, reading only the selected columns. */
+function search(source: Source, request: EraseRequest, fromMs: number, toMs: number): number {
+  const { measurement, series } = source;
+  const fields = [...measurement.fields.values()].filter(({ name }) => {
+    const metric = isRollup(source) ? /^(.*)_(?:min|max)$/s.exec(name)?.[1] : name;
+    return metric !== undefined && selectsField(request, metric);
+  });
+  let rows = 0;
+  for (const run of measurement.runs(series, rangeOf(fromMs, toMs))) {
+    let first = rows > SEARCH_ROWS || isWholeReading(request) ? run.from : run.to;
+    for (const { id, type } of fields) {
+      const column = run.column(id);
+      for (let at = run.from; column !== undefined && at < first; at++) {
+        const value = valueAt(column, at, type);
+        if (value !== null && selectsValue(request, value)) first = at;
+      }
+    }
+    if (first < run.to) return bucketOf(run, first, HOUR_MS);
+    rows += run.to - run.from;
+  }
+  return toMs;
+}
+
+export function isOfDevice(site: string, device: string): (series: Series) => boolean {
+  // Tests the key first, since parsing every series' tags is slow.
+  const tag = `,device=${escapeName(device)},`;
+  return (one) => one.key.includes(tag) && one.tags.get('device') === device && one.tags.get('site') === site;
 }
 
 function sourcesOf(database: Database, { site, device = '' }: EraseRequest): Source[] {
-  // Tests the key first, since parsing every series' tags is slow.
-  const tag = `,device=${escapeName(device)},`;
-  const isOwn = (one: Series): boolean =>
-    one.key.includes(tag) && one.tags.get('device') === device && one.tags.get('site') === site;
   return database.policies.flatMap((policy) => {
     const view = policy.measurement(MEASUREMENTS.reading);
     const measurement = view?.stored ?? view;
-    const found = measurement?.series().filter(isOwn) ?? [];
+    const found = measurement?.series().filter(isOfDevice(site, device)) ?? [];
     return found.map((series) => ({ policy: policy.name, measurement: measurement as Measurement, series }));
   });
 }
@@ -224,9 +272,14 @@ function markLines(table: Table, request: EraseRequest): string[] {
   const key = markKey(table, request);
   return table.before.flatMap((row, at) => {
     if (row === table.after[at]) return [];
-    const had = table.fields.map(({ name }, column) => [name, row[column + 1]]).filter(([, value]) => value !== null);
+    const had: Record<string, unknown> = {};
+    table.fields.forEach(({ name }, column) => {
+      if (row[column + 1] !== null) had[name] = row[column + 1];
+    });
     const isWhole = table.after[at]?.every((value, column) => column === 0 || value === null);
-    const fields = Object.entries(deletedFields(Object.fromEntries(had) as Point['fields'], isWhole));
-    return fields.length === 0 ? [] : `${key} ${fields.map(([name, value]) => `${name}=${value}i`)} ${row[0]}`;
+    const fields = deletedFields(had as Point['fields'], isWhole);
+    let text = '';
+    for (const name in fields) text += `${text && ','}${name}=${fields[name]}i`;
+    return text === '' ? [] : `${key} ${text} ${row[0]}`;
   });
 }

@@ -118,6 +118,13 @@ export class RollupBacklog {
     return taken;
   }
 
+  /** Late readings are known by their series, which a move changes. A run in progress may have passed the new name. */
+  noteMove(): void {
+    this.edits++;
+    this.#fold();
+    this.add([...this.#spans, ...this.#taken]);
+  }
+
   finish(undone: readonly Span[]): void {
     this.#taken = [];
     this.add(undone);

@@ -88,6 +88,12 @@ export class RollupState {
     this.#change(union(this.#verified, found, Number.POSITIVE_INFINITY), this.#pending);
   }
 
+  /** Voids the check in progress, and queues its span again. */
+  restartCheck(): void {
+    if (this.#checking !== undefined) this.invalidate(this.#checking);
+    this.abandonCheck();
+  }
+
   abandonCheck(): void {
     if (this.#checking !== undefined) this.#pending = union(this.#pending, [this.#checking]);
     this.#checking = undefined;

@@ -7,7 +7,7 @@ import {
   type PolicyRecord,
   type SeriesRecord,
 } from './catalogue/index.ts';
-import { toEraTime } from './era.ts';
+import { toEraTime, toTimeNs } from './era.ts';
 import { countIdleSeries } from './expired-series.ts';
 import { hasRollups, isMinutes, noteExpired, readingsBehind } from './horizon.ts';
 import {
@@ -19,6 +19,7 @@ import {
   type SeriesLimits,
 } from './ingest/index.ts';
 import type { Change } from './journal/record.ts';
+import { applyMove } from './move.ts';
 import { Points } from './points.ts';
 import { ALL_TIME } from './rollup-backlog.ts';
 import { watchAll } from './rollup-watch.ts';
@@ -125,6 +126,14 @@ export class StoreState {
     }
     const database = catalogue.databases.get(change.type === 'dropDatabase' ? change.name : change.database);
     if (database === undefined) return;
+    if (change.type === 'moveHours') {
+      this.freeze();
+      applyMove(this, database, change, {
+        remove: this.#deleteRange.bind(this),
+        dropEmpty: this.#dropEmpty.bind(this),
+      });
+      return;
+    }
     this.#invalidateRollups(database, change);
     const policiesBefore = rollupPolicies(database);
     switch (change.type) {
@@ -267,6 +276,22 @@ export class StoreState {
     this.catalogue.removeMeasurement(measurement);
   }
 
+  /**
+   * Removes the last tombstone if a new one continues it, and returns where the new one must start. A deletion in many steps thus
+   * leaves one tombstone, by which reads skip whole chunks.
+   */
+  #absorbLast(measurement: MeasurementRecord, series: number[], { fromNs, toNs }: Omit<PointRange, 'keys'>): bigint {
+    const last = measurement.deletions.at(-1);
+    if (last === undefined || [...last.series].join() !== series.join()) return fromNs;
+    const [firstNs, lastNs] = [toTimeNs(last.from.era, last.from.offsetNs), toTimeNs(last.to.era, last.to.offsetNs)];
+    const range = { fromNs: firstNs, toNs: fromNs - 1n, isDescending: true, oldest: undefined };
+    const hasPoints = (id: number): boolean => this.points.runs(measurement, id, range).next().done !== true;
+    if (firstNs > fromNs || lastNs > toNs || series.some(hasPoints) || this.points.lacksFiles) return fromNs;
+    measurement.deletions = measurement.deletions.slice(0, -1);
+    this.catalogue.note(['dropDeletion', last.id]);
+    return firstNs;
+  }
+
   /** Adds a tombstone that deletes the existing points in the range, but not those written later. */
   #deleteRange(measurement: MeasurementRecord, { keys, fromNs, toNs }: PointRange): void {
     const found = keys.flatMap((key) => measurement.seriesByKey.get(key) ?? []);
@@ -274,6 +299,7 @@ export class StoreState {
     for (const one of found) one.version++;
     const series = found.map(({ id }) => id);
     if (this.points.active.tables.has(measurement)) this.freeze();
+    fromNs = this.#absorbLast(measurement, series, { fromNs, toNs });
     const id = this.catalogue.newId();
     measurement.deletions = [
       ...measurement.deletions,

@@ -1,4 +1,4 @@
-import type { EraseRequest } from '../../core/history/index.ts';
+import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest, StoreDays } from '../../core/store-client/index.ts';
@@ -255,6 +255,8 @@ export interface Engine {
   ): Promise<void>;
   /** Does one step of a deletion of single values from this store's own data. Resolves with where to continue, unless it is done. */
   erase(request: EraseRequest): Promise<number | undefined>;
+  /** Does one step of moving a device's history to another name, in this store's own data. */
+  move(request: MoveStepRequest): Promise<MoveStep>;
   write(request: WriteRequest): Promise<WriteOutcome>;
   /** Removes expired files and returns the number of points removed. Queries hide expired points even before that. */
   expire(): Promise<number>;

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import type { EraseRequest } from '../../core/history/index.ts';
+import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import {
@@ -112,6 +112,10 @@ export class GroupEngine implements Engine {
 
   erase(request: EraseRequest): Promise<number | undefined> {
     return this.#own.erase(request);
+  }
+
+  move(request: MoveStepRequest): Promise<MoveStep> {
+    return this.#own.move(request);
   }
 
   expire(): Promise<number> {

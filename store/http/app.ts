@@ -6,7 +6,7 @@ import { groupRoutes } from '../group/index.ts';
 import { authenticate } from './auth.ts';
 import { BodyBudget } from './body-budget.ts';
 import type { StoreAppDeps } from './deps.ts';
-import { eraseRoute } from './erase.ts';
+import { editRoutes } from './edits.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { WriteFastPath } from './fast-path/write-fast-path.ts';
 import { maintenanceRoutes } from './maintenance.ts';
@@ -63,7 +63,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   scanRoute(app, deps);
   maintenanceRoutes(app, deps);
   rollupRoute(app, deps);
-  eraseRoute(app, deps);
+  editRoutes(app, deps);
   metricsRoute(app, deps);
   const fastPath = new WriteFastPath(deps, room);
   fastPath.attach(app.server);

@@ -1,6 +1,15 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { ERASE_PATH, type EraseRequest, type EraseResponse, eraseResponseSchema } from '../../../core/history/index.ts';
+import {
+  ERASE_PATH,
+  type EraseRequest,
+  type EraseResponse,
+  eraseResponseSchema,
+  MOVE_PATH,
+  type MoveStep,
+  type MoveStepRequest,
+  moveStepSchema,
+} from '../../../core/history/index.ts';
 import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
 import {
   type Answer,
@@ -157,6 +166,16 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     if (response !== undefined) return response;
     const fault = answer.status === 404 ? 'must be upgraded first' : `returned HTTP ${answer.status}`;
     throw new LatticeError('STORE_UNREACHABLE', `${this.name} ${fault}.`);
+  }
+
+  /** Undefined if the store cannot move this history itself, as in version 0.4.0. */
+  async move(request: Omit<MoveStepRequest, 'database'>, signal?: AbortSignal): Promise<MoveStep | undefined> {
+    if (!outputOf(this.#config).isEmbedded) return undefined;
+    const sent = JSON.stringify({ ...request, database: this.database });
+    const { status, body } = await this.#http.send({ method: 'POST', path: MOVE_PATH, body: sent }, signal);
+    if (status === 400 || status === 404) return undefined;
+    if (status === 200) return tryParseJson(body, moveStepSchema);
+    throw new LatticeError('STORE_UNREACHABLE', `${this.name} returned HTTP ${status}.`);
   }
 
   noteComplete(signal?: AbortSignal): Promise<void> {

@@ -223,9 +223,17 @@ export class Catalogue {
     const series = this.#putSeries(measurement, measurement.nextSeries, key);
     // Consecutive new series share a change, since changes stay in memory until a flush copies them to its thread.
     const last = this.#changes.at(-1);
-    if (last?.[0] === 'addSeries' && last[1] === measurement.id) last[3].push(key);
+    if (last?.[0] === 'addSeries' && last[1] === measurement.id && last[2] + last[3].length === series.id)
+      last[3].push(key);
     else this.note(['addSeries', measurement.id, series.id, [key]]);
     return series;
+  }
+
+  /** The series keeps its points, which refer to its id. The key must be canonical and free. */
+  renameSeries(series: SeriesRecord, key: string): void {
+    this.removeSeries(series);
+    this.#putSeries(series.measurement, series.id, key);
+    this.note(['addSeries', series.measurement.id, series.id, [key]]);
   }
 
   removeSeries(series: SeriesRecord): void {

@@ -1,6 +1,7 @@
 import { unsupportedFormat } from '../../../core/errors/index.ts';
 import { jsonFields, unknownKind } from '../../../core/files/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
+import type { Span } from '../../../core/time/index.ts';
 import type { StoredBacklog } from '../rollup-backlog.ts';
 import type { WriteRequest } from '../types.ts';
 
@@ -16,6 +17,8 @@ export type Change =
   | { type: 'dropExpired'; database: string; policy: string; measurement: string; keys: string[] }
   /** The backlog remaining after a rollup run. */
   | { type: 'rolledUp'; database: string; backlog: StoredBacklog }
+  /** Moves whole hours of a device's readings and rollups to another name; see move.ts. */
+  | { type: 'moveHours'; database: string; site: string; from: string; to: string; span: Span; isRekeyed: boolean }
   | {
       type: 'deleteRange';
       database: string;
@@ -49,6 +52,7 @@ const CHANGE_TYPES = Object.keys({
   dropSeries: true,
   dropExpired: true,
   deleteRange: true,
+  moveHours: true,
   rolledUp: true,
 } satisfies Record<Change['type'], true>);
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { eraseRequestSchema } from '../../../core/history/index.ts';
+import { eraseRequestSchema, moveStepRequestSchema } from '../../../core/history/index.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
 import { REPORTS } from '../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
@@ -120,6 +120,10 @@ const STORE: Api = {
     'GET /store/space': internal("The free space on this store's disk."),
     'POST /store/space': internal('Release a part of the reserve if the disk is full.'),
     'POST /store/erase': internal("Delete a part of a device's readings from this store.", eraseRequestSchema),
+    'POST /store/move': internal(
+      "Move a part of a device's history to another name in this store.",
+      moveStepRequestSchema,
+    ),
     'POST /store/group/schema': internal("Get this member's databases and retention policies."),
     'POST /store/group/series': internal('List its series.', group.placeSchema),
     'POST /store/group/columns': internal('Read its raw points.', group.columnsSchema),

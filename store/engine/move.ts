@@ -1,0 +1,174 @@
+import type { MoveStep, MoveStepRequest } from '../../core/history/index.ts';
+import { formatSeriesKey } from '../../core/line-protocol/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
+import { bucketStart, type Span } from '../../core/time/index.ts';
+import type { Catalogue, DatabaseRecord, MeasurementRecord, SeriesRecord } from './catalogue/index.ts';
+import { type Run, valueAt } from './columns.ts';
+import { isOfDevice } from './erasure.ts';
+import type { Change } from './journal/record.ts';
+import type { Points } from './points.ts';
+import { watch } from './rollup-watch.ts';
+import { bucketOf, type PointRange } from './rollups/index.ts';
+
+/*
+ * Moves whole hours of a device's history to a name that has nothing in those hours. No timestamps collide there, and each rollup
+ * moves with all of its readings, so it stays verified. Chunks refer to a series by its id: if the moved hours are the larger side,
+ * the series gets the new key, and only the rest is copied.
+ */
+
+const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
+/** A shorter stretch is not worth a flush and a tombstone. */
+const STRETCH_MS_MIN = 24 * HOUR_MS;
+/** A step copies at most this many values in memory, or else one hour. */
+const STEP_VALUES = 2_000_000;
+const ALWAYS: Span = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+
+type Move = Extract<Change, { type: 'moveHours' }>;
+type Part = [series: SeriesRecord, span: Span];
+
+const outside = ([fromMs, toMs]: Span): Span[] => [
+  [ALWAYS[0], fromMs],
+  [toMs, ALWAYS[1]],
+];
+const partsOf = (series: SeriesRecord[], ...spans: Span[]): Part[] =>
+  series.flatMap((one) => spans.map((span): Part => [one, span]));
+
+function rangeOf([fromMs, toMs]: Span): Omit<PointRange, 'keys'> {
+  const nsOf = (ms: number) => (Number.isFinite(ms) ? BigInt(ms) * 1_000_000n : BigInt(Math.sign(ms)) * 2n ** 63n);
+  return { fromNs: nsOf(fromMs), toNs: nsOf(toMs) - 1n };
+}
+
+/** Includes expired points, which a longer retention would show again. */
+function runsOf(points: Points, [{ measurement, id }, span]: Part, isDescending = false): Generator<Run> {
+  return points.runs(measurement, id, { ...rangeOf(span), isDescending, oldest: undefined });
+}
+
+function seriesOf({ policies }: DatabaseRecord, site: string, device: string): SeriesRecord[] {
+  return [...policies.values()].flatMap(({ measurements }) =>
+    [...(measurements.get(MEASUREMENTS.reading)?.seriesByKey.values() ?? [])].filter(isOfDevice(site, device)),
+  );
+}
+
+/** Plans the next step of a move. Apply the change before anything else changes the store. */
+export function planMove(points: Points, database: DatabaseRecord, request: MoveStepRequest): [MoveStep, Move?] {
+  const { site, from, to, fromMs, toMs } = request;
+  const [sources, targets] = [seriesOf(database, site, from), seriesOf(database, site, to)];
+  const [firstMs, lastMs] = hoursOf(points, partsOf(sources, [fromMs, toMs]));
+  const move = { type: 'moveHours' as const, database: database.name, site, from, to };
+  if (firstMs > lastMs) {
+    // A series without points would keep the old name in use. Moving no hours drops it.
+    const hasEmpty = sources.some(({ measurement, id }) => points.isEmpty(measurement, id));
+    return hasEmpty ? [{ isMoved: false }, { ...move, span: [0, 0], isRekeyed: false }] : [{ isMoved: false }];
+  }
+  const [takenMs] = hoursOf(points, partsOf(targets, [firstMs, lastMs]));
+  const span: Span = [firstMs, firstMs < fromMs ? firstMs : Math.min(takenMs, lastMs, bucketStart(toMs, HOUR_MS))];
+  if (span[1] - firstMs < STRETCH_MS_MIN)
+    return [{ span: [Math.max(fromMs, firstMs), Math.min(toMs, span[1] + HOUR_MS)], isMoved: false }];
+  const moved = () => sizesOf(points, partsOf(sources, span));
+  const others = [...partsOf(targets, ALWAYS), ...partsOf(sources, ...outside(span))];
+  // A damaged chunk may hold more of the target, whose series must then stay to report the loss and to be healed.
+  const isRekeyed = isSmaller(sizesOf(points, others), moved()) && !points.lacksFiles;
+  while (!isRekeyed && span[1] - firstMs > HOUR_MS && !isSmaller(moved(), [Number.POSITIVE_INFINITY].values()))
+    span[1] = bucketStart((firstMs + span[1]) / 2, HOUR_MS);
+  return [
+    { span, isMoved: true },
+    { ...move, span, isRekeyed },
+  ];
+}
+
+/** The whole hours that enclose all points; without any, the span is inverted. */
+function hoursOf(points: Points, parts: Part[]): Span {
+  let [toMs, fromMs] = ALWAYS;
+  for (const part of parts) {
+    const [[first], [last]] = [runsOf(points, part), runsOf(points, part, true)];
+    if (first !== undefined) fromMs = Math.min(fromMs, bucketOf(first, first.from, HOUR_MS));
+    if (last !== undefined) toMs = Math.max(toMs, bucketOf(last, last.to - 1, HOUR_MS) + HOUR_MS);
+  }
+  return [fromMs, toMs];
+}
+
+/** The running count of timestamps and values. */
+function* sizesOf(points: Points, parts: Part[]): Generator<number, undefined> {
+  let size = 0;
+  for (const part of parts) {
+    const fields = [...part[0].measurement.fields.values()];
+    for (const run of runsOf(points, part)) {
+      size += (run.to - run.from) * (1 + fields.filter(({ id }) => run.column(id) !== undefined).length);
+      yield size;
+    }
+  }
+}
+
+/** Whether one side fits in a step and is the smaller one. Reads no more of the larger side than that takes. */
+function isSmaller(one: Iterable<number>, other: Iterator<number, undefined>): boolean {
+  let otherSize: number | undefined = 0;
+  for (const size of one) {
+    while (otherSize !== undefined && otherSize <= size) otherSize = other.next().value;
+    if (otherSize === undefined || size > STEP_VALUES) return false;
+  }
+  return true;
+}
+
+interface Removals {
+  remove(measurement: MeasurementRecord, range: PointRange): void;
+  dropEmpty(measurement: MeasurementRecord, keys: string[]): void;
+}
+
+/** The active batch must be empty, so that the tombstones spare the copies. */
+export function applyMove(
+  { points, catalogue }: { points: Points; catalogue: Catalogue },
+  database: DatabaseRecord,
+  { site, from, to, span, isRekeyed }: Move,
+  { remove, dropEmpty }: Removals,
+): void {
+  const hasPoints = (part: Part): boolean => runsOf(points, part).next().done !== true;
+  const copies: { source: SeriesRecord; key: string; runs: Run[] }[] = [];
+  const keyed = ({ measurement }: SeriesRecord, key: string): SeriesRecord =>
+    measurement.seriesByKey.get(key) ?? catalogue.addSeries(measurement, key);
+  const pairs: [SeriesRecord, SeriesRecord][] = [];
+  for (const source of seriesOf(database, site, from)) {
+    const { measurement } = source;
+    const key = formatSeriesKey({ measurement: measurement.name, tags: new Map(source.tags).set('device', to) });
+    const target = keyed(source, key);
+    pairs[measurement.policy.isDefault ? 'unshift' : 'push']([source, target]);
+    if (!hasPoints([source, span])) continue;
+    if (isRekeyed) {
+      copies.push({ source, key, runs: [...runsOf(points, [target, ALWAYS])] });
+      catalogue.removeSeries(target);
+      catalogue.renameSeries(source, key);
+    }
+    for (const part of partsOf([source], ...(isRekeyed ? outside(span) : [span])).filter(hasPoints)) {
+      copies.push({ source, key: isRekeyed ? source.key : key, runs: [...runsOf(points, part)] });
+      remove(measurement, { keys: [isRekeyed ? key : source.key], ...rangeOf(part[1]) });
+    }
+    measurement.rollup?.restartCheck();
+  }
+  for (const { source, key, runs } of copies) for (const run of runs) append(points, keyed(source, key), run);
+  // Readings come first, since they decide whether an empty series of rollups is still needed.
+  for (const pair of pairs)
+    dropEmpty(
+      pair[0].measurement,
+      pair.map((one) => keyed(one, one.key).key),
+    );
+  // The log has only the request, so the originals must stay on disk until the copies are flushed.
+  points.active.unloggedRewrites++;
+  database.backlog.noteMove();
+}
+
+function append(points: Points, series: SeriesRecord, run: Run): void {
+  const { measurement } = series;
+  const table = points.tableOf(measurement, run.era);
+  const shift = table.rows - run.from;
+  series.version++;
+  // These rows change no rollup.
+  table.watch(Number.NEGATIVE_INFINITY, () => {});
+  for (let at = run.from; at < run.to; at++) table.append(series.id, run.timesNs[at] as number);
+  watch(table, measurement);
+  for (const { id, type } of measurement.fields.values()) {
+    const column = run.column(id);
+    for (let at = run.from; column !== undefined && at < run.to; at++) {
+      const value = valueAt(column, at, type);
+      if (value !== null) table.column(id, type).set(at + shift, value);
+    }
+  }
+}

@@ -1,0 +1,55 @@
+import { pino } from 'pino';
+import { onTestFinished } from 'vitest';
+import { ALL_TIME } from '../../../core/history/index.ts';
+import type { Point } from '../../../core/protocol/index.ts';
+import { storeTargetSchema } from '../../../core/store-client/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import type { Edit } from '../../../gateway/edits/index.ts';
+import { EditedStore } from '../../../gateway/edits/stores.ts';
+import { startStore } from '../../../store/index.ts';
+import { PASSWORD, storeConfig, tempFolder, USERNAME } from '../../store/servers.ts';
+
+export const HOUR_MS = 3_600_000;
+export const START_MS = Date.UTC(2026, 0, 5);
+
+export const point = (device: string, afterMs: number, fields: Point['fields'], tags = {}): Point => ({
+  measurement: 'reading',
+  tags: { device, site: 'test', ...tags },
+  fields,
+  timeNs: BigInt(START_MS + afterMs) * 1_000_000n,
+});
+
+/** An embedded store with rollup policies, and the leader's editor of it. */
+export async function historyStore() {
+  const folder = tempFolder();
+  async function open() {
+    const service = await startStore(await storeConfig(folder.path), { clock, log: pino({ level: 'silent' }) });
+    const target = storeTargetSchema.parse({ url: service.detail.url, username: USERNAME, password: PASSWORD });
+    const edited = new EditedStore(target, { clock });
+    return { edited, stop: () => edited.close().then(() => service.stop()) };
+  }
+  let running = await open();
+  onTestFinished(() => running.stop().then(folder.remove));
+  const work = { site: 'test', signal: new AbortController().signal, onProgress() {}, limitMsOf: () => ALL_TIME.toMs };
+  const store = {
+    get client() {
+      return running.edited.client;
+    },
+    apply: (edit: Partial<Edit>) => running.edited.apply(edit as Edit, work),
+    rollUp: () =>
+      store.client.rollUp(() => ({
+        database: 'lattice',
+        nowMs: START_MS + 1e10,
+        isTimeDoubtful: false,
+        isExpiringOnly: false,
+      })),
+    /** A stop flushes nothing, so the store recovers from its log as after a kill. */
+    async restart() {
+      await running.stop();
+      running = await open();
+    },
+  };
+  for (const level of ['1m', '1h'])
+    await store.client.query(`CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1`);
+  return store;
+}
