@@ -16,9 +16,9 @@ const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 const PAST_MS = NOW_MS - 1_000 * HOUR_MS;
 
 /** A gateway's pipeline and a real store. The test acts as the leader, which applies the edits to the store. */
-async function setUp(wrongByMs: number, isCutOff = () => false) {
+async function setUp(wrongByMs: number, isCutOff = () => false, speedUp?: number) {
   const store = await embeddedStore();
-  const [site, edits] = [wrongSite(wrongByMs, [store]), memoryLog('home')];
+  const [site, edits] = [wrongSite(wrongByMs, [store], speedUp), memoryLog('home')];
   const [edited] = editedStores({ store: storeTargetSchema.parse(store.target), copies: [] }, { clock: systemClock });
   onTestFinished(() => edited!.close());
   const work = { site: 'home', signal: new AbortController().signal, onProgress() {}, limitMsOf: () => ALL_TIME.toMs };
@@ -216,7 +216,8 @@ it('applies the edits since a dead letter arrived when it is replayed', async ()
 });
 
 it('recognizes a resend under each later name of its device', async () => {
-  const test = await setUp(0);
+  // On a fast clock, a busy machine uses up the time budget of the three lookups.
+  const test = await setUp(0, undefined, 1);
   const readings = [0, 1].map((at) => ({ ts: test.site.now() + 1_000 + at, a: 1, b: 2 }));
   for (const reading of readings) test.send('d1', reading);
   await test.drained();
