@@ -2,7 +2,7 @@ import { ROLLUP_BUCKET_MS } from '../protocol/index.ts';
 import { bucketStart } from '../time/index.ts';
 import type { Calibration } from './consumption/index.ts';
 import type { MetricFacts } from './export.ts';
-import type { TimeRange } from './selection.ts';
+import { clipped, type TimeRange } from './selection.ts';
 import type { Scan, Source } from './source.ts';
 import { type FieldRange, summariesOf } from './summaries.ts';
 
@@ -12,10 +12,6 @@ export interface Era extends TimeRange {
   timeZone: string;
   facts: MetricFacts;
   calibrations: Calibration[];
-}
-
-export function clipped<T extends TimeRange>(range: T, { fromMs, toMs }: TimeRange): T {
-  return { ...range, fromMs: Math.max(range.fromMs, fromMs), toMs: Math.min(range.toMs, toMs) };
 }
 
 /** Hides the readings outside an era, since a figure also reads those around its range. */

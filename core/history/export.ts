@@ -11,14 +11,15 @@ import {
   type NumberKind,
 } from '../protocol/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
-import { billOf, type Price, pricesOf, QUARTER_MS } from './costs/index.ts';
-import { clipped, type Era, hasReadings, sourceWithin } from './eras.ts';
+import { type StoredMeter, storedSteps } from './consumption/stored.ts';
+import { billOf, type Price, pricesOf } from './costs/index.ts';
+import { type Era, hasReadings, sourceWithin } from './eras.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans, limitTotals } from './means/index.ts';
 import { nearNames } from './near-names.ts';
-import { type Periods, periodsOf } from './periods.ts';
-import { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
-import type { Source } from './source.ts';
+import { type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
+import { clipped, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
+import type { Source, SurveySource } from './source.ts';
 import { type FieldRange, hasExpired } from './summaries.ts';
 
 export interface ExportRequest extends Selection {
@@ -54,6 +55,8 @@ export interface ExportSite {
   calibrations?(device: string, metric: string): Calibration[];
   /** Replaces `describe`, `calibrations` and `timeZone`. The eras cover all time, oldest first. */
   erasOf?: ((device: string, metric: string) => Era[]) | undefined;
+  /** A counter's stored days in a range, if the store has any. */
+  stored?: ((meter: Column & FieldRange, range: TimeRange) => Promise<StoredMeter | undefined>) | undefined;
   /** Undefined if they cannot be read. */
   prices?: readonly Price[] | undefined;
 }
@@ -85,7 +88,7 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const { source, timeZone, nowMs, sees = () => true } = site;
   const periods = request.every === undefined ? undefined : periodsOf(request.every, timeZone);
   const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
-  const named = await fieldsOfNamed(request.device, site);
+  const named = (await namedNumbers(request, site)) ?? (await fieldsOfNamed(request.device, site));
   const stored = (named ? [...named.keys()] : await source.devices()).filter((device) => sees(device)).sort();
   // A device may be named as in its topic, such as `Cold room`.
   const names = new Set(stored);
@@ -182,22 +185,28 @@ function extraColumns(request: ExportRequest): string[] | undefined {
 }
 
 /** The fields by device, if each name is a stored device's own. That saves listing a large site, which takes seconds. */
-async function fieldsOfNamed(names: readonly string[] = [], { source, sees = () => true }: ExportSite) {
+async function fieldsOfNamed(
+  names: readonly string[] = [],
+  { source, sees = () => true }: ExportSite,
+  only?: readonly string[],
+) {
   const found = new Map<string, Map<string, boolean>>();
   for (const name of new Set(names)) {
-    const fields = isMeshName(name) && sees(name) ? await source.fields(name) : undefined;
+    const fields = isMeshName(name) && sees(name) ? await source.fields(name, only) : undefined;
     if (!fields?.size) return undefined;
     found.set(name, fields);
   }
   return found.size > 0 ? found : undefined;
 }
 
-/** Widens a range to whole periods. */
-export function widened({ fromMs, toMs }: TimeRange, periods: Periods | undefined): TimeRange {
-  return {
-    fromMs: periods && fromMs > ALL_TIME.fromMs ? Math.max(ALL_TIME.fromMs, periods.at(fromMs).fromMs) : fromMs,
-    toMs: periods && toMs < ALL_TIME.toMs ? Math.min(ALL_TIME.toMs, periods.at(toMs - 1).toMs) : toMs,
-  };
+/** The same for just the named metrics, if all are found. To rule out any other field, a store must search the device's history. */
+async function namedNumbers({ device, metric = [], every }: ExportRequest, site: ExportSite) {
+  if (every === undefined || metric.length === 0 || !metric.every((name) => /^\w+$/.test(name))) return undefined;
+  const names = [...new Set(metric)];
+  const found = await fieldsOfNamed(device, site, names);
+  const isFound = (name: string) =>
+    [...(found ?? [])].some(([one, fields]) => fields.get(name) && (site.sees?.(one, name) ?? true));
+  return names.every(isFound) ? found : undefined;
 }
 
 function isSelected(patterns: readonly string[] | undefined, name: string): boolean {
@@ -299,7 +308,7 @@ async function* limitRows(site: ExportSite, series: Series, periods: Periods): A
 }
 
 async function* counterRows(
-  { source, timeZone, calibrations, prices = [] }: ExportSite,
+  { source, timeZone, calibrations, prices = [], stored }: ExportSite,
   series: Series,
   periods: Periods,
   warnings: string[],
@@ -312,8 +321,12 @@ async function* counterRows(
   // A summary of an hour would straddle a rate that starts on the half hour.
   if (own?.some(({ rates }) => rates.length > 0))
     query.periods = { ...periods, stepMs: Math.min(periods.stepMs, QUARTER_MS) };
+  const isStored = stored !== undefined && series.era === undefined && bill?.hasOddRates !== true;
+  const steps = isStored
+    ? await storedSteps(source as SurveySource, query, (range) => stored(series, range), bill?.edgesMs)
+    : undefined;
   let [isHidden, isDoubtful] = [false, false];
-  for await (const period of consumptionOf(source, { ...query, onShare: bill?.onShare })) {
+  for await (const period of consumptionOf(source, { ...query, steps, onShare: bill?.onShare })) {
     const { fromMs, amount, exported, notes } = period;
     isHidden ||= amount === null;
     isDoubtful ||= notes.has('doubtful');

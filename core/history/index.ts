@@ -1,5 +1,7 @@
 export type { Summary } from './aggregate.ts';
-export { type ConsumptionQuery, consumptionOf, WINDOW } from './consumption/index.ts';
+export { type Days, encodeSteps, joinDays } from './consumption/day-steps.ts';
+export { type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
+export { asTaken, catchUp, computeDays, isMoving, REACH_DAYS, RULES_VERSION, reachOf } from './consumption/stored.ts';
 export { type Price, type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } from './costs/index.ts';
 export {
   ANY_EDIT,
@@ -14,7 +16,7 @@ export {
   type PointEdit,
   pointEditSchema,
 } from './edits.ts';
-export { clipped, type Era, hasReadings, sourceWithin } from './eras.ts';
+export { type Era, hasReadings, sourceWithin } from './eras.ts';
 export {
   ERASE_PATH,
   type EraseRequest,
@@ -37,15 +39,22 @@ export {
   type ExportSite,
   exportEvents,
   meaningOf,
-  widened,
 } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans, eachStretch, exportMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { MOVE_PATH, type MoveStep, type MoveStepRequest, moveStepRequestSchema, moveStepSchema } from './move.ts';
 export { nearNames } from './near-names.ts';
-export { periodsOf } from './periods.ts';
-export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeMsOf, timeRangeOf } from './selection.ts';
+export { periodsOf, widened } from './periods.ts';
+export {
+  ALL_TIME,
+  clipped,
+  matchesPattern,
+  type Selection,
+  type TimeRange,
+  timeMsOf,
+  timeRangeOf,
+} from './selection.ts';
 export type { Source, SurveySource } from './source.ts';
-export { daysOf, type FieldRange, hasExpired, summariesOf } from './summaries.ts';
+export { daysOf, type FieldRange, hasExpired, historyStartMs, summariesOf } from './summaries.ts';
 export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';

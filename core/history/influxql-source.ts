@@ -43,12 +43,16 @@ export function influxQlSource(
       fromMs = await firstMs({ ...scan, fromMs: toMs });
     }
   }
-  async function fieldsOfEach(devices: readonly string[]): Promise<Map<string, Map<string, boolean>>> {
+  async function fieldsOfEach(
+    devices: readonly string[],
+    only?: readonly string[],
+  ): Promise<Map<string, Map<string, boolean>>> {
     const found = new Map(devices.map((device) => [device, new Map<string, boolean>()]));
     const anyOf = devices.map((device) => `"device" = ${quoted(device)}`).join(' OR ');
     const selected = devices.length === 1 ? anyOf : `(${anyOf}) GROUP BY "device"`;
     for (const level of levels) {
-      const last = `SELECT last(${level ? '/_last$/' : '*'}) ${table(level)}`;
+      const pattern = (only && hasRollups ? `^(${only.join('|')})` : '') + (level ? '_last' : '');
+      const last = `SELECT last(${pattern ? `/${pattern}$/` : '*'}) ${table(level)}`;
       for (const { tags, columns, values } of await all(`${last} WHERE "site" = ${quoted(site)} AND ${selected}`)) {
         const fields = found.get(tags?.['device'] ?? (devices[0] as string));
         for (const [at, value] of (values[0] ?? []).entries()) {
@@ -72,11 +76,12 @@ export function influxQlSource(
       }
       return [...names];
     },
-    async devicesWith(field) {
+    async devicesWith(field, range) {
+      const times = range ? ` AND time >= ${range.fromMs}ms AND time < ${range.toMs}ms` : '';
       const devices = new Set<string>();
       for (const level of levels) {
         const last = `SELECT last(${quoteIdentifier(level ? `${field}_last` : field)}) ${table(level)}`;
-        for (const { tags, values } of await all(`${last} WHERE "site" = ${quoted(site)} GROUP BY "device"`))
+        for (const { tags, values } of await all(`${last} WHERE "site" = ${quoted(site)}${times} GROUP BY "device"`))
           if (tags?.['device'] && typeof values[0]?.[1] === 'number') devices.add(tags['device']);
       }
       return [...devices];
@@ -88,7 +93,7 @@ export function influxQlSource(
       return (tags?.values ?? []).map(([, name]) => String(name));
     },
     fieldsOfEach,
-    fields: async (device) => (await fieldsOfEach([device])).get(device) ?? new Map(),
+    fields: async (device, only) => (await fieldsOfEach([device], only)).get(device) ?? new Map(),
     async *rows(scan) {
       const pageRows = Math.ceil(PAGE_VALUES / scan.fields.length);
       // Readings may share a millisecond, so a page starts at the last one's and skips those that it has seen.

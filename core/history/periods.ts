@@ -1,11 +1,12 @@
 import { LatticeError } from '../errors/index.ts';
 import { utcOffsetMs, zonedToUtcMs } from '../protocol/payload/timestamps.ts';
 import { bucketStart } from '../time/index.ts';
-import type { TimeRange } from './selection.ts';
+import { ALL_TIME, type TimeRange } from './selection.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
 const Calendar = Date;
-const QUARTER_MS = 900_000;
+/** Clocks change only on a quarter hour. */
+export const QUARTER_MS = 900_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 /** Weeks start on Monday; 1970 started on a Thursday. */
@@ -54,4 +55,12 @@ export function periodsOf(every: string, timeZone: string): Periods {
     return { fromMs: startOf(index), toMs: startOf(index + 1) };
   };
   return { at: widthMs <= HOUR_MS ? short : long, stepMs, widthMs };
+}
+
+/** Widens a range to whole periods. */
+export function widened({ fromMs, toMs }: TimeRange, periods: Periods | undefined): TimeRange {
+  return {
+    fromMs: periods && fromMs > ALL_TIME.fromMs ? Math.max(ALL_TIME.fromMs, periods.at(fromMs).fromMs) : fromMs,
+    toMs: periods && toMs < ALL_TIME.toMs ? Math.min(ALL_TIME.toMs, periods.at(toMs - 1).toMs) : toMs,
+  };
 }

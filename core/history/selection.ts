@@ -54,3 +54,7 @@ function parseTime(text: string, timeZone: string, nowMs: number): number | unde
   // A short number, such as 30 or 20260329, is not meant as seconds since 1970.
   return /^[+-]?[\d.]{1,8}$/.test(text) && text !== '0' ? undefined : parseTimestamp(text, timeZone);
 }
+
+export function clipped<T extends TimeRange>(range: T, { fromMs, toMs }: TimeRange): T {
+  return { ...range, fromMs: Math.max(range.fromMs, fromMs), toMs: Math.min(range.toMs, toMs) };
+}

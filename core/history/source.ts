@@ -21,8 +21,8 @@ export const READING = MEASUREMENTS.reading;
 export interface Source {
   readonly hasRollups: boolean;
   devices(): Promise<string[]>;
-  /** Each field that the device has ever had, and whether it is numeric. */
-  fields(device: string): Promise<Map<string, boolean>>;
+  /** Each field that the device has ever had, and whether it is numeric. It may omit those that are not among the words `only`. */
+  fields(device: string, only?: readonly string[]): Promise<Map<string, boolean>>;
   /** `fields` for one or more devices in one query, if the store can do that. */
   fieldsOfEach?(devices: readonly string[]): Promise<Map<string, Map<string, boolean>>>;
   /** Pages of rows, oldest first. */
@@ -38,8 +38,8 @@ export interface Source {
 export interface SurveySource extends Source {
   /** The fields of all devices; it may include those of other sites. */
   fieldNames(): Promise<string[]>;
-  /** The devices that have numbers in a field. */
-  devicesWith(field: string): Promise<string[]>;
+  /** The devices that have numbers in a field. It may omit those that have none in `range`. */
+  devicesWith(field: string, range?: TimeRange): Promise<string[]>;
   /** As `steps`, for each UTC day. */
   days(scan: Scan): AsyncGenerator<FieldRow[]>;
 }

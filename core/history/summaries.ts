@@ -45,14 +45,27 @@ export function summaryReader(source: Source, { device, field }: FieldRange, con
   };
 }
 
-/** A field's whole history by UTC day. `widthMs` is that of the rollups that are left; a day with several widths has a summary for each. */
-export async function daysOf(source: SurveySource, device: string, field: string): Promise<Summary[]> {
+/** A field's history by UTC day. `widthMs` is that of the rollups that are left; a day with several widths has a summary for each. */
+export async function daysOf(
+  source: SurveySource,
+  device: string,
+  field: string,
+  range: TimeRange = ALL_TIME,
+): Promise<Summary[]> {
   const days: Summary[] = [];
-  for (const tier of await tiersOf(source, { device, field, ...ALL_TIME })) {
-    for await (const rows of source.days(scanOf(tier)))
+  for (const tier of await tiersOf(source, { device, field, ...range })) {
+    for await (const rows of source.days(scanOf({ ...tier, toMs: Math.min(tier.toMs, range.toMs) })))
       days.push(...summariesIn(rows, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 0));
   }
   return days;
+}
+
+/** The time of the range's first reading or rollup. */
+export async function historyStartMs(source: Source, range: FieldRange): Promise<number | undefined> {
+  let firstMs: number | undefined;
+  for (const level of [undefined, ...levelsOf(source)])
+    firstMs = (await source.firstMs(scanOf({ ...range, level, toMs: firstMs ?? range.toMs }))) ?? firstMs;
+  return firstMs;
 }
 
 /** Whether readings in the range are left only as rollups. */

@@ -29,7 +29,7 @@ export const MEASUREMENTS = {
   sensors: 'lattice_sensors',
   /** Each counter's consumption by quarter hour, for Grafana. */
   consumption: 'lattice_consumption',
-  /** For each counter and day, a checksum of the readings and settings that its consumption was computed from. */
+  /** For each counter and day, what its consumption was computed from: the judged steps, or a checksum of the readings and settings. */
   consumptionInput: 'lattice_consumption_input',
   /** Marks the readings that were deleted on purpose, and those that an unfinished deletion must keep. */
   deletion: 'deletion',

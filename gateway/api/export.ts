@@ -26,6 +26,7 @@ import {
   type StoreConfig,
 } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
+import { openStored } from '../consumption/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { describeError } from './errors.ts';
 import { router } from './router.ts';
@@ -141,11 +142,12 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
   const { calibrations, erasOf, clock, sees } = api;
   const { timeZone } = api.asOf?.(timeRangeOf(request, api.timeZone, clock.wallMs()).toMs - 1) ?? api;
   const { source, readers } = openSource(api);
+  const { stored, close } = openStored(api);
   const describe: ExportSite['describe'] = (device, metric) =>
     factsOf(metric, api.device(device), api.setting(device, metric));
   try {
     const prices = request.cost ? await api.prices?.() : undefined;
-    const site = { timeZone, describe, calibrations, erasOf, source, nowMs: clock.wallMs(), sees, prices };
+    const site = { timeZone, describe, calibrations, erasOf, source, nowMs: clock.wallMs(), sees, prices, stored };
     for await (const event of exportEvents(request, site)) {
       if (event.type === 'end') event.warnings.push(...[api, ...readers].flatMap(({ warnings = [] }) => [...warnings]));
       yield event;
@@ -155,6 +157,7 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
     if (!api.warnings?.length || !messageOf(cause).startsWith('No stored ')) throw cause;
     throw new LatticeError(codeOf(cause), [messageOf(cause), ...api.warnings].join(' '), { cause });
   } finally {
+    close();
     for (const reader of readers) reader.close();
   }
 }

@@ -10,9 +10,10 @@ import {
 } from '../../core/history/index.ts';
 import { guessedKindOf } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { tagOf } from '../admin/index.ts';
-import { AMOUNTS, INPUTS, type Tags, type Target } from './targets.ts';
-import { type Meter, updateMeter } from './update.ts';
+import { followMeter, type Turns } from './follow.ts';
+import { type Survey, surveyOf } from './survey.ts';
+import { AMOUNTS, INPUTS, type Tags, type Target, tagsOf } from './targets.ts';
+import type { Meter } from './update.ts';
 
 /** After this long in one store, a scheduled run goes on only with the meters that are overdue, new or edited. */
 const BUDGET_MS = 3_000;
@@ -28,6 +29,8 @@ export interface ConsumptionJobOptions extends Pick<ExportSite, 'timeZone' | 'de
   open(signal: AbortSignal): { stores: Target[]; copies: Target[] };
   clock: Clock;
 }
+
+type Progress = (done: number, total: number, what: string) => void;
 
 interface Visit {
   device: string;
@@ -61,13 +64,13 @@ export class ConsumptionJob {
   }
 
   /** Resolves with a summary. A failing copy or an offline member of a group catches up later, and does not fail the run. */
-  async run(signal: AbortSignal, hasBudget: boolean): Promise<string> {
+  async run(signal: AbortSignal, hasBudget: boolean, progress?: Progress): Promise<string> {
     const { stores, copies } = this.#options.open(signal);
     const targets = [...stores, ...copies];
     const errors: unknown[] = [];
     const notes: string[] = [];
     for (const target of targets) {
-      const note = await this.#update(target, signal, hasBudget).catch((error) => {
+      const note = await this.#update(target, signal, hasBudget, progress).catch((error) => {
         // A new site has no database until its first reading.
         if (/database not found/.test(messageOf(error))) return 'no readings';
         if (!target.source.hasRollups && isUnreadable(error)) return `skipped: ${messageOf(error)}`;
@@ -82,10 +85,17 @@ export class ConsumptionJob {
     return notes.join('; ');
   }
 
-  async #update(target: Target, signal: AbortSignal, hasBudget: boolean): Promise<string> {
-    const { clock } = this.#options;
-    const counters = await this.#countersIn(target);
-    const stored = [...(await target.list(AMOUNTS)), ...(await target.list(INPUTS))].map((tags): Meter => ({ tags }));
+  async #update(target: Target, signal: AbortSignal, hasBudget: boolean, progress?: Progress): Promise<string> {
+    const { clock, site, erasOf, statedCounters } = this.#options;
+    const stated = statedCounters();
+    const fields = (await target.source.fieldNames()).filter(
+      (one) => stated.has(one) || guessedKindOf(one) !== 'measurement',
+    );
+    const survey = erasOf ? undefined : await surveyOf(target, site, fields);
+    const counters = await this.#countersIn(target, fields, survey);
+    const stored = [...(await target.list(AMOUNTS)), ...(survey?.watched ?? (await target.list(INPUTS)))].map(
+      (tags): Meter => ({ tags }),
+    );
     const meters = new Map([...stored, ...counters].map((meter) => [keyOf(meter.tags), meter]));
     const visits = getOrCreate(this.#visits, target.name, () => new Map());
     for (const [key, { settings }] of visits) if (settings !== JSON.stringify(meters.get(key))) visits.delete(key);
@@ -93,14 +103,29 @@ export class ConsumptionJob {
     const endMs = hasBudget ? clock.monotonicMs() + BUDGET_MS : Number.POSITIVE_INFINITY;
     let [updated, quarters] = [0, 0];
     let failure: unknown;
-    for (const [key, meter] of [...meters].sort(([one], [other]) => lastMs(one) - lastMs(other))) {
+    // A meter with older days to compute goes to the end of the queue after each turn.
+    const queue: [key: string, meter: Meter, begun?: Turns, daysLeft?: number][] = [...meters];
+    queue.sort(([one], [other]) => lastMs(one) - lastMs(other));
+    const days = { total: 0, left: 0 };
+    for (const [at, [key, meter, begun, daysLeft = 0]] of queue.entries()) {
       signal.throwIfAborted();
       const [atMs, { device, metric }] = [clock.monotonicMs(), meter.tags];
-      if (atMs > endMs && atMs - lastMs(key) < OVERDUE_MS) continue;
-      visits.set(key, { device, atMs, settings: JSON.stringify(meter) });
+      if (begun) progress?.(days.total - days.left, days.total, 'older days');
+      else if (atMs > endMs && atMs - lastMs(key) < OVERDUE_MS) continue;
+      else {
+        progress?.(at, meters.size, 'counters');
+        visits.set(key, { device, atMs, settings: JSON.stringify(meter) });
+      }
+      days.left -= daysLeft;
       try {
-        quarters += await updateMeter(target, meter);
-        if (meter.query !== undefined) updated++;
+        const turns = begun ?? followMeter(target, meter, survey, clock.wallMs());
+        const { done, value } = await turns.next();
+        if (done) [quarters, updated] = [quarters + value, updated + Number(meter.query !== undefined)];
+        else {
+          queue.push([key, meter, turns, Math.ceil(value)]);
+          days.left += Math.ceil(value);
+          days.total = Math.max(days.total, days.left);
+        }
       } catch (cause) {
         visits.delete(key);
         if (codeOf(cause) === 'STORE_UNREACHABLE') throw cause;
@@ -111,19 +136,21 @@ export class ConsumptionJob {
       }
       if (atMs > endMs) await delay(clock, PAUSE_FACTOR * (clock.monotonicMs() - atMs), signal);
     }
+    await survey?.save();
     if (failure !== undefined) throw failure;
     return `${updated} of ${counters.length} counters checked, ${quarters} quarter hours written`;
   }
 
-  async #countersIn({ source }: Target): Promise<Meter[]> {
-    const { site, timeZone, calibrations, statedCounters, changedMs } = this.#options;
-    const stated = statedCounters();
+  async #countersIn({ source }: Target, fields: string[], survey: Survey | undefined): Promise<Meter[]> {
+    const { site, timeZone, calibrations, changedMs } = this.#options;
     const meters: Meter[] = [];
-    for (const field of await source.fieldNames()) {
-      if (!stated.has(field) && guessedKindOf(field) === 'measurement') continue;
+    for (const field of fields) {
       const periods = periodsOf('1d', timeZone);
-      for (const device of await source.devicesWith(field)) {
-        const byUnit = Map.groupBy(countersOf(this.#options, device, field), ({ unit }) => tagOf(unit) || '-');
+      for (const device of survey?.devices.get(field) ?? (await source.devicesWith(field))) {
+        const byUnit = Map.groupBy(
+          countersOf(this.#options, device, field),
+          ({ unit }) => tagsOf(site, device, field, unit).unit,
+        );
         for (const [unit, columns] of byUnit) {
           const { kind, isGuess } = columns.at(-1) as Pick<ConsumptionQuery, 'kind' | 'isGuess'>;
           const query = {

@@ -7,8 +7,11 @@ import {
   outputOf,
   type StoreConfig,
   type StoreDeps,
+  type WatchRequest,
+  type WatchResponse,
 } from '../../core/store-client/index.ts';
 import { bucketStart, delay } from '../../core/time/index.ts';
+import { tagOf } from '../admin/index.ts';
 import { literal, sourceOf } from '../edits/index.ts';
 import {
   createStore,
@@ -37,10 +40,23 @@ export type Tags = Record<'device' | 'metric' | 'site' | 'unit', string>;
 /** Values by the start of their slot. */
 export type Slots = Map<number, Record<string, number>>;
 
+export function tagsOf(site: string, device: string, metric: string, unit: string): Tags {
+  return { device, metric, site, unit: tagOf(unit) || '-' };
+}
+
+/** The embedded store's record of changes, and each day's encoded steps. */
+export interface Watcher {
+  /** Rejects with STORE_NOT_FOUND if the store keeps no such record for this account. */
+  ask(request: Omit<WatchRequest, 'database'>): Promise<WatchResponse>;
+  readSteps(tags: Tags, range: TimeRange): Promise<Map<number, string>>;
+  replaceSteps(tags: Tags, range: TimeRange, wanted: Map<number, string>): Promise<void>;
+}
+
 /** One store, or one member of a group, for one run of the job. Methods reject with the store's errors. */
 export interface Target {
   name: string;
   source: SurveySource;
+  watcher?: Watcher | undefined;
   /** Whether an acknowledged write may still be lost, or counted twice. */
   isVolatile: boolean;
   /** The start of the store's retention of consumption, if that is known. Readings may be kept longer. */
@@ -87,14 +103,16 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
     hasHours ??= side && (await readPolicies(side, config.database, signal)).some(({ name }) => name === '1h');
     return hasHours || (side && rollupKeepMs) ? '1h' : undefined;
   };
+  /** At a new site, the rollup job may not have created its policies yet. */
+  const settlePolicies = async (): Promise<void> => {
+    if (!(await policyOf()) || hasHours || side === undefined || rollupKeepMs === undefined) return;
+    for (const name of ROLLUP_LEVELS)
+      await settlePolicy(side, { database: config.database, name, keepMs: rollupKeepMs[name] }, [], signal);
+    hasHours = true;
+  };
   const write = async (points: Point[]): Promise<WriteResult> => {
     if (side === undefined) return store.write(points, signal);
-    // At a new site, the rollup job may not have created its policies yet.
-    if (!hasHours && rollupKeepMs !== undefined) {
-      for (const name of ROLLUP_LEVELS)
-        await settlePolicy(side, { database: config.database, name, keepMs: rollupKeepMs[name] }, [], signal);
-      hasHours = true;
-    }
+    await settlePolicies();
     return side.writeTo(points, { signal, ...(hasHours && { policy: '1h' }) });
   };
   const select = async (columns: string, { measurement }: Table, rest: string) => {
@@ -107,8 +125,31 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
       Object.fromEntries(table.fields.flatMap((field, at) => (row[at] === null ? [] : [[field, Number(row[at])]])));
     return new Map(series?.values.map(([timeMs, ...row]) => [Number(timeMs), valuesOf(row)]));
   };
+  const readSteps: Watcher['readSteps'] = async (tags, range) =>
+    new Map((await select('"steps"', INPUTS, where(tags, range)))[0]?.values as [number, string][] | undefined);
+  const watch = outputOf(config).isEmbedded ? side?.watch?.bind(side) : undefined;
+  const watcher: Watcher | undefined = watch && {
+    readSteps,
+    async ask(request) {
+      // A new policy changes all time.
+      if (request.action === 'take' && request.tags.device !== undefined) await settlePolicies();
+      return watch(request, signal);
+    },
+    async replaceSteps(tags, range, wanted) {
+      const stored = await readSteps(tags, range);
+      // A day is emptied, since the store would take its deletion for a change.
+      const points = [...new Set([...stored.keys(), ...wanted.keys()])].flatMap((ms) => {
+        const steps = wanted.get(ms) ?? '[]';
+        return steps === stored.get(ms)
+          ? []
+          : { measurement: INPUTS.measurement, tags, fields: { steps }, timeNs: nsOf(ms) };
+      });
+      if (points.length > 0) checkWritten(await write(points));
+    },
+  };
   return {
     name: member ?? store.name,
+    watcher,
     source: influxQlSource(query, site, hasPolicies(config), async (request) => side?.scan?.(request, signal)),
     isVolatile: false,
     keptFromMs: side && rollupKeepMs && Math.floor(context.clock.wallMs() - rollupKeepMs['1h']),

@@ -1,6 +1,6 @@
 /*
- * Keeps one counter's stored consumption equal to that of `data consumption`. Readings change by many paths, some of which bypass the
- * gateways, so changes are not tracked but detected: the store holds a checksum of each day's readings and of the counter's settings.
+ * Keeps one counter's stored consumption equal to that of `data consumption`. This is for a store that does not record its
+ * changes, so they are detected: the store holds a checksum of each day's readings and of the counter's settings.
  * Checksums are written last, so an interrupted update is repeated.
  */
 import { crc32 } from 'node:zlib';
@@ -12,20 +12,18 @@ import {
   consumptionOf,
   daysOf,
   type Era,
+  isMoving,
   periodsOf,
+  REACH_DAYS,
+  RULES_VERSION,
   type Summary,
   sourceWithin,
   type TimeRange,
-  WINDOW,
   widened,
 } from '../../core/history/index.ts';
 import { bucketStart, type Span, union } from '../../core/time/index.ts';
 import { AMOUNTS, INPUTS, rounded, type Slots, type Tags, type Target } from './targets.ts';
 
-/** Raise this when the rules of consumption change, so that existing history is recomputed. */
-const RULES_VERSION = 1;
-/** How far a changed reading can affect consumption, in days on which the meter moved. It covers a `WINDOW` in both time and readings. */
-const REACH_DAYS = Math.max(WINDOW.spanMs / INPUTS.slotMs, WINDOW.readingsMin) + 1;
 const PAGE_SLOTS = 2_000;
 /** Replaces the checksum of a day that must be computed again. */
 const UNVERIFIED = -1;
@@ -46,8 +44,6 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
     return 0;
   }
   const days = query ? await daysOf(target.source, query.device, query.field) : [];
-  const isMoving = ({ min, max }: Summary, at: number): boolean =>
-    min !== max || max !== (query?.kind === 'amount' ? 0 : days[at - 1]?.last);
   const kept = { ...ALL_TIME, fromMs: Math.max(ALL_TIME.fromMs, target.keptFromMs ?? ALL_TIME.fromMs) };
   const checksums: Slots = new Map();
   // A volatile store cannot mark an update as begun, so there a setting that is undone must not restore the old checksums.
@@ -55,7 +51,7 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
   for (const [at, day] of days.entries()) {
     if (day.timeMs < kept.fromMs) continue;
     // More readings of an idle meter cause no work, unless they begin one of the site's days.
-    const isIdle = query && at === days.length - 1 && !isMoving(day, at);
+    const isIdle = query && at === days.length - 1 && !isMoving(days, at, query.kind);
     const size = isIdle ? [await firstAfterMidnight(target, query, day)] : [day.count, Number(day.sum).toPrecision(12)];
     const text = [day.widthMs, day.min, day.max, day.last, ...size].join();
     checksums.set(day.timeMs, { checksum: crc32(text, checksums.get(day.timeMs)?.['checksum'] ?? ofSettings) });
@@ -70,7 +66,7 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
     for (const ms of changed) stored.set(ms, { checksum: UNVERIFIED });
     await target.replace(INPUTS, tags, kept, stored);
   }
-  const moving = [...new Set(days.filter(isMoving).map(({ timeMs }) => timeMs))];
+  const moving = [...new Set(days.filter((_, at) => isMoving(days, at, query?.kind)).map(({ timeMs }) => timeMs))];
   const spans = changed.map((dayMs): Span => {
     const before = moving.findLastIndex((ms) => ms < dayMs);
     const range = {
@@ -114,7 +110,11 @@ async function* daysIn(source: Target['source'], query: ConsumptionQuery, eras?:
 }
 
 /** Splits each of the site's days into quarter hours. The pages cover the whole range, also where it has no consumption. */
-async function* pagesOf({ source }: Target, { query }: Meter, range: TimeRange): AsyncGenerator<[TimeRange, Slots]> {
+export async function* pagesOf(
+  { source }: Target,
+  { query }: Meter,
+  range: TimeRange,
+): AsyncGenerator<[TimeRange, Slots]> {
   const { slotMs } = AMOUNTS;
   const quarters = new Map<number, { amount: number; exported: number }>();
   const onShare = (fromMs: number, toMs: number, amount: number): void => {

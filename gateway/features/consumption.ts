@@ -52,10 +52,10 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
     job: {
       name: NAME,
       schedule: jobs.consumption,
-      run({ signal, isAskedFor }) {
+      run({ signal, isAskedFor, progress }) {
         const hasBudget = !isAskedFor || isAfterChange;
         isAfterChange = false;
-        return job.run(signal, hasBudget);
+        return job.run(signal, hasBudget, progress);
       },
     },
     onHistoryEdited(patterns) {

@@ -5,7 +5,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
+import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';
@@ -34,6 +34,7 @@ import type {
   WriteRequest,
 } from './types.ts';
 import { databaseView, type ViewContext } from './views.ts';
+import { answerWatch } from './watch-requests.ts';
 
 export interface EngineParts {
   state: StoreState;
@@ -242,6 +243,16 @@ export class ColumnarEngine implements Engine {
         },
       });
     return getOrCreate(this.#rollers, record, create);
+  }
+
+  async watch(request: WatchRequest): Promise<WatchResponse> {
+    this.#assertDatabase(request.database);
+    return answerWatch(request, {
+      database: this.#state.catalogue.databases.get(request.database) as DatabaseRecord,
+      lost: this.damage.losses().reduce((sum, { parts }) => sum + parts, 0),
+      nowNs: this.#view.nowNs,
+      change: (change) => this.#change(change),
+    });
   }
 
   async compact(): Promise<Maintenance> {

@@ -24,7 +24,7 @@ export function newestValue(series: SeriesRecord, field: Field, runs: () => Iter
 function newestIn(runs: Iterable<Run>, field: Field): NewestValue | undefined {
   for (const { era, timesNs, from, to, column } of runs) {
     const values = column(field.id);
-    for (let at = to - 1; at >= from; at--) {
+    for (let at = to - 1; values !== undefined && at >= from; at--) {
       const value = valueAt(values, at, field.type);
       if (value !== null) return { timeNs: toTimeNs(era, timesNs[at] as number), value };
     }

@@ -125,7 +125,8 @@ export class StoreState {
       return;
     }
     const database = catalogue.databases.get(change.type === 'dropDatabase' ? change.name : change.database);
-    if (database === undefined) return;
+    database?.watches.noteChange(change);
+    if (database === undefined || change.type === 'watched') return;
     if (change.type === 'moveHours') {
       this.freeze();
       applyMove(this, database, change, {
@@ -135,6 +136,7 @@ export class StoreState {
       return;
     }
     this.#invalidateRollups(database, change);
+    const retentionBefore = retentionOf(database);
     const policiesBefore = rollupPolicies(database);
     switch (change.type) {
       case 'rolledUp':
@@ -186,6 +188,7 @@ export class StoreState {
         break;
       }
     }
+    if (retentionOf(database) !== retentionBefore) database.watches.invalidate();
     if (rollupPolicies(database) === policiesBefore) return;
     database.backlog.add([ALL_TIME]);
     database.backlog.unwritten = [];
@@ -343,6 +346,13 @@ export function findPolicy(database: DatabaseRecord, name: string | undefined): 
 /** A key that changes when readings or rollups move to another policy. */
 function rollupPolicies(database: DatabaseRecord): string {
   return [undefined, ...ROLLUP_LEVELS].map((name) => findPolicy(database, name)?.id).join();
+}
+
+function retentionOf(database: DatabaseRecord): string {
+  return [
+    rollupPolicies(database),
+    [undefined, ...ROLLUP_LEVELS].map((name) => findPolicy(database, name)?.durationNs),
+  ].join();
 }
 
 function measurementsOf(database: DatabaseRecord, name: string): MeasurementRecord[] {

@@ -1,7 +1,13 @@
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
-import type { RollupOutcome, RollupRequest, StoreDays } from '../../core/store-client/index.ts';
+import type {
+  RollupOutcome,
+  RollupRequest,
+  StoreDays,
+  WatchRequest,
+  WatchResponse,
+} from '../../core/store-client/index.ts';
 import type { Span } from '../../core/time/index.ts';
 import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
@@ -258,6 +264,8 @@ export interface Engine {
   /** Does one step of moving a device's history to another name, in this store's own data. */
   move(request: MoveStepRequest): Promise<MoveStep>;
   write(request: WriteRequest): Promise<WriteOutcome>;
+  /** Reads or updates the record of a meter's changes in this store's own data. */
+  watch(request: WatchRequest): Promise<WatchResponse>;
   /** Removes expired files and returns the number of points removed. Queries hide expired points even before that. */
   expire(): Promise<number>;
   /** Updates the rollups of this store's own readings, and advances the database's expiry time. */
@@ -268,4 +276,15 @@ export interface Engine {
   backup(directory: string, keepBytes?: number): Promise<Maintenance>;
   stats(): EngineStats;
   close(): Promise<void>;
+}
+
+/** A meter's changes, as stored in the log and the catalogue. */
+export interface StoredWatch {
+  tags: WatchRequest['tags'];
+  changed: Span[];
+  state?: string | undefined;
+  /** The store's number of lost parts at the last `take`. */
+  lost?: number;
+  /** By policy, the first change that was taken although it was due to expire. */
+  overdueMs?: Record<string, number>;
 }

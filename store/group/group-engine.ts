@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
-import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
+import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
 import {
   type Database,
   DEFAULT_POLICY,
@@ -124,6 +124,10 @@ export class GroupEngine implements Engine {
 
   rollUp(request: RollupRequest): Promise<RollupOutcome> {
     return this.#own.rollUp(request);
+  }
+
+  watch(request: WatchRequest): Promise<WatchResponse> {
+    return this.#own.watch(request);
   }
 
   compact(): Promise<Maintenance> {

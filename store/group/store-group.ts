@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { LatticeError } from '../../core/errors/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { Placement, ScanPage, ScanRequest } from '../../core/store-client/index.ts';
+import { PLACED_BY, type Placement, partOf, type ScanPage, type ScanRequest } from '../../core/store-client/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { Engine, Loss, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { executeStatement, type QueryContext, type Statement, type StatementResult } from '../influxql/index.ts';
@@ -128,6 +128,16 @@ export class StoreGroup {
         this.#markDown(member);
       },
     });
+  }
+
+  /** The member from which a query would read a device now; undefined if there are several, or none. */
+  async memberFor(device: string | undefined): Promise<string | undefined> {
+    const [{ placement, placedBy }, schemas] = [this.#options, await this.#schemas(true)];
+    if (placedBy !== PLACED_BY || this.#faultOf(schemas) !== undefined) return undefined;
+    const behind = new Set([...schemas.values()].flatMap((schema) => schema.behind));
+    const sources = sourcesByPart(placement, schemas, (at) => behind.has(this.#member(at).name));
+    const { order, isUnited } = sources[partOf('', device)] as PartSources;
+    return isUnited ? undefined : this.#member(order[0] as number).name;
   }
 
   /** Fetches this store's lost points from the other members. Resolves true if they had all of them. */

@@ -16,6 +16,7 @@ import { queryRoutes } from './query.ts';
 import { rollupRoute } from './rollups.ts';
 import { scanRoute } from './scan.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
+import { watchRoute } from './watch.ts';
 import { writeRoutes } from './write.ts';
 
 /** The InfluxDB 1.x HTTP API over an engine. https://docs.influxdata.com/influxdb/v1/tools/api/ */
@@ -62,6 +63,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   queryRoutes(app, deps);
   scanRoute(app, deps);
   maintenanceRoutes(app, deps);
+  watchRoute(app, deps);
   rollupRoute(app, deps);
   editRoutes(app, deps);
   metricsRoute(app, deps);

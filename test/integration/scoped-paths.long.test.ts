@@ -28,7 +28,7 @@ const RULES = {
       ],
       'GET /store/days',
       ...posts('', 'write api/v2/write'),
-      ...posts('/store', 'backup check compact damage/accept erase move rollups space'),
+      ...posts('/store', 'backup check compact damage/accept erase move rollups space watch'),
       ...posts('/store/group', 'schema series columns folds ends change write behind complete'),
     ],
   },

@@ -1,53 +1,83 @@
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
-import type { Consumption, OnShare } from './totals.ts';
+import type { Usage } from './counter.ts';
+import type { Consumption, OnShare, Usages } from './totals.ts';
 
 /** An amount this many times the largest before it may be an error code or a meter's total. */
 const STEEP = 100;
 
-/** Adds up amounts by the period of their timestamps. `pages` should start a few readings before the range, to show their interval. */
-export async function* sumAmounts(
+/** One reading at `toMs`. `fromMs` is the time of the previous one. */
+export interface Amount extends Usage {
+  /** Of a rollup. */
+  widthMs?: number;
+  /** The last spacing that occurred twice in a row. A device that reports events has none. */
+  intervalMs?: number;
+  /** If readings are missing before this one, their interval. */
+  missingMs?: number;
+  /** A rollup with fewer readings than the previous one. */
+  isThin?: boolean;
+  isFirst?: boolean;
+}
+
+/** All that a reading's notes depend on. */
+export type AmountsTail = Record<'lastMs' | 'spacingMs' | 'intervalMs' | 'count' | 'largest', number>;
+
+/** Advances `end.tail`. Without one, `pages` should start a few readings early, to show their interval. */
+export async function* amountsOf(
   pages: AsyncIterable<Summary[]>,
+  end: { tail?: AmountsTail | undefined },
+): AsyncGenerator<Amount[]> {
+  for await (const page of pages) {
+    yield page.map(({ timeMs, widthMs, min, max, sum, count }) => {
+      const isFirst = end.tail === undefined;
+      let { lastMs = timeMs, spacingMs = 0, intervalMs = 0, count: lastCount = 0, largest = 0 } = end.tail ?? {};
+      const missingMs = timeMs - lastMs > 1.5 * intervalMs ? intervalMs : 0;
+      const size = Math.max(max, -min);
+      const note = largest > 0 && size > STEEP * largest ? 'steep' : undefined;
+      // The limit follows slowly, so that an error code does not hide the next one.
+      largest = note ? 1.1 * largest : Math.max(largest, size);
+      if (Math.abs(timeMs - lastMs - spacingMs) < spacingMs / 10) intervalMs = spacingMs;
+      end.tail = { lastMs: timeMs, spacingMs: timeMs - lastMs, intervalMs, count, largest };
+      const isThin = widthMs > 0 && count < 0.8 * lastCount;
+      return { fromMs: lastMs, toMs: timeMs, amount: sum, note, widthMs, intervalMs, missingMs, isThin, isFirst };
+    });
+  }
+}
+
+/** Adds up amounts by the period of their timestamps. */
+export async function* sumAmounts(
+  pages: Usages<Amount>,
   periods: Periods,
   range: TimeRange,
   onShare?: OnShare,
 ): AsyncGenerator<Consumption> {
-  let open: (Consumption & { amount: number; firstMs: number }) | undefined;
-  /** `intervalMs` is the last spacing that occurred twice in a row. A device that reports events has none. */
-  let [lastMs, spacingMs, intervalMs, lastCount] = [Number.NaN, Number.NaN, Number.NaN, 0];
-  let startMs: number | undefined;
-  let largest = 0;
+  let open: (Consumption & { amount: number }) | undefined;
+  let [startMs, lastMs, intervalMs] = [Number.NaN, 0, 0];
   function* close(): Generator<Consumption> {
     if (open === undefined || open.fromMs < range.fromMs) return;
-    if (open.firstMs === startMs && open.firstMs - open.fromMs >= (intervalMs || 1)) open.notes.add('partial');
+    if (startMs - open.fromMs >= (intervalMs || 1)) open.notes.add('partial');
     if (intervalMs > 1.5 * (open.toMs - open.fromMs)) open.notes.add('estimated');
     yield open;
   }
   for await (const page of pages) {
-    for (const { timeMs, widthMs, min, max, sum, count } of page) {
-      startMs ??= timeMs;
-      const isGap = timeMs - lastMs > 1.5 * intervalMs;
-      if (isGap && open !== undefined && lastMs + intervalMs < open.toMs) open.notes.add('gap');
+    for (const reading of page) {
+      const { fromMs, toMs: timeMs, amount, note, widthMs = 0, missingMs } = reading;
+      if (reading.isFirst) startMs = timeMs;
+      if (missingMs && open !== undefined && fromMs + missingMs < open.toMs) open.notes.add('gap');
       if (open === undefined || timeMs >= open.toMs) {
         yield* close();
         if (timeMs >= range.toMs) return;
-        open = { ...periods.at(timeMs), amount: 0, firstMs: timeMs, notes: new Set() };
+        open = { ...periods.at(timeMs), amount: 0, notes: new Set() };
       }
-      if ((isGap && timeMs - intervalMs >= open.fromMs) || (widthMs > 0 && count < 0.8 * lastCount))
-        open.notes.add('gap');
+      if ((missingMs && timeMs - missingMs >= open.fromMs) || reading.isThin) open.notes.add('gap');
       if (timeMs + widthMs > open.toMs) open.notes.add('estimated');
-      const size = Math.max(max, -min);
-      const isSteep = largest > 0 && size > STEEP * largest;
-      if (isSteep) open.notes.add('steep');
-      // The limit follows slowly, so that an error code does not hide the next one.
-      largest = isSteep ? 1.1 * largest : Math.max(largest, size);
-      open.amount += sum;
-      if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, sum, timeMs + widthMs);
-      if (Math.abs(timeMs - lastMs - spacingMs) < spacingMs / 10) intervalMs = spacingMs;
-      [lastMs, spacingMs, lastCount] = [timeMs, timeMs - lastMs, count];
+      if (note !== undefined) open.notes.add(note);
+      open.amount += amount;
+      if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, amount, timeMs + widthMs);
+      [lastMs, intervalMs] = [timeMs, reading.intervalMs ?? 0];
     }
   }
-  if (open !== undefined && lastMs + (intervalMs || 0) < open.toMs) open.notes.add('partial');
+  if (open !== undefined && lastMs + intervalMs < open.toMs) open.notes.add('partial');
   yield* close();
 }

@@ -3,12 +3,15 @@
  * after it are known, and may be dropped as part of a glitch. Once accepted, it can still be dropped if a later reading contradicts
  * it. When it leaves that window, the step to it is counted. See docs/design/counters.md.
  */
+
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
-import { type Glitch, glitchAtFall, glitchAtLeap, jitterMax, type Surroundings } from './glitches.ts';
+import { type Glitch, glitchAtFall, glitchAtLeap, jitterMax, type Outlook, type Surroundings } from './glitches.ts';
 import { doubtOf, mergeDoubts, type Verdict, verdictAround, verdictOfLevel } from './kind-check.ts';
 import { isLikePrevious, readStep } from './steps.ts';
+import { type Tail, tailOf } from './tail.ts';
 import {
+  AHEAD_READINGS,
   type Doubt,
   isInWindow,
   type Note,
@@ -27,6 +30,10 @@ export interface Usage extends TimeRange, Pick<Sample, 'factor' | 'note'> {
   /** Negative for a net meter's export. */
   amount: number;
   verdict?: Verdict;
+  /** A net meter's step that took much longer than the previous one. */
+  isLate?: boolean;
+  /** The sum of short steps within a quarter hour. */
+  isMerged?: boolean;
 }
 
 export interface CounterOptions {
@@ -66,6 +73,7 @@ export class Counter {
   /** Without any doubt, `verdictAround` would scan its window for nothing. */
   #hasDoubts = false;
   #check: { period: number; verdict: Verdict } | undefined;
+  #outlook: Outlook = { isOpen: false, stepMax: 0 };
 
   constructor(emit: (usage: Usage) => void, options: CounterOptions = {}) {
     this.#emit = emit;
@@ -86,12 +94,25 @@ export class Counter {
 
   /** Counts the readings that are held back. Yields between slices of that work, so that the caller can do something else. */
   *end(): Generator<void> {
+    // The judgements so far had their whole window.
+    this.#outlook = { isOpen: false, stepMax: Number.MAX_VALUE };
     if (this.#repeat !== undefined) this.#ahead.push(this.#repeat);
     while (this.#next < this.#ahead.length) yield this.#advance(true);
     while (this.#settled < this.#kept.length - 1) {
       this.#count();
       if (this.#settled % SLICE === 0) yield;
     }
+  }
+
+  /** Call after `end`, with the last usage. */
+  tail(last: Usage): Tail | undefined {
+    const { timeMs, value } = this.#ahead.at(-1) as Sample;
+    const tail = this.#settled > 0 ? tailOf(this.#kept, last, this.#outlook, this.#options) : undefined;
+    return tail?.lastMs === timeMs ? { ...tail, value } : undefined;
+  }
+
+  #lookAhead(): void {
+    this.#outlook.isOpen ||= this.#next + AHEAD_READINGS >= this.#ahead.length;
   }
 
   #advance(isEnd: boolean): void {
@@ -140,6 +161,7 @@ export class Counter {
   }
 
   #judgeFall(top: Point, low: Sample): void {
+    this.#lookAhead();
     const depth = top.value - low.value;
     if (depth <= ROUNDING * Math.abs(top.value)) {
       this.#accept();
@@ -180,6 +202,7 @@ export class Counter {
   #startDay(last: Point, first: Sample): void {
     const { fromMs, toMs } = this.#dayAt(first.timeMs);
     const [rise, usual] = [first.value - last.value, usualChange(this.#pace(), last, first)];
+    if (first.value > 0) this.#lookAhead();
     const hasSlept = first.timeMs - last.timeMs > OVERNIGHT_MS;
     const today = this.#ahead.slice(this.#next, this.#next + 3).filter(({ timeMs }) => timeMs < toMs);
     const following = today.find(({ value }) => value !== first.value);
@@ -244,6 +267,7 @@ export class Counter {
       amount,
       factor: to.factor,
       note: to.note,
+      isLate: false,
       // Zeros come to the same for every kind.
       verdict: verdict === 'unproven' && (to.value === 0 || to.note !== undefined) ? undefined : verdict,
     });
@@ -259,7 +283,14 @@ export class Counter {
 
   #around(): Surroundings {
     const untilMs = this.#options.days && this.#dayAt((this.#ahead[this.#next] as Sample).timeMs).toMs;
-    return { kept: this.#kept, settled: this.#settled, ahead: this.#ahead, next: this.#next, untilMs };
+    return {
+      kept: this.#kept,
+      settled: this.#settled,
+      ahead: this.#ahead,
+      next: this.#next,
+      outlook: this.#outlook,
+      untilMs,
+    };
   }
 
   #pace(): Pace {

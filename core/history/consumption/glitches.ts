@@ -5,7 +5,9 @@
  */
 import { isJump, isNearZero } from './steps.ts';
 import {
+  AHEAD_READINGS,
   isInWindow,
+  NEAR_STEPS,
   type Pace,
   type Point,
   paceOf,
@@ -16,6 +18,14 @@ import {
   WINDOW,
 } from './window.ts';
 
+/** How the judgements so far depend on readings that have not arrived. */
+export interface Outlook {
+  /** Any further reading may change one. */
+  isOpen: boolean;
+  /** A larger step may end a glitch. */
+  stepMax: number;
+}
+
 /** The readings on both sides of a suspect step, which leads from the last of `kept` to `ahead[next]`. */
 export interface Surroundings {
   kept: readonly Point[];
@@ -23,6 +33,7 @@ export interface Surroundings {
   settled: number;
   ahead: readonly Sample[];
   next: number;
+  outlook: Outlook;
   /** For a daily total, the end of the day. */
   untilMs?: number | undefined;
 }
@@ -36,7 +47,7 @@ export interface Glitch {
 }
 
 /** A step of this many usual ones is a leap, whatever else happens. */
-const LEAP = 5;
+export const LEAP = 5;
 const HUGE = 100;
 const LONG = 64;
 /** A device in another time zone may start its day this much earlier. */
@@ -54,7 +65,7 @@ const isMirrored = (one: number, other: number): boolean =>
 
 /** The shortest glitch that explains a fall of a rising total, looking at most `reach` readings away. */
 export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): Glitch | undefined {
-  const { kept, ahead, next, untilMs = Number.POSITIVE_INFINITY } = around;
+  const { kept, ahead, next, outlook, untilMs = Number.POSITIVE_INFINITY } = around;
   const last = kept.length - 1;
   const top = (kept[last] as Point).value;
   const low = (ahead[next] as Sample).value;
@@ -88,7 +99,8 @@ export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): G
     consider(lastAtMost(around, low + Math.min(2 * pace.step, Math.abs(low) / 100, fall / 10)), next);
   if (best === undefined)
     consider(lastMirror({ ...around, settled: Math.max(around.settled, last - reach) }, fall), next);
-  for (let to = next + 1; to - next <= Math.min(lengthMin, reach) && isInWindow(ahead, next, to); to++) {
+  let to = next + 1;
+  for (; to - next <= Math.min(lengthMin, reach) && isInWindow(ahead, next, to); to++) {
     const { value, timeMs } = ahead[to] as Sample;
     const before = (ahead[to - 1] as Sample).value;
     if (timeMs >= untilMs || breaks > BREAKS_MAX) break;
@@ -104,6 +116,7 @@ export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): G
     const from = isBack ? last : lastAtMost(around, value);
     if (from !== undefined && (isLikely || value < before || before < (kept[from] as Point).value)) consider(from, to);
   }
+  if (to >= ahead.length) outlook.stepMax = Math.min(outlook.stepMax, 2 * pace.step, fall / 2);
   return best;
 }
 
@@ -131,7 +144,7 @@ function lastMirror(around: Surroundings, fall: number): number | undefined {
 
 /** The stretch as a glitch, if both its edges are falls or leaps, and the meter carries on from where it was. */
 function checked(
-  { kept, ahead, next, untilMs }: Surroundings,
+  { kept, ahead, next, outlook, untilMs }: Surroundings,
   from: number,
   to: number,
   stepsMax?: number,
@@ -140,6 +153,7 @@ function checked(
   const [firstWrong, lastWrong] = [kept[from + 1] ?? low, to > next ? (ahead[to - 1] as Sample) : top];
   const pace = paceOf(kept, from, -1, false, stepsMax);
   pace.step = Math.max(pace.step, stepAhead(ahead, to, false));
+  outlook.isOpen ||= to + AHEAD_READINGS >= ahead.length;
   const isLong = kept.length - 1 - from + to - next > 3 || top.note === 'glitch';
   const rise = after.value - before.value;
   const mayBeReset = isNearZero(top.value, low.value, usualChange(pace, top, low));
@@ -173,7 +187,7 @@ function checked(
 }
 
 /** A net meter may fall, so its glitch starts with a leap either way, and ends with the first leap back. */
-export function glitchAtLeap({ kept, ahead, next }: Surroundings, pace: Pace): Glitch | undefined {
+export function glitchAtLeap({ kept, ahead, next, outlook }: Surroundings, pace: Pace): Glitch | undefined {
   const before = kept.at(-1) as Point;
   const entry = (ahead[next] as Sample).value - before.value;
   if (Math.abs(entry) <= LEAP * pace.step) return undefined;
@@ -193,11 +207,16 @@ export function glitchAtLeap({ kept, ahead, next }: Surroundings, pace: Pace): G
     if (!isBack && !isMirrored(entry, exit)) continue;
     // Loads and clouds come in bursts, so a leap that is a small part of the total must exceed most of the later steps too.
     const isLarge = leap > Math.abs(before.value) / 10 && (to - next <= LONG || leap > HUGE * wide.step);
-    const step = Math.max(wide.step, isLarge ? stepAhead(ahead, to, true) : stepAhead(ahead, to, true, 0.9, 256));
+    const step = Math.max(
+      wide.step,
+      isLarge ? stepAhead(ahead, to, true) : stepAhead(ahead, to, true, 0.9, NEAR_STEPS),
+    );
+    outlook.isOpen ||= to + (isLarge ? AHEAD_READINGS : NEAR_STEPS) >= ahead.length;
     const usual = (one: Sample, other: Sample): number => usualChange({ ...wide, step }, one, other);
     const isLeap = leap > LEAP * Math.min(usual(before, ahead[next] as Sample), usual(lastWrong, after));
     const isNear = distance <= (isBack ? HUGE : 3) * usualChange(wide, before, after) || (isBack && wide.step === 0);
     if (isLeap && isNear && (isLarge || step > 0)) return { from: kept.length - 1, to, step };
   }
+  outlook.stepMax = Math.min(outlook.stepMax, LEAP * wide.step);
   return undefined;
 }

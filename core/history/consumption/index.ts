@@ -1,12 +1,14 @@
-/* Reads what a metric's consumption depends on from a store. The other files of this folder do no I/O. */
+/* Reads what a metric's consumption depends on from a store. Only stored.ts does further I/O. */
+
 import { nextTurn as pause } from '../../collections/index.ts';
 import { isRescaled, type NumberKind, ROLLUP_LEVELS, rawFieldOf, rollupField } from '../../protocol/index.ts';
 import { type Periods, periodsOf } from '../periods.ts';
 import { ALL_TIME } from '../selection.ts';
 import type { FieldRow, Source } from '../source.ts';
 import { type FieldRange, summariesOf } from '../summaries.ts';
-import { sumAmounts } from './amounts.ts';
-import { type Consumption, countTotals, type TotalOptions, type TotalPages } from './totals.ts';
+import { type Amount, type AmountsTail, amountsOf, sumAmounts } from './amounts.ts';
+import type { Tail } from './tail.ts';
+import { type Consumption, countTotals, type TotalOptions, type TotalPages, usagesOf } from './totals.ts';
 import { WINDOW } from './window.ts';
 
 export type { Calibration, Consumption, OnShare } from './totals.ts';
@@ -18,25 +20,53 @@ export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibr
   timeZone: string;
   /** Lets the store summarize readings, which is faster. */
   approximate?: boolean | undefined;
+  /** Reads from this time on, if it is before the range's window. */
+  readFromMs?: number;
+  /** Stored steps, which replace the readings. */
+  steps?: Amount[] | undefined;
 }
 
-export async function* consumptionOf(source: Source, query: ConsumptionQuery): AsyncGenerator<Consumption> {
-  const { device, field, kind, periods, calibrations, isGuess, onShare } = query;
-  const fromMs =
-    kind === 'amount' ? Math.max(ALL_TIME.fromMs, query.fromMs - WINDOW.spanMs) : await windowStartMs(source, query);
-  const around = { device, field, fromMs, toMs: ALL_TIME.toMs };
-  const pages = summariesOf(source, around, query.approximate ? periods.stepMs : undefined);
-  if (kind === 'amount') return yield* sumAmounts(pages, periods, query, onShare);
-  const days = kind === 'daily' ? periodsOf('1d', query.timeZone) : undefined;
-  const raws = calibrations?.some(isRescaled) ? source.rows({ ...around, fields: [rawFieldOf(field)] }) : undefined;
-  yield* countTotals(raws ? withRawValues(pages, raws) : pages, periods, query, {
-    days,
-    isNet: kind === 'net',
-    calibrations,
-    isGuess,
-    onShare,
-    pause,
-  });
+export interface MeterEnd {
+  tail?: Tail | AmountsTail | undefined;
+}
+
+export function consumptionOf(source: Source, query: ConsumptionQuery): AsyncGenerator<Consumption> {
+  const { kind, periods, isGuess, onShare } = query;
+  const steps = query.steps ? [query.steps] : stepsOf(source, query);
+  if (kind === 'amount') return sumAmounts(steps, periods, query, onShare);
+  return countTotals(steps, periods, query, { isNet: kind === 'net', isGuess, onShare });
+}
+
+/** The judged steps from a window before the range on, or those after `end.tail`. See `usagesOf` for `end`. */
+export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: MeterEnd): AsyncGenerator<Amount[]> {
+  const { device, field, kind, periods, calibrations, readFromMs = ALL_TIME.toMs } = query;
+  const lastMs = end?.tail?.lastMs;
+  const startMs = lastMs ?? (kind === 'amount' ? query.fromMs - WINDOW.spanMs : await windowStartMs(source, query));
+  const around = {
+    device,
+    field,
+    fromMs: Math.max(ALL_TIME.fromMs, Math.min(startMs, readFromMs)),
+    toMs: ALL_TIME.toMs,
+  };
+  // A tail ends with a single reading. While that has not expired, the later ones have not either.
+  let [isJoined, endsSingly] = [lastMs === undefined, true];
+  async function* read(): TotalPages {
+    const finest = lastMs === undefined ? source : { ...source, hasRollups: false };
+    for await (const page of summariesOf(finest, around, query.approximate ? periods.stepMs : undefined)) {
+      if (page.length === 0) continue;
+      isJoined ||= page[0]?.timeMs === lastMs;
+      endsSingly = page.at(-1)?.widthMs === 0;
+      yield page[0]?.timeMs === lastMs ? page.filter(({ timeMs }) => timeMs !== lastMs) : page;
+    }
+  }
+  if (kind === 'amount') yield* amountsOf(read(), (end ?? {}) as { tail?: AmountsTail });
+  else {
+    const days = kind === 'daily' ? periodsOf('1d', query.timeZone) : undefined;
+    const raws = calibrations?.some(isRescaled) ? source.rows({ ...around, fields: [rawFieldOf(field)] }) : undefined;
+    const options = { days, isNet: kind === 'net', calibrations, pause };
+    yield* usagesOf(raws ? withRawValues(read(), raws) : read(), options, end as { tail?: Tail } | undefined);
+  }
+  if (end && !(isJoined && endsSingly)) end.tail = undefined;
 }
 
 /** Goes back a window from the range, both in time and in readings, not counting an outage in which the meter reported 0. */

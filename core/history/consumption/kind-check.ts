@@ -99,6 +99,21 @@ export function verdictOfLevel(points: readonly Point[], center: number, isNet: 
   return isNet && falls > 1 && fallen > Math.max(fallenMax, risen / 4) ? 'falling' : undefined;
 }
 
+/** Whether no window of these points, and of further ordinary ones, has a verdict. A net meter also needs `netFallMax`. */
+export function isAboveDoubt(points: readonly Point[], isNet: boolean): boolean {
+  const { weight, descent } = points.reduce(mergeDoubts, { weight: 0, size: 0, descent: 0 });
+  return weight <= 1 && descent < DESCENT_MIN && verdictOfLevel(points, points.length - 1, isNet) === undefined;
+}
+
+/** How far a net meter can fall after these points and certainly not be `falling`: an eighth of its total is below both limits. */
+export function netFallMax(points: readonly Point[]): number {
+  const lowest = points.reduce((min, { value }) => Math.min(min, value), Number.MAX_VALUE);
+  return points.reduce(
+    (left, { value }, at) => left - Math.max(0, (points[at - 1]?.value ?? value) - value),
+    lowest / 8,
+  );
+}
+
 /** The doubts of points that are removed as a glitch pass to the point after it. */
 export function mergeDoubts(one: Doubt, { doubt: other }: Point): Doubt {
   if (other === undefined) return one;

@@ -1,10 +1,21 @@
 /* What a step between two accepted readings stands for: consumption, a rollover, a reset or another meter. */
-import { isCollapse, type Note, type Pace, type Point, paceOf, type Sample, usualChange, WINDOW } from './window.ts';
+import {
+  isCollapse,
+  isInWindow,
+  NEAR_STEPS,
+  type Note,
+  type Pace,
+  type Point,
+  paceOf,
+  type Sample,
+  usualChange,
+  WINDOW,
+} from './window.ts';
 
 const REGISTERS = [2 ** 16, 2 ** 24, 2 ** 32, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 const DECIMALS_MAX = 6;
 /** A step of this many usual ones is counted, but noted. */
-const STEEP = 10;
+export const STEEP = 10;
 
 /** The consumption between `points[at - 1]` and `points[at]`. The readings exceed the meter's register by the factor `scale`. */
 export function readStep(
@@ -33,16 +44,37 @@ export function readStep(
       return [to.value, 'reset'];
     if (isFall) return [0, 'jump'];
   }
-  // Readings in the wrong unit have large steps of their own, so only the earlier ones show their leap.
-  const isMultiple = (past: number): boolean =>
-    past > 0 && size > STEEP * STEEP * past && size > STEEP * Math.abs(from.value);
-  if (size <= STEEP * near && !isMultiple(nearPast)) return [change];
+  if (size <= STEEP * near && !isMultiple(from, size, nearPast)) return [change];
   const [usual, largest, past] = usualAround(WINDOW.readingsMax);
   // A meter may report 0 until it is first read.
   const isFirstTotal = at <= 2 && points[0]?.value === 0 && from.value === 0 && largest > 0 && size > 100 * largest;
   if (isFirstTotal || isJump(Math.abs(from.value), size, largest) || (usual > 0 && size > 1e6 * usual))
     return [0, 'jump'];
-  return (usual > 0 && size > STEEP * usual) || isMultiple(past) ? [change, 'steep'] : [change];
+  return (usual > 0 && size > STEEP * usual) || isMultiple(from, size, past) ? [change, 'steep'] : [change];
+}
+
+/** Readings in the wrong unit have large steps of their own, so only the earlier ones show their leap. */
+function isMultiple(from: Point, size: number, past: number): boolean {
+  return past > 0 && size > STEEP * STEEP * past && size > STEEP * Math.abs(from.value);
+}
+
+/** Whether no later reading can change how a step of the last window was read, provided that none changes the steps before it. */
+export function isFinal(points: readonly Point[], at: number, isNet: boolean): boolean {
+  const [from, to] = [points[at - 1] as Point, points[at] as Point];
+  const size = Math.abs(to.value - from.value);
+  if (to.isRestart || size === 0) return true;
+  if (isNet && size > from.value / 4) return false;
+  if (!isNet && to.value < from.value) return points.length - at > 2 * NEAR_STEPS + 2;
+  if (isLikePrevious(points, at - 1, to)) return true;
+  if (size <= STEEP * usualChange(paceOf(points, at - 1, -1, isNet), from, to)) return true;
+  const past = usualChange(paceOf(points, at - 1, -1, isNet, WINDOW.readingsMax), from, to);
+  if (size <= STEEP * past) return true;
+  // A pace is at least its third largest step.
+  const later = points.slice(at + 1).filter(({ value, note }, index) => {
+    const step = value - (points[at + index] as Point).value;
+    return !note && size <= STEEP * (isNet ? Math.abs(step) : step) && isInWindow(points, at, at + 1 + index);
+  });
+  return later.length >= 3 && !isMultiple(from, size, past);
 }
 
 /** Whether the steps around this one do not fall. A net meter that exports its way to 0 has other falls nearby. */

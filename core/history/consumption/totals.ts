@@ -4,6 +4,7 @@ import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
 import { Counter, type CounterOptions, type Usage } from './counter.ts';
+import { appendTo, type Tail } from './tail.ts';
 import type { Sample } from './window.ts';
 
 const DAY_MS = 86_400_000;
@@ -40,23 +41,24 @@ export interface TotalOptions extends Omit<CounterOptions, 'scale'> {
 /** `raw` is a single reading's value before calibration, if that is stored. */
 export type TotalPages = AsyncIterable<(Summary & { raw?: number | undefined })[]>;
 
+export type Usages<T = Usage> = AsyncIterable<T[]> | Iterable<T[]>;
+
 /** Consumption in each period of the range that lies between two readings. `pages` should extend beyond the range on both sides. */
 export async function* countTotals(
-  pages: TotalPages,
+  pages: Usages,
   periods: Periods,
   range: TimeRange,
   options: TotalOptions = {},
 ): AsyncGenerator<Consumption> {
   let open: Consumption | undefined;
   let untilMs = Number.NEGATIVE_INFINITY;
-  let spacingMs = Number.POSITIVE_INFINITY;
   const finished = (period: Consumption): Consumption =>
     period.amount === null ? { ...period, notes: new Set(['unknown-kind']) } : period;
-  for await (const usages of usagesOf(pages, options)) {
-    for (const { fromMs, toMs, amount, factor = 1, note, verdict } of usages) {
+  for await (const usages of pages) {
+    for (const { fromMs, toMs, amount, factor = 1, note, verdict, isLate, isMerged } of usages) {
       // A net meter's day may come to little, so even a few missing readings at midnight matter.
-      const gapsPerDay = options.isNet && toMs - fromMs > 1.5 * spacingMs ? 48 : 12;
-      [untilMs, spacingMs] = [toMs, toMs - fromMs];
+      const gapsPerDay = isLate ? 48 : 12;
+      untilMs = Math.max(untilMs, toMs);
       if (toMs < range.fromMs || (toMs === fromMs && amount === 0 && note === undefined)) continue;
       const endMs = Math.min(Math.max(toMs, fromMs + 1), range.toMs);
       if (endMs - Math.max(fromMs, range.fromMs) > STEP_PERIODS_MAX * periods.widthMs)
@@ -79,7 +81,8 @@ export async function* countTotals(
         if (note !== undefined) open.notes.add(note);
         // A net meter may have turned within a gap, so its import and export are uncertain even inside one period.
         const gapMsMax = (open.toMs - open.fromMs) / (periods.widthMs >= DAY_MS && share < 1 ? gapsPerDay : 4);
-        if ((share < 1 || options.isNet) && amount !== 0 && toMs - fromMs > gapMsMax) open.notes.add('estimated');
+        if ((share < 1 || options.isNet) && !isMerged && amount !== 0 && toMs - fromMs > gapMsMax)
+          open.notes.add('estimated');
       }
     }
     if (untilMs > range.toMs) break;
@@ -89,7 +92,7 @@ export async function* countTotals(
 }
 
 const calibrationAt = (all: readonly Calibration[], timeMs: number): Calibration | undefined =>
-  all.findLast(({ fromMs }) => fromMs <= timeMs);
+  all.length === 0 ? undefined : all.findLast(({ fromMs }) => fromMs <= timeMs);
 
 /** A reading is calibrated when it arrives, which for a backfill is long after its timestamp. Its raw value shows how. */
 function calibrationOf(all: readonly Calibration[], raw: number, value: number): Calibration | undefined {
@@ -99,15 +102,27 @@ function calibrationOf(all: readonly Calibration[], raw: number, value: number):
   );
 }
 
-/** Counts the meter's own register at the present scale, so that a change of calibration is not taken for consumption. */
-async function* usagesOf(
+/**
+ * Counts the meter's own register at the present scale, so that a change of calibration is not taken for consumption. It continues
+ * `end.tail` if there is one, and leaves the new tail there. If the readings cannot continue the tail, it stops and leaves none.
+ */
+export async function* usagesOf(
   pages: TotalPages,
   { calibrations: all = [], days, isNet, pause }: TotalOptions,
+  end?: { tail?: Tail | undefined },
 ): AsyncGenerator<Usage[]> {
   const usages: Usage[] = [];
   const present = all.at(-1)?.scale ?? 1;
-  const start = (): Counter => new Counter((usage) => usages.push(usage), { days, isNet, scale: present });
-  let [counter, lastMs] = [start(), Number.NEGATIVE_INFINITY];
+  const tail = end?.tail;
+  if (end) end.tail = undefined;
+  let newest: Usage | undefined;
+  const emit = (usage: Usage): void => {
+    if (isNet && newest) usage.isLate = usage.toMs - usage.fromMs > 1.5 * (newest.toMs - newest.fromMs);
+    newest = usage;
+    usages.push(usage);
+  };
+  const start = (): Counter => new Counter(emit, { days, isNet, scale: present });
+  let [counter, lastMs] = [start(), tail?.lastMs ?? Number.NEGATIVE_INFINITY];
   let previous: number | undefined;
   for await (const page of pages) {
     for (const summary of page) {
@@ -118,9 +133,10 @@ async function* usagesOf(
       const { scale = 1, offset = 0 } =
         (raw === undefined ? undefined : calibrationOf(all, raw, last)) ?? calibration ?? {};
       if ((calibrationAt(all, lastMs)?.formula ?? calibration?.formula) !== calibration?.formula) {
+        if (tail) return;
         for (const _ of counter.end()) await pause?.();
         counter = start();
-        usages.push({ fromMs: lastMs, toMs: summary.timeMs, amount: 0, note: 'jump' });
+        emit({ fromMs: lastMs, toMs: summary.timeMs, amount: 0, note: 'jump' });
       }
       // Like a stored value, a past period keeps the scale of its time.
       const factor = Math.abs(scale / present);
@@ -128,7 +144,11 @@ async function* usagesOf(
         summary,
         isNet ? (previous ?? summary.min + summary.max - last) : undefined,
       )) {
-        counter.add({ timeMs, value: (value - offset) * (present / scale), factor, note });
+        const sample = { timeMs, value: (value - offset) * (present / scale), factor, note };
+        const usage = tail && appendTo(tail, sample, isNet === true);
+        if (usage) usages.push(usage);
+        else if (tail) return;
+        else counter.add(sample);
         lastMs = timeMs;
       }
       previous = last;
@@ -136,6 +156,7 @@ async function* usagesOf(
     yield usages.splice(0);
   }
   for (const _ of counter.end()) await pause?.();
+  if (end) end.tail = tail ?? (newest && counter.tail(newest));
   yield usages;
 }
 

@@ -31,7 +31,8 @@ export interface Doubt {
 export const WINDOW = { spanMs: 7 * 86_400_000, readingsMin: 8, readingsMax: 50_000 };
 /** Changes up to this fraction of the total are rounding errors, as of a 32-bit float. */
 export const ROUNDING = 3e-7;
-const NEAR_STEPS = 256;
+export const NEAR_STEPS = 256;
+export const AHEAD_READINGS = 16;
 
 export function isInWindow(samples: readonly Sample[], center: number, at: number): boolean {
   const distance = Math.abs(at - center);
@@ -90,7 +91,7 @@ export function stepAhead(
   start: number,
   isNet: boolean,
   quantile = 0.5,
-  count = 16,
+  count = AHEAD_READINGS,
 ): number {
   const values = samples.slice(start, start + count).map(({ value }) => value);
   const changes = values

@@ -1,11 +1,10 @@
 import { parseTimestamp, utcOffsetMs } from '../../protocol/payload/timestamps.ts';
 import { bucketStart } from '../../time/index.ts';
 import type { Consumption, OnShare } from '../consumption/index.ts';
+import { QUARTER_MS } from '../periods.ts';
 import { type Cost, isDuring, type Price, unitFactor } from './prices.ts';
 
 const DAY_MS = 86_400_000;
-/** Clocks change only on a quarter hour. */
-export const QUARTER_MS = 900_000;
 /** Consumption that is spread over a longer time and several rates gives an estimate. */
 const EXACT_MS_MAX = 2 * QUARTER_MS;
 
@@ -52,13 +51,16 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
     };
   };
 
+  /** The last rate, since time zone rules are slow. */
+  let known: (ReturnType<typeof rateAt> & { atMs: number }) | undefined;
   const onShare: OnShare = (fromMs, _toMs, share, endMs) => {
     // Exported energy is rarely paid at the price of imported energy, so it is not credited.
     const amount = kind === 'net' ? Math.max(0, share) : share;
     const toMs = Math.max(endMs, fromMs + 1);
     let firstRate: number | undefined;
     for (let atMs = fromMs; atMs < toMs && !Number.isNaN(total); ) {
-      const { rate, currency, quantity = 'own', untilMs } = rateAt(atMs);
+      if (known === undefined || atMs < known.atMs || atMs >= known.untilMs) known = { ...rateAt(atMs), atMs };
+      const { rate, currency, quantity = 'own', untilMs } = known;
       total += (rate * amount * (Math.min(untilMs, toMs) - atMs)) / (toMs - fromMs);
       currencies.add(currency);
       applied.add(quantity);
@@ -81,5 +83,6 @@ export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: st
     applied.clear();
     return cost;
   };
-  return { onShare, close };
+  const hasOddRates = tariffs.some(({ rates }) => rates.some(({ from, to }) => from % QUARTER_MS || to % QUARTER_MS));
+  return { onShare, close, hasOddRates, edgesMs: handoversMs };
 }

@@ -64,8 +64,21 @@ export class SiteConsumption implements SiteTask {
   #limited(target: Target, counters: ReadonlySet<string>, quota: DescribedSite['quota']): Target {
     const series = new Set<string>();
     const keyOf = ({ device, metric, unit }: Record<string, string>): string => JSON.stringify([device, metric, unit]);
+    const admit = (tags: Record<string, string>): void => {
+      if (this.#slots.isSpent || (!series.has(keyOf(tags)) && series.size >= quota.seriesMax))
+        throw new Error('Its consumption exceeds its quota.');
+      series.add(keyOf(tags));
+    };
+    const { watcher } = target;
     return {
       ...target,
+      watcher: watcher && {
+        ...watcher,
+        async ask(request) {
+          if (request.action === 'take' && request.tags.device) admit(request.tags as Record<string, string>);
+          return watcher.ask(request);
+        },
+      },
       // The store's list has the fields of all sites.
       source: { ...target.source, fieldNames: async () => [...counters] },
       async list(table) {
@@ -74,9 +87,7 @@ export class SiteConsumption implements SiteTask {
         return found;
       },
       replace: async (table, tags, range, wanted) => {
-        if (this.#slots.isSpent || (!series.has(keyOf(tags)) && series.size >= quota.seriesMax))
-          throw new Error('Its consumption exceeds its quota.');
-        series.add(keyOf(tags));
+        admit(tags);
         const written = await target.replace(table, tags, range, wanted);
         this.#slots.charge(written.length / (SLOTS_SHARE * quota.valuesPerDayMax));
         return written;

@@ -29,7 +29,11 @@ import {
   type StoreConfig,
   type StoreDays,
   type StoreDeps,
+  WATCH_PATH,
+  type WatchRequest,
+  type WatchResponse,
   type WriteDeferral,
+  watchResponseSchema,
 } from '../../../core/store-client/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
@@ -180,6 +184,15 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   noteComplete(signal?: AbortSignal): Promise<void> {
     return this.#tell('complete', {}, signal);
+  }
+
+  async watch(request: Omit<WatchRequest, 'database'>, signal?: AbortSignal): Promise<WatchResponse> {
+    const sent = JSON.stringify({ ...request, database: this.database });
+    const { status, body } = await this.#http.send({ method: 'POST', path: WATCH_PATH, body: sent }, signal);
+    const response = status === 200 ? tryParseJson(body, watchResponseSchema) : undefined;
+    if (response !== undefined) return response;
+    const code = status >= 500 || status === 429 ? 'STORE_UNREACHABLE' : 'STORE_NOT_FOUND';
+    throw new LatticeError(code, `${this.name} returned HTTP ${status}.`);
   }
 
   /** Tells this member of a store group which members are missing readings that the gateway still buffers for them. */

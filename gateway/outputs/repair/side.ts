@@ -1,5 +1,11 @@
 import type { FencingToken, Point } from '../../../core/protocol/index.ts';
-import type { ScanPage, ScanRequest, StoreDays } from '../../../core/store-client/index.ts';
+import type {
+  ScanPage,
+  ScanRequest,
+  StoreDays,
+  WatchRequest,
+  WatchResponse,
+} from '../../../core/store-client/index.ts';
 import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.ts';
 
 /** A source or target of repair: an embedded store or InfluxDB. */
@@ -13,6 +19,8 @@ export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'cl
   days?(policy: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined>;
   /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
+  /** Rejects with STORE_NOT_FOUND if the store is older, lacks the database, or does not take this account for a gateway. */
+  watch?(request: Omit<WatchRequest, 'database'>, signal?: AbortSignal): Promise<WatchResponse>;
   /** Notifies a group member that it has caught up with the others. */
   noteComplete(signal?: AbortSignal): Promise<void>;
   /** Like `write`, with an optional retention policy and fencing token. */

@@ -9,6 +9,7 @@ import type { CatalogueChange, StoredCatalogue } from './database-file.ts';
 import { KeyIndex } from './key-index.ts';
 import { SeriesList } from './series-list.ts';
 import { type Layout, SeriesRecord } from './series-record.ts';
+import { Watches } from './watches.ts';
 
 export interface MeasurementRecord {
   readonly id: number;
@@ -45,6 +46,7 @@ export interface DatabaseRecord {
   readonly name: string;
   readonly policies: Map<string, PolicyRecord>;
   readonly backlog: RollupBacklog;
+  readonly watches: Watches;
 }
 
 /**
@@ -130,8 +132,10 @@ export class Catalogue {
       });
     }
     for (const { measurementId, verified, pending } of stored.rollups) {
-      // A `rollup` row whose measurement id is a database's id holds that database's rollup backlog.
-      databases.get(measurementId)?.backlog.restore(JSON.parse(pending));
+      // A `rollup` row whose measurement id is a database's id holds that database's rollup backlog and watches.
+      const database = databases.get(measurementId);
+      database?.backlog.restore(JSON.parse(pending));
+      if (database) for (const watch of JSON.parse(verified)) database.watches.put(watch);
       const home = measurements.get(measurementId);
       if (home?.rollup === undefined) continue;
       home.rollup = new RollupState(home.rollup.bucketMs, {
@@ -247,9 +251,11 @@ export class Catalogue {
   }
 
   #noteRollups(): void {
-    for (const { id: databaseId, policies, backlog } of this.databases.values()) {
-      const stored = backlog.takeChanged();
-      if (stored !== undefined) this.note(['putRollup', databaseId, '[]', stored]);
+    for (const { id: databaseId, policies, backlog, watches } of this.databases.values()) {
+      const [stored, watched] = [backlog.takeChanged(), JSON.stringify(watches.snapshot())];
+      if (stored !== undefined || watched !== watches.stored)
+        this.note(['putRollup', databaseId, watched, stored ?? JSON.stringify(backlog.snapshot())]);
+      watches.stored = watched;
       for (const { measurements } of policies.values()) {
         for (const { id, rollup } of measurements.values()) {
           const changed = rollup?.takeChanged();
@@ -270,7 +276,13 @@ export class Catalogue {
   }
 
   #putDatabase(id: number, name: string): DatabaseRecord {
-    const record: DatabaseRecord = { id, name, policies: new Map(), backlog: new RollupBacklog() };
+    const record: DatabaseRecord = {
+      id,
+      name,
+      policies: new Map(),
+      backlog: new RollupBacklog(),
+      watches: new Watches(),
+    };
     this.databases.set(name, record);
     return record;
   }

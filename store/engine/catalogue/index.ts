@@ -15,3 +15,4 @@ export {
 } from './database-file.ts';
 export { byKey, cachedFold } from './series-list.ts';
 export { type Layout, SeriesRecord } from './series-record.ts';
+export { changesOf, noteWrite, storedOf, type Watch } from './watches.ts';

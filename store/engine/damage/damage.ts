@@ -35,10 +35,10 @@ export class Damage implements StoreDamage {
   }
 
   losses(): Loss[] {
-    const { state, compactor, logLoss } = this.#parts;
+    const { state, logLoss } = this.#parts;
     const losses = state.points.files.flatMap((stored) => this.#lossOf(stored)?.loss ?? []);
     if (logLoss.records === 0) return losses;
-    const settle = (): Promise<void> => logLoss.settle(() => compactor.seal());
+    const settle = (): Promise<void> => logLoss.settle(() => this.#invalidateWatches());
     return [...losses, { text: logLoss.text, parts: logLoss.records, extents: undefined, settle }];
   }
 
@@ -102,10 +102,17 @@ export class Damage implements StoreDamage {
       extents: file.isComplete ? extents : undefined,
       settle: async (): Promise<void> => {
         if (hasRollups) await this.#invalidate(policy, file.isComplete ? chunks.map(spanOf) : [ALL_TIME]);
+        if (policy.database.watches.all.length > 0) await this.#invalidateWatches();
         await rewrite();
       },
     };
     return { loss, chunks };
+  }
+
+  /** A loss may include readings, or the figures that were computed from them. */
+  #invalidateWatches(): Promise<void> {
+    for (const { watches } of this.#parts.state.catalogue.databases.values()) watches.invalidate();
+    return this.#parts.compactor.seal();
   }
 
   /** Queries trust verified rollups, so mark the lost spans as unverified and queue them for recomputation. */

@@ -8,7 +8,13 @@ import {
 } from '../../../core/line-protocol/index.ts';
 import { textField } from '../../../core/protocol/index.ts';
 import type { BodyRows } from '../body-rows.ts';
-import type { Catalogue, MeasurementRecord, PolicyRecord, SeriesRecord } from '../catalogue/index.ts';
+import {
+  type Catalogue,
+  type MeasurementRecord,
+  noteWrite,
+  type PolicyRecord,
+  type SeriesRecord,
+} from '../catalogue/index.ts';
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Field, FieldType, FieldValue, WriteOutcome } from '../types.ts';
@@ -172,9 +178,9 @@ class LineApplier implements LineSink {
   #store(series: SeriesRecord, line: ParsedLine, timeNs: bigint): void {
     const { catalogue, tableOf } = this.#context;
     const { measurement } = series;
-    series.version++;
     const { era, offsetNs } = toEraTime(timeNs);
     const table = tableOf(measurement, era);
+    noteWrite(series, era, offsetNs);
     const row = table.append(series.id, offsetNs);
     for (const [at, name] of line.names.entries()) {
       const type = line.types[at] as FieldType;

@@ -1,4 +1,4 @@
-import type { MeasurementRecord, PolicyRecord, SeriesRecord } from '../catalogue/index.ts';
+import { type MeasurementRecord, noteWrite, type PolicyRecord, type SeriesRecord } from '../catalogue/index.ts';
 import { ERA_S } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 
@@ -221,7 +221,7 @@ export class QuickLines {
 
   #store(series: SeriesRecord): void {
     const { measurement, layout } = series;
-    series.version++;
+    noteWrite(series, this.#era, this.#offsetNs);
     let { table } = measurement;
     if (table === undefined || table.era !== this.#era) table = this.#context.tableOf(measurement, this.#era);
     const row = table.append(series.id, this.#offsetNs);

@@ -1,7 +1,7 @@
 import { canonicalKey } from '../../../core/line-protocol/index.ts';
 import { ROW_HEAD, type RowField } from '../../../core/store-client/index.ts';
 import type { BodyRows, RowLayout, RowShape } from '../body-rows.ts';
-import type { Catalogue, MeasurementRecord } from '../catalogue/index.ts';
+import { type Catalogue, type MeasurementRecord, noteWrite } from '../catalogue/index.ts';
 import { ERA_S } from '../era.ts';
 import type { QuickContext } from './quick-line.ts';
 import type { SeriesAdmission } from './series-admission.ts';
@@ -52,8 +52,9 @@ export class RowLines {
     if (layout.measurement !== measurement.id && !place(layout, measurement)) return -1;
     const era = Math.floor(ms / ERA_MS);
     const table = measurement.table?.era === era ? measurement.table : tableOf(measurement, era);
-    series.version++;
-    const row = table.append(series.id, (ms - era * ERA_MS) * NS_PER_MS + (numbers[at + 2] as number));
+    const offsetNs = (ms - era * ERA_MS) * NS_PER_MS + (numbers[at + 2] as number);
+    noteWrite(series, era, offsetNs);
+    const row = table.append(series.id, offsetNs);
     const { fields, places } = layout;
     for (let index = 0; index < places.length; index++) {
       const id = places[index] as number;

@@ -3,7 +3,7 @@ import { jsonFields, unknownKind } from '../../../core/files/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { StoredBacklog } from '../rollup-backlog.ts';
-import type { WriteRequest } from '../types.ts';
+import type { StoredWatch, WriteRequest } from '../types.ts';
 
 /** A schema change or deletion as stored in the log. Timestamps and durations are decimal ns. */
 export type Change =
@@ -13,6 +13,8 @@ export type Change =
   | { type: 'dropPolicy'; database: string; name: string }
   | { type: 'dropMeasurement'; database: string; name: string }
   | { type: 'dropSeries'; database: string; measurement: string; keys: string[] }
+  /** A meter's remaining changes and its watcher's state. Without `saved`, it is no longer watched. */
+  | { type: 'watched'; database: string; tags: StoredWatch['tags']; saved?: StoredWatch | undefined }
   /** Series of one policy whose points have all expired. */
   | { type: 'dropExpired'; database: string; policy: string; measurement: string; keys: string[] }
   /** The backlog remaining after a rollup run. */
@@ -54,6 +56,7 @@ const CHANGE_TYPES = Object.keys({
   deleteRange: true,
   moveHours: true,
   rolledUp: true,
+  watched: true,
 } satisfies Record<Change['type'], true>);
 
 interface WriteHeader {

@@ -5,7 +5,7 @@ import { REPORTS } from '../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
-import { scanRequestSchema, storeDamageSchema } from '../../../core/store-client/index.ts';
+import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { endBody, inviteForm, inviteQuery } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
@@ -117,6 +117,7 @@ const STORE: Api = {
     'POST /store/scan': internal("Read a page of a device's numbers as binary columns.", scanRequestSchema),
     'GET /store/days': internal("Counts and hashes of this store's past days."),
     'GET /store/size': internal("This store's share of the rows of readings, from its index."),
+    'POST /store/watch': internal("Read or clear the record of a meter's changes.", watchRequestSchema),
     'GET /store/space': internal("The free space on this store's disk."),
     'POST /store/space': internal('Release a part of the reserve if the disk is full.'),
     'POST /store/erase': internal("Delete a part of a device's readings from this store.", eraseRequestSchema),

@@ -1,177 +1,18 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
-import { ownLogin } from '../../../core/auth/index.ts';
-import { exportEvents, influxQlSource, metricsQlSource, periodsOf } from '../../../core/history/index.ts';
-import type { NumberKind } from '../../../core/protocol/index.ts';
+import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
-import { MetricsQlReader } from '../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
-import { ConsumptionJob, openTargets } from '../../../gateway/consumption/index.ts';
 import type { Target } from '../../../gateway/consumption/targets.ts';
-import { createStore, rollupMembers, storeTargetSchema } from '../../../gateway/outputs/index.ts';
-import { collect } from '../../core/history/collect.ts';
 import { KINDS, meterOf } from '../../core/history/consumption/meters.ts';
 import { DAY_MS, HOUR_MS, type Reading, START_MS } from '../../core/history/consumption/site.ts';
 import { startGroup } from '../../store/group/stores.ts';
-import {
-  PASSWORD,
-  SITE_KEY,
-  startEmbedded,
-  startInfluxd,
-  startVictoriaMetrics,
-  USERNAME,
-} from '../../store/servers.ts';
+import { PASSWORD, startEmbedded, startInfluxd, startVictoriaMetrics, USERNAME } from '../../store/servers.ts';
 import { eventually } from '../../support/eventually.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { SEED } from '../../support/seed.ts';
 import { sweep } from '../../support/tier.ts';
-
-const DAYS = 50;
-const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
-const FIELDS = ['amount', 'exported', 'doubtful', 'unknown'];
-
-const cleanups: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
-async function siteOn(server: { url: string; stop(): unknown }, target: object, timeZone: string) {
-  const config = storeTargetSchema.parse({ url: server.url, timeoutMs: 120_000, ...target });
-  const store = createStore(config, { clock });
-  const victoria = config.driver === 'victoriametrics' ? new MetricsQlReader(config, { clock }) : undefined;
-  cleanups.push(
-    () => server.stop(),
-    () => store.close(),
-    () => victoria?.close(),
-  );
-  await store.ensureDatabase();
-  const periods = periodsOf('1d', timeZone);
-  const startMs = periods.at(Date.now() - (DAYS + 2) * DAY_MS).fromMs;
-  const facts = new Map<string, { kind?: NumberKind | undefined; unit?: string; changedMs?: number }>();
-  const describe = (device: string) => facts.get(device) ?? {};
-  const flush = async () => victoria && (await fetch(`${server.url}/internal/force_flush`)).text();
-  const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
-  const hooks = { wrap: (target: Target): Target => target, skippedMs: 0 };
-  const newJob = () =>
-    new ConsumptionJob({
-      site: 'test',
-      timeZone,
-      describe,
-      clock: { ...clock, monotonicMs: () => hooks.skippedMs, setTimer: (_, callback) => clock.setTimer(0, callback) },
-      changedMs: (device) => facts.get(device)?.changedMs,
-      statedCounters: () => new Set(['litres']),
-      open() {
-        // Flushing replaces the wait for VictoriaMetrics.
-        const flushed = new AbortController();
-        const targets = openTargets(config, { site: 'test', clock, signal: flushed.signal, rollupKeepMs });
-        const stores = targets.map((each) => ({
-          ...hooks.wrap(each),
-          close: () =>
-            flush()
-              .then(() => flushed.abort())
-              .then(each.close),
-        }));
-        return { stores, copies: [] };
-      },
-    });
-  const run = (job = newJob(), hasBudget = false) => job.run(new AbortController().signal, hasBudget);
-
-  /** The figures of `data consumption`, by device, unit, day and field. */
-  async function expected() {
-    const source = victoria ? metricsQlSource(victoria, 'test') : influxQlSource((q) => store.query(q), 'test', true);
-    const events = await collect(
-      exportEvents({ every: '1d', onlyCounters: true }, { source, timeZone, describe, nowMs: Date.now() }),
-    );
-    const figures = new Map<string, number>();
-    for (const [ms, device, , , , , , amount, unit, note, , exported] of events.flatMap((event) =>
-      event.type === 'rows' ? event.rows : [],
-    )) {
-      const values = [amount, exported, !['', 'partial'].includes(String(note)) || null, amount === null || null];
-      for (const [at, value] of values.entries())
-        if (value !== null) figures.set(`${device} ${unit || '-'} ${ms} ${FIELDS[at]}`, Number(value));
-    }
-    return figures;
-  }
-
-  /** The same from a plain sum. */
-  async function stored() {
-    const figures = new Map<string, number>();
-    const add = ({ device, unit }: Record<string, string> = {}, ms: unknown, field: string, value: unknown) =>
-      figures.set(`${device} ${unit} ${ms} ${field}`, Number(value));
-    for (const field of FIELDS) {
-      if (victoria) {
-        const range = {
-          start: `${startMs / 1_000}`,
-          end: `${startMs / 1_000 + (DAYS + 1) * 86_400}`,
-          step: '1d',
-          nocache: '1',
-        };
-        const query = `sum_over_time(lattice_consumption_${field}{uncached!="${performance.now()}"}[1d])`;
-        const response = await fetch(`${server.url}/api/v1/query_range?${new URLSearchParams({ query, ...range })}`);
-        const { data } = (await response.json()) as {
-          data: { result: { metric: Record<string, string>; values: number[][] }[] };
-        };
-        for (const { metric, values } of data.result)
-          for (const [s, value] of values) add(metric, s! * 1_000 - DAY_MS, field, value);
-        continue;
-      }
-      const q = `SELECT sum("${field}") FROM "1h".lattice_consumption WHERE time >= ${startMs - DAY_MS}ms GROUP BY time(1d), device, unit fill(none) tz('${timeZone}')`;
-      for (const { tags, values } of await store.query(q))
-        for (const [ms, value] of values) add(tags, ms, field, value);
-    }
-    return figures;
-  }
-
-  return {
-    config,
-    store,
-    facts,
-    hooks,
-    rollupKeepMs,
-    startMs,
-    newJob,
-    run,
-    stored,
-    canDelete: !victoria,
-    async write(device: string, metric: string, readings: Reading[]) {
-      const points = readings.map(([ms, value]) => ({
-        measurement: 'reading',
-        tags: { device, site: 'test' },
-        fields: { [metric]: value },
-        timeNs: BigInt(ms - START_MS + startMs) * 1_000_000n,
-      }));
-      expect((await store.write(points)).rejected).toEqual([]);
-      await flush();
-    },
-    async rollUp() {
-      const [member] = rollupMembers(config, { clock });
-      cleanups.push(() => member!.close());
-      await member!.rollUp(() => ({
-        database: 'lattice',
-        nowMs: Date.now(),
-        isTimeDoubtful: false,
-        isExpiringOnly: false,
-      }));
-    },
-    async check(context: string) {
-      const [want, have] = [await expected(), await stored()];
-      expect(want.size).toBeGreaterThan(0);
-      const wrong = [...new Set([...want.keys(), ...have.keys()])].filter((key) => {
-        // Where the store can delete, no figure is not the same as 0.
-        const [one = 0, other = 0] = [want.get(key), have.get(key)];
-        const isStray = key.endsWith('amount') && (victoria ? !have.has(key) : want.has(key) !== have.has(key));
-        return isStray || Math.abs(one - other) > 1e-5 + 1e-9 * Math.abs(one);
-      });
-      expect(
-        wrong.map((key) => `${key}: ${have.get(key)} for ${want.get(key)}`),
-        context,
-      ).toEqual([]);
-    },
-  };
-}
-type Site = Awaited<ReturnType<typeof siteOn>>;
+import { DAYS, LOGIN, type Site, siteOn } from './site.ts';
 
 /** Faulty meters of every kind, whose readings arrive in order or late and are deleted, and whose settings change. */
 async function followsChanges(site: Site, rounds: number, days = sweep(10, DAYS)): Promise<void> {
@@ -204,6 +45,8 @@ async function followsChanges(site: Site, rounds: number, days = sweep(10, DAYS)
       else await site.write(device, metric, late.splice(random.below(late.length)));
       actions.push(action);
     }
+    if (site.config.driver === 'embedded')
+      await site.checkReader(round % 2 ? '1d' : '1w', `before round ${round}: ${actions}`);
     const step = () => site.run().then(() => site.check(`round ${round}: ${actions}`));
     // VictoriaMetrics lists a new series only after a delay.
     await (site.canDelete ? step() : eventually(step));
@@ -231,19 +74,21 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     await site.check('expired');
   });
 
-  it('counts 12 kWh a day across nightly zeros, resumes after a failure, and reads only around a change', async () => {
+  it('by checksums, counts 12 kWh a day across nightly zeros, resumes after a failure, and reads only around a change', async () => {
     const site = await siteOn(await startEmbedded(), LOGIN, 'Asia/Kolkata');
     const readings = nightly(DAYS);
     await site.write('meter', 'energy', readings.slice(0, -1));
     let pages = 0;
     site.hooks.wrap = (target) => ({
       ...target,
+      watcher: undefined,
       replace: (...page) => (++pages > 2 ? Promise.reject(new Error('disk full')) : target.replace(...page)),
     });
     await expect(site.run()).rejects.toThrow('meter energy: disk full');
     const starts: number[] = [];
     site.hooks.wrap = (target) => ({
       ...target,
+      watcher: undefined,
       source: {
         ...target.source,
         async *rows(scan) {
@@ -265,27 +110,34 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     expect(amounts).toEqual(Array(DAYS).fill(12));
   });
 
-  it.each([false, true])('repairs an interrupted update whose cause was undone (volatile: %s)', async (isVolatile) => {
-    const site = await siteOn(await startEmbedded(), LOGIN, 'UTC');
-    await site.write('meter', 'energy', nightly(3));
-    const wrap = (target: Target): Target => ({ ...target, isVolatile });
-    site.hooks.wrap = wrap;
-    // In a volatile store, only the second run writes the checksums.
-    await site.run().then(() => site.run());
-    site.facts.set('meter', { kind: 'amount', changedMs: 1 });
-    site.hooks.wrap = (target) => ({
-      ...wrap(target),
-      async replace(table, ...rest) {
-        const written = await target.replace(table, ...rest);
-        return table.fields.includes('amount') ? Promise.reject(new Error('power cut')) : written;
-      },
-    });
-    await expect(site.run()).rejects.toThrow('power cut');
-    site.facts.set('meter', { changedMs: 2 });
-    site.hooks.wrap = wrap;
-    await site.run();
-    await site.check('undone');
-  });
+  it.each([
+    [false, true],
+    [false, false],
+    [true, false],
+  ])(
+    'repairs an interrupted update whose cause was undone (volatile: %s, watched: %s)',
+    async (isVolatile, isWatched) => {
+      const site = await siteOn(await startEmbedded(), LOGIN, 'UTC');
+      await site.write('meter', 'energy', nightly(3));
+      const wrap = (target: Target): Target => ({ ...target, isVolatile, ...(!isWatched && { watcher: undefined }) });
+      site.hooks.wrap = wrap;
+      // In a volatile store, only the second run writes the checksums.
+      await site.run().then(() => site.run());
+      site.facts.set('meter', { kind: 'amount', changedMs: 1 });
+      site.hooks.wrap = (target) => ({
+        ...wrap(target),
+        async replace(table, ...rest) {
+          const written = await target.replace(table, ...rest);
+          return table.fields.includes('amount') ? Promise.reject(new Error('power cut')) : written;
+        },
+      });
+      await expect(site.run()).rejects.toThrow('power cut');
+      site.facts.set('meter', { changedMs: 2 });
+      site.hooks.wrap = wrap;
+      await site.run();
+      await site.check('undone');
+    },
+  );
 
   it("gives an idle meter its 0 from the site's midnight on", async () => {
     const site = await siteOn(await startEmbedded(), LOGIN, 'Pacific/Honolulu');
@@ -313,6 +165,7 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     const seen: string[] = [];
     site.hooks.wrap = (target) => ({
       ...target,
+      watcher: undefined,
       read(table, tags, range) {
         site.hooks.skippedMs += 4_000;
         seen.push(tags.device);
@@ -358,6 +211,7 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     site.facts.set('m2', { kind: 'net', unit: 'Wh' });
     await site.run();
     await site.check('changed while offline');
+    await site.checkReader('1d', 'offline');
   });
 });
 

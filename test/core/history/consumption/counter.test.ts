@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Summary } from '../../../../core/history/aggregate.ts';
-import { countTotals, type TotalOptions } from '../../../../core/history/consumption/totals.ts';
+import { countTotals, type TotalOptions, usagesOf } from '../../../../core/history/consumption/totals.ts';
 import { ALL_TIME, type TimeRange } from '../../../../core/history/index.ts';
 import { periodsOf } from '../../../../core/history/periods.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
@@ -17,7 +17,7 @@ async function aggregates(summaries: Summary[], { every = '1d', zone = 'UTC', ra
   async function* pages(): AsyncGenerator<Summary[]> {
     for (let at = 0; at < summaries.length; at += 7) yield summaries.slice(at, at + 7);
   }
-  const all = await collect(countTotals(pages(), periodsOf(every, zone), range, rest));
+  const all = await collect(countTotals(usagesOf(pages(), rest), periodsOf(every, zone), range, rest));
   return all.map((each) => ({ ...each, consumption: Number(each.amount?.toFixed(6)) }));
 }
 

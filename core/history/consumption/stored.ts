@@ -1,0 +1,147 @@
+/* Decides which of a meter's stored days still hold after the store's record of changes. The job and its readers share this. */
+import { crc32 } from 'node:zlib';
+import type { WatchResponse } from '../../store-client/index.ts';
+import { bucketStart, inBuckets, type Span, union } from '../../time/index.ts';
+import type { Summary } from '../aggregate.ts';
+import { periodsOf, QUARTER_MS, widened } from '../periods.ts';
+import { ALL_TIME, clipped, type TimeRange } from '../selection.ts';
+import type { SurveySource } from '../source.ts';
+import { daysOf, historyStartMs } from '../summaries.ts';
+import type { Amount } from './amounts.ts';
+import { type Days, decodeSteps, encodeSteps, joinDays, packDays } from './day-steps.ts';
+import { type ConsumptionQuery, type MeterEnd, stepsOf } from './index.ts';
+import { WINDOW } from './window.ts';
+
+const DAY_MS = 86_400_000;
+/** Raise this when the rules of consumption or their stored form change, so that existing history is recomputed. */
+export const RULES_VERSION = 1;
+/** How far a changed reading can affect consumption, in days on which the meter moved. It covers a `WINDOW` in both time and readings. */
+export const REACH_DAYS = Math.max(WINDOW.spanMs / DAY_MS, WINDOW.readingsMin) + 1;
+/** An approximate query computes at most this much from single readings. */
+const EXACT_MS_MAX = 70 * DAY_MS;
+
+/** Its periods are the site's days. */
+export type MeterQuery = Omit<ConsumptionQuery, keyof TimeRange>;
+
+/** What the job saves in the store with a meter's changes. */
+export interface MeterState {
+  settings: number;
+  /** The days whose stored steps do not hold. */
+  pending: Span[];
+  /** Where to continue. The last day's steps are kept here, so that they change together with the tail. */
+  open?: { tail: NonNullable<MeterEnd['tail']>; dayMs: number; steps: string } | undefined;
+}
+
+export interface StoredMeter extends WatchResponse {
+  /** Encoded steps by day. */
+  days: Map<number, string>;
+}
+
+function settingsOf({ kind, isGuess, timeZone, calibrations = [] }: MeterQuery): number {
+  return crc32(JSON.stringify([RULES_VERSION, kind, isGuess === true, timeZone, calibrations]));
+}
+
+export function isMoving(days: readonly Summary[], at: number, kind: string | undefined): boolean {
+  const { min, max } = days[at] as Summary;
+  return min !== max || max !== (kind === 'amount' ? 0 : days[at - 1]?.last);
+}
+
+/** The midnight before (-1) or after (1) a time beyond which a change at that time has no effect. */
+export async function reachOf(source: SurveySource, query: MeterQuery, atMs: number, side: -1 | 1): Promise<number> {
+  const [dayMs, endMs] = [bucketStart(atMs, DAY_MS), side < 0 ? ALL_TIME.fromMs : ALL_TIME.toMs];
+  for (let spanMs = (REACH_DAYS + 3) * DAY_MS; ; spanMs *= 4) {
+    const farMs = dayMs + side * spanMs;
+    const range = clipped({ fromMs: Math.min(dayMs, farMs), toMs: Math.max(dayMs, farMs) }, ALL_TIME);
+    const days = range.fromMs < range.toMs ? await daysOf(source, query.device, query.field, range) : [];
+    const moving = new Set(
+      days.filter((_, at) => at > 0 && isMoving(days, at, query.kind)).map(({ timeMs }) => timeMs),
+    );
+    const foundMs = [...moving].at(side * REACH_DAYS);
+    if (foundMs !== undefined) return query.periods.at(foundMs)[side < 0 ? 'fromMs' : 'toMs'];
+    const beyond = clipped({ ...query, ...ALL_TIME, [side < 0 ? 'toMs' : 'fromMs']: farMs }, ALL_TIME);
+    if ((await historyStartMs(source, beyond)) === undefined) return endMs;
+  }
+}
+
+/** Hides the readings that arrived after the changes were taken. If a tail passed them, they would later look like late ones. */
+export function asTaken(source: SurveySource, { endMs = ALL_TIME.toMs }: WatchResponse): SurveySource {
+  return { ...source, rows: (scan) => source.rows(scan.level ? scan : { ...scan, toMs: Math.min(scan.toMs, endMs) }) };
+}
+
+function openOf({ tail }: MeterEnd, days: Days, { periods }: MeterQuery): MeterState['open'] {
+  if (tail === undefined) return undefined;
+  const dayMs = periods.at(tail.lastMs).fromMs;
+  return { tail, dayMs, steps: encodeSteps(dayMs, days.get(dayMs) ?? []) };
+}
+
+/** Appends new readings if it can, and makes the reach of other changes pending. `days` are those from the formerly open one on. */
+export async function catchUp(source: SurveySource, query: MeterQuery, watch: WatchResponse) {
+  const [saved, settings] = [JSON.parse(watch.state ?? '{}') as MeterState, settingsOf(query)];
+  const days: Days = new Map();
+  const state: MeterState =
+    saved.settings === settings ? saved : { settings, pending: [[ALL_TIME.fromMs, ALL_TIME.toMs]] };
+  const invalidate = async (spans: Span[]): Promise<void> => {
+    for (const [fromMs, toMs] of union(inBuckets(spans, DAY_MS), [], 8)) {
+      const reach: Span = [await reachOf(source, query, fromMs, -1), await reachOf(source, query, toMs - 1, 1)];
+      state.pending = union(state.pending, [reach]);
+    }
+  };
+  if (state !== saved) return { state, days };
+  const { open } = state;
+  const lastMs = open?.tail.lastMs ?? Number.POSITIVE_INFINITY;
+  const [late, fresh] = [watch.changed.filter(([ms]) => ms <= lastMs), watch.changed.filter(([ms]) => ms > lastMs)];
+  await invalidate(late);
+  if (open === undefined) return { state, days };
+  // A tail depends on two windows.
+  const isTouched = late.length > 0 && Number(state.pending.at(-1)?.[1]) > lastMs - REACH_DAYS * DAY_MS;
+  const end: MeterEnd = { tail: isTouched ? undefined : open.tail };
+  days.set(open.dayMs, decodeSteps(open.dayMs, open.steps));
+  const whole = { ...query, ...ALL_TIME };
+  if (end.tail && fresh.length > 0) await packDays(stepsOf(asTaken(source, watch), whole, end), whole, days);
+  state.open = openOf(end, days, query);
+  if (state.open !== undefined) return { state, days };
+  await invalidate([[lastMs, ALL_TIME.toMs]]);
+  return { state, days: new Map() as Days };
+}
+
+/** Computes whole days from their readings. Only a range without an end can have a tail. */
+export async function computeDays(source: SurveySource, query: MeterQuery, range: TimeRange, wantsTail = false) {
+  const [whole, end] = [{ ...query, ...range }, wantsTail ? {} : undefined];
+  if ((await historyStartMs(source, { ...whole, fromMs: ALL_TIME.fromMs })) === undefined)
+    return { days: new Map() as Days };
+  const readFromMs = await reachOf(source, query, range.fromMs, -1);
+  const days = await packDays(stepsOf(source, { ...whole, readFromMs }, end), whole);
+  return { days, open: end && openOf(end, days, query) };
+}
+
+/**
+ * The query's steps from the stored days, and from readings where those are pending. Undefined if the stored days cannot give its
+ * exact figures. `edgesMs` are further times at which steps must not be merged.
+ */
+export async function storedSteps(
+  source: SurveySource,
+  query: ConsumptionQuery,
+  read: (range: TimeRange) => Promise<StoredMeter | undefined>,
+  edgesMs: readonly number[] = [],
+): Promise<Amount[] | undefined> {
+  const daily = { ...query, periods: periodsOf('1d', query.timeZone), approximate: false };
+  const range = widened(query, daily.periods);
+  const stored = query.periods.stepMs % QUARTER_MS === 0 ? await read(range) : undefined;
+  const saved = JSON.parse(stored?.state ?? '{}') as MeterState;
+  if (stored === undefined || saved.settings !== settingsOf(query)) return undefined;
+  const { keptFromMs = ALL_TIME.fromMs } = stored;
+  const tail = saved.open?.tail;
+  const changed = union(stored.changed, tail && 'isUnproven' in tail ? [[tail.lastMs, tail.lastMs + 1]] : []);
+  const { state, days } = await catchUp(source, daily, { ...stored, changed });
+  const cuts = edgesMs.filter((ms) => ms % QUARTER_MS !== 0).map((ms): Span => [ms, ms + 1]);
+  const missing = union(state.pending, [[ALL_TIME.fromMs, keptFromMs], ...cuts])
+    .map(([fromMs, toMs]) => clipped({ fromMs, toMs }, range))
+    .flatMap((part) => (part.fromMs < part.toMs ? widened(part, daily.periods) : []));
+  if (query.approximate && missing.some(({ fromMs, toMs }) => toMs - fromMs > EXACT_MS_MAX)) return undefined;
+  for (const [ms, text] of stored.days) if (ms < (saved.open?.dayMs ?? range.toMs)) days.set(ms, decodeSteps(ms, text));
+  for (const ms of days.keys())
+    if (ms < range.fromMs || ms >= range.toMs || missing.some((one) => ms >= one.fromMs && ms < one.toMs))
+      days.delete(ms);
+  for (const part of missing) for (const day of (await computeDays(source, daily, part)).days) days.set(...day);
+  return joinDays(days, query);
+}

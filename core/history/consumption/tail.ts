@@ -1,0 +1,132 @@
+/*
+ * Continues a counter without its window. That is exact while nothing in the window awaits later readings, and each new step is
+ * ordinary by a lower bound of the window's pace. Any other reading needs the window again. See docs/design/counters.md.
+ */
+import type { CounterOptions, Usage } from './counter.ts';
+import { LEAP, type Outlook } from './glitches.ts';
+import { isAboveDoubt, netFallMax } from './kind-check.ts';
+import { isFinal, STEEP } from './steps.ts';
+import { isInWindow, type Point, type Sample, WINDOW } from './window.ts';
+
+const DAY_MS = 86_400_000;
+const STRETCH_POINTS = WINDOW.readingsMax / 10;
+
+/** Consecutive points, with the sum and the three largest of their ordinary steps. */
+interface Stretch {
+  fromMs: number;
+  points: number;
+  sum: number;
+  largest: number[];
+}
+
+/** What a counter remembers of its window. It can be stored as JSON. */
+export interface Tail extends Pick<Usage, 'note' | 'verdict'> {
+  lastMs: number;
+  value: number;
+  /** When the meter reached `value`. */
+  sinceMs: number;
+  /** The duration of the last step. */
+  spacingMs: number;
+  /** Readings from this time on need the window. */
+  untilMs: number;
+  stepMax: number;
+  /** How far a net meter may still fall in all. */
+  fallMax: number;
+  /** The newest part of the window. */
+  recent: Stretch[];
+  /** The meter has stood still for a day since a step that is not final. Standing still is unlikely to change that step. */
+  isUnproven?: boolean;
+}
+
+/** The tail after the last of a counter's points, which ends the usage `last`. Undefined if every new reading needs the window. */
+export function tailOf(
+  points: readonly Point[],
+  last: Usage,
+  outlook: Outlook,
+  options: CounterOptions,
+): Tail | undefined {
+  const [end, isNet] = [points.length - 1, options.isNet === true];
+  const { timeMs: lastMs, value } = points[end] as Point;
+  const sinceMs = points[end - 1]?.value === value ? last.fromMs : lastMs;
+  const untilMs = options.days?.at(lastMs).toMs ?? Number.MAX_VALUE;
+  const tail: Tail = {
+    lastMs,
+    value,
+    sinceMs,
+    spacingMs: lastMs - last.fromMs,
+    untilMs,
+    stepMax: 0,
+    fallMax: 0,
+    recent: [],
+  };
+  const first = windowStart(points, end);
+  // The kind of each point in the window is checked in a window of its own.
+  const around = points.slice(windowStart(points, first) - 1);
+  const fallMax = isNet ? netFallMax(around) : 0;
+  let isSettled = !outlook.isOpen && fallMax >= 0 && isAboveDoubt(around, isNet) && last.note === undefined;
+  for (let at = first; isSettled && at <= end; at++) {
+    const [from, to] = [points[at - 1] as Point, points[at] as Point];
+    isSettled = isFinal(points, at, isNet);
+    const size = isNet ? Math.abs(to.value - from.value) : Math.max(0, to.value - from.value);
+    remember(tail.recent, from.timeMs, to.timeMs, to.note === undefined ? size : 0, 1);
+  }
+  if (isSettled) return { ...tail, fallMax, stepMax: end > WINDOW.readingsMin ? outlook.stepMax : 0 };
+  const { note, verdict } = last;
+  if (lastMs - sinceMs < DAY_MS) return undefined;
+  return { ...tail, note, verdict, untilMs: Math.min(untilMs, lastMs + DAY_MS), isUnproven: true };
+}
+
+/** Advances the tail to a later reading. Undefined if that needs the window. */
+export function appendTo(tail: Tail, { timeMs, value, factor }: Sample, isNet: boolean): Usage | undefined {
+  const { lastMs, note, verdict } = tail;
+  const amount = value - tail.value;
+  if (timeMs >= tail.untilMs || (amount !== 0 && !isOrdinary(tail, amount, timeMs - lastMs, isNet))) return undefined;
+  remember(tail.recent, lastMs, timeMs, Math.abs(amount), amount !== 0 || tail.sinceMs === lastMs ? 1 : 0);
+  const isLate = isNet && timeMs - lastMs > 1.5 * tail.spacingMs;
+  tail.spacingMs = timeMs - (amount === 0 ? tail.sinceMs : lastMs);
+  tail.fallMax += Math.min(0, amount);
+  tail.lastMs = timeMs;
+  tail.value = value;
+  if (amount !== 0) tail.sinceMs = timeMs;
+  return { fromMs: lastMs, toMs: timeMs, amount, factor, note, verdict, isLate };
+}
+
+function isOrdinary(
+  { value, stepMax, fallMax, recent }: Tail,
+  change: number,
+  spanMs: number,
+  isNet: boolean,
+): boolean {
+  const size = Math.abs(change);
+  if (!(size <= stepMax && -change <= fallMax)) return false;
+  // The search for the end of a glitch also looks at any rise to a multiple.
+  if (stepMax < Number.MAX_VALUE && size > Math.abs(value)) return false;
+  const limit = isNet ? LEAP : STEEP;
+  if (isNet && size > value / 4) return false;
+  if (size <= limit * (recent[0]?.largest[2] ?? 0)) return true;
+  const [first = 0, second = 0, third = 0] = recent.flatMap(({ largest }) => largest).sort((one, other) => other - one);
+  const total = (part: 'sum' | 'points'): number => recent.reduce((sum, stretch) => sum + stretch[part], 0);
+  const perMs = isNet || total('points') <= WINDOW.readingsMin ? 0 : (total('sum') - first - second) / WINDOW.spanMs;
+  return size <= limit * Math.max(third, 0.99 * perMs * spanMs);
+}
+
+/** Adds a step, and drops the stretches that have begun to leave the window. */
+function remember(recent: Stretch[], fromMs: number, toMs: number, size: number, points: number): void {
+  let last = recent[recent.length - 1];
+  if (last === undefined || last.points >= STRETCH_POINTS || toMs - last.fromMs > DAY_MS) {
+    last = { fromMs, points: 0, sum: 0, largest: [0, 0, 0] };
+    recent.push(last);
+  }
+  last.points += points;
+  last.sum += size;
+  if (size > (last.largest[2] as number)) last.largest = [...last.largest, size].sort((a, b) => b - a).slice(0, 3);
+  while (recent.length * STRETCH_POINTS >= WINDOW.readingsMax || toMs - (recent[0]?.fromMs ?? toMs) > WINDOW.spanMs)
+    recent.shift();
+}
+
+/** The first step that ends in a point's window, or just before it. */
+function windowStart(points: readonly Point[], center: number): number {
+  let at = center;
+  while (at > 1 && isInWindow(points, center, at)) at--;
+  return at;
+}

@@ -1,0 +1,33 @@
+import { z } from 'zod';
+
+export const WATCH_PATH = '/store/watch';
+
+const tagsSchema = z.object({ site: z.string(), device: z.string(), metric: z.string(), unit: z.string() });
+
+export const watchRequestSchema = z.object({
+  database: z.string(),
+  /** A meter, or with only `site`, the writes of all devices. */
+  tags: tagsSchema.partial().required({ site: true }),
+  /** `take` starts watching if necessary. A `save` with its token clears the changes that it returned. */
+  action: z.enum(['peek', 'take', 'save', 'forget']),
+  token: z.string().optional(),
+  /** Default: unchanged. */
+  state: z.string().optional(),
+});
+export type WatchRequest = z.output<typeof watchRequestSchema>;
+
+export const watchResponseSchema = z.object({
+  changed: z.array(z.tuple([z.number(), z.number()])),
+  /** What the watcher last saved. */
+  state: z.string().optional(),
+  token: z.string().optional(),
+  /** Just after the device's newest point, if it has any. Later points belong to the next `take`. */
+  endMs: z.number().optional(),
+  /** Stored figures before this time may have expired. */
+  keptFromMs: z.number().optional(),
+  /** For a site, its watched meters. */
+  meters: z.array(tagsSchema).optional(),
+  /** For a `peek` in a group: the member from which queries read this device, if that is a single one. */
+  member: z.string().optional(),
+});
+export type WatchResponse = z.output<typeof watchResponseSchema>;

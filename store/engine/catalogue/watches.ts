@@ -1,0 +1,141 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import type { WatchRequest } from '../../../core/store-client/index.ts';
+import { inBuckets, type Span, union } from '../../../core/time/index.ts';
+import { ERA_S } from '../era.ts';
+import type { Change } from '../journal/record.ts';
+import { ALL_TIME } from '../rollup-backlog.ts';
+import type { StoredWatch } from '../types.ts';
+import type { SeriesRecord } from './series-record.ts';
+
+type Tags = WatchRequest['tags'];
+
+const DAY_MS = 86_400_000;
+const NS_PER_MS = 1_000_000;
+/** Written days are buffered up to this many, then folded into spans. */
+const DAYS_MAX = 1_024;
+
+export interface Watch extends StoredWatch {
+  /** The changes that the holder of `token` is working on. */
+  taken: Span[];
+  token?: string;
+  /** Writes that are not in `changed` yet, by day. */
+  written: Map<number, Span>;
+}
+
+const deviceKeyOf = (site?: string, device?: string): string => JSON.stringify([site, device]);
+
+/** The times at which the readings of a database's watched meters have changed, each with the state that its watcher saved. */
+export class Watches {
+  /** The snapshot that the catalogue last took, as JSON. */
+  stored: string | undefined;
+  readonly #byDevice = new Map<string, Watch[]>();
+  #bySeries = new WeakMap<SeriesRecord, Watch[]>();
+
+  get all(): Watch[] {
+    return [...this.#byDevice.values()].flat();
+  }
+
+  find({ site, device, metric, unit }: Tags): Watch | undefined {
+    return this.#of(site, device).find(({ tags }) => tags.metric === metric && tags.unit === unit);
+  }
+
+  put(stored: StoredWatch): Watch {
+    const known = this.find(stored.tags);
+    const watch = { ...stored, state: stored.state ?? known?.state, taken: [], written: new Map() };
+    if (known !== undefined) return Object.assign(known, watch);
+    getOrCreate(this.#byDevice, deviceKeyOf(stored.tags.site, stored.tags.device), () => []).push(watch);
+    this.#bySeries = new WeakMap();
+    return watch;
+  }
+
+  forget(tags: Tags): void {
+    const [key, gone] = [deviceKeyOf(tags.site, tags.device), this.find(tags)];
+    const left = this.#of(tags.site, tags.device).filter((watch) => watch !== gone);
+    if (left.length > 0) this.#byDevice.set(key, left);
+    else this.#byDevice.delete(key);
+    this.#bySeries = new WeakMap();
+  }
+
+  /** This is a hot path. The store's own rollups say nothing new. */
+  noteWrite(series: SeriesRecord, era: number, offsetNs: number): void {
+    if (this.#byDevice.size === 0) return;
+    const { name, policy } = series.measurement;
+    if (name !== MEASUREMENTS.reading || policy.database.backlog.isWriting) return;
+    const atMs = era * ERA_S * 1_000 + (offsetNs - (offsetNs % NS_PER_MS)) / NS_PER_MS;
+    const day = Math.floor(atMs / DAY_MS);
+    for (const watch of this.#bySeries.get(series) ?? this.#lookUp(series)) {
+      const span = watch.written.get(day);
+      if (span === undefined) {
+        if (watch.written.set(day, [atMs, atMs + 1]).size > DAYS_MAX) changesOf(watch);
+      } else if (atMs < span[0]) span[0] = atMs;
+      else if (atMs >= span[1]) span[1] = atMs + 1;
+    }
+  }
+
+  noteChange(change: Change): void {
+    if (change.type === 'watched' && change.saved) this.put(change.saved);
+    else if (change.type === 'watched') this.forget(change.tags);
+    if (change.type === 'moveHours')
+      for (const device of [undefined, change.from, change.to])
+        this.invalidate(this.#of(change.site, device), change.span);
+    if (change.type === 'dropMeasurement') this.#noteDeletion(change.name);
+    if (change.type === 'dropSeries') this.#noteDeletion(change.measurement, change.keys);
+    if (change.type !== 'deleteRange') return;
+    const span: Span = [Number(change.fromNs) / NS_PER_MS - 1, Number(change.toNs) / NS_PER_MS + 1];
+    this.#noteDeletion(change.measurement, change.keys, span);
+  }
+
+  /** Records the deletion of readings, or of the steps that were computed from them. Without `keys`, it concerns all series. */
+  #noteDeletion(measurement: string, keys?: readonly string[], span = ALL_TIME): void {
+    const isReading = measurement === MEASUREMENTS.reading;
+    if (this.#byDevice.size === 0 || !(isReading || measurement === MEASUREMENTS.consumptionInput)) return;
+    const watches = keys?.flatMap((key) => {
+      const tags = Object.fromEntries((parseSeriesKey(key) as SeriesKey).tags ?? []) as Tags;
+      return isReading ? this.#of(tags.site, tags.device) : (this.find(tags) ?? []);
+    });
+    this.invalidate(watches, span);
+  }
+
+  /** Marks whole hours, since their rollups change too. */
+  invalidate(watches = this.all, [fromMs, toMs] = ALL_TIME): void {
+    const hours = inBuckets([[Math.max(fromMs, ALL_TIME[0]), Math.min(toMs, ALL_TIME[1])]], ROLLUP_BUCKET_MS['1h']);
+    for (const watch of watches) watch.changed = union(watch.changed, hours);
+  }
+
+  snapshot(): StoredWatch[] {
+    return this.all.map((watch) => storedOf(watch, watch.taken));
+  }
+
+  #of(site?: string, device?: string): Watch[] {
+    return this.#byDevice.get(deviceKeyOf(site, device)) ?? [];
+  }
+
+  #lookUp(series: SeriesRecord): Watch[] {
+    // Unlike `series.tags`, this does not keep the tags of a whole fleet in memory.
+    const tags = (parseSeriesKey(series.key) as SeriesKey).tags;
+    const [ofSite, own] = [this.#of(tags.get('site')), this.#of(tags.get('site'), tags.get('device') ?? '')];
+    const watches = own.length > 0 ? [...ofSite, ...own] : ofSite;
+    this.#bySeries.set(series, watches);
+    return watches;
+  }
+}
+
+/** The changes since the last `take`. */
+export function changesOf(watch: Watch): Span[] {
+  watch.changed = union(watch.changed, [...watch.written.values()]);
+  watch.written.clear();
+  return watch.changed;
+}
+
+export function storedOf(watch: Watch, undone: Span[]): StoredWatch {
+  const { taken, token, written, ...stored } = watch;
+  return { ...stored, changed: union(changesOf(watch), undone) };
+}
+
+/** Call for each row that is appended to a series. */
+export function noteWrite(series: SeriesRecord, era: number, offsetNs: number): void {
+  series.version++;
+  series.measurement.policy.database.watches.noteWrite(series, era, offsetNs);
+}

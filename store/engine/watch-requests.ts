@@ -1,0 +1,72 @@
+import { randomUUID } from 'node:crypto';
+import { LatticeError } from '../../core/errors/index.ts';
+import type { WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
+import { union } from '../../core/time/index.ts';
+import { changesOf, type DatabaseRecord, type PolicyRecord, storedOf, type Watch } from './catalogue/index.ts';
+import { keepMsOf } from './horizon.ts';
+import type { Change } from './journal/record.ts';
+import { ALL_TIME } from './rollup-backlog.ts';
+import { findPolicy } from './state.ts';
+
+/** Expiry normally lags by up to an hour. */
+const OVERDUE_MS = 2 * 3_600_000;
+
+interface Host {
+  database: DatabaseRecord;
+  /** The store's number of lost parts. */
+  lost: number;
+  nowNs(policy: PolicyRecord): bigint;
+  change(change: Change): Promise<void>;
+}
+
+/** Throws STORE_BUSY for a `save` that a restart or another `take` has overtaken. */
+export async function answerWatch({ tags, action, token, state }: WatchRequest, host: Host): Promise<WatchResponse> {
+  const { database, lost } = host;
+  const { watches, name } = database;
+  let watch = watches.find(tags);
+  if (action === 'forget' || action === 'save') {
+    if (action === 'save' && (token === undefined || token !== watch?.token))
+      throw new LatticeError('STORE_BUSY', 'The store has restarted, or another run has taken these changes.');
+    const saved = watch && action === 'save' ? { ...storedOf(watch, []), state } : undefined;
+    if (saved === undefined && watch?.state === undefined) watches.forget(tags);
+    else await host.change({ type: 'watched', database: name, tags, saved });
+    return { changed: [] };
+  }
+  // In a damaged store, only a query of the readings can warn of what is missing.
+  if (action === 'peek' && (watch === undefined || lost > 0 || watch.lost)) return { changed: [ALL_TIME] };
+  watch ??= watches.put({ tags, changed: [ALL_TIME], lost });
+  if (watch.lost !== lost) watches.invalidate([watch]);
+  if (tags.device !== undefined) followExpiry(watch, host);
+  const changed = union(changesOf(watch), watch.taken);
+  if (action === 'take') Object.assign(watch, { changed: [], taken: changed, token: randomUUID(), lost });
+  const home = findPolicy(database, '1h') ?? findPolicy(database, undefined);
+  const others = tags.device === undefined ? watches.all.filter((one) => one !== watch) : undefined;
+  return {
+    changed,
+    state: watch.state,
+    token: action === 'take' ? watch.token : undefined,
+    keptFromMs: home && Math.max(horizonOf(home, host), dueMsOf(home)),
+    meters: others?.map((one) => one.tags).filter(({ site }) => site === tags.site) as WatchResponse['meters'],
+  };
+}
+
+const horizonOf = (policy: PolicyRecord, { nowNs }: Host): number =>
+  Math.max(ALL_TIME[0], Number(nowNs(policy) / 1_000_000n) - keepMsOf(policy));
+const dueMsOf = (policy: PolicyRecord): number =>
+  (policy.database.backlog.time.nowMs ?? ALL_TIME[0]) - keepMsOf(policy);
+
+/**
+ * Ordinary expiry is no change: figures keep the precision of their readings. But a late point that only awaits its rollup hides
+ * the coarser rollups after it, so that time changes again when the point expires.
+ */
+function followExpiry(watch: Watch, host: Host): void {
+  const overdueMs: Record<string, number> = {};
+  for (const policy of [undefined, '1m'].flatMap((name) => findPolicy(host.database, name) ?? [])) {
+    const [horizonMs, dueMs] = [horizonOf(policy, host), dueMsOf(policy)];
+    const knownMs = watch.overdueMs?.[policy.id] ?? ALL_TIME[1];
+    if (knownMs < horizonMs) host.database.watches.invalidate([watch], [knownMs, Math.max(horizonMs, dueMs)]);
+    const firstMs = Math.max(horizonMs, Math.min(knownMs, changesOf(watch)[0]?.[0] ?? knownMs));
+    if (firstMs < dueMs - OVERDUE_MS) overdueMs[policy.id] = firstMs;
+  }
+  watch.overdueMs = overdueMs;
+}

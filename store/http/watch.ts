@@ -1,0 +1,37 @@
+import type { FastifyInstance } from 'fastify';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { WATCH_PATH, type WatchRequest, watchRequestSchema } from '../../core/store-client/index.ts';
+import { type Engine, toTimeNs } from '../engine/index.ts';
+import { seriesWithTag } from '../influxql/index.ts';
+import { authenticate } from './auth.ts';
+import type { StoreAppDeps } from './deps.ts';
+import { sendError } from './errors.ts';
+import { parametersOf } from './parameters.ts';
+
+const NEWEST_FIRST = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n, descending: true };
+
+/** POST /store/watch: the changes of a meter's readings in this store's own data. */
+export function watchRoute(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
+  app.post(WATCH_PATH, async (request, reply) => {
+    const identity = await authenticate(authenticator, request, reply, parametersOf(request));
+    if (identity === undefined) return reply;
+    if (identity.role !== 'gateway') return sendError(reply, 403, `"${identity.username}" is not a gateway`);
+    const asked = tryParseJson(String(request.body), watchRequestSchema);
+    if (asked === undefined) return sendError(reply, 400, 'invalid watch request');
+    const member = asked.action === 'peek' ? await shared?.group.memberFor(asked.tags.device) : undefined;
+    // In the same tick as the `take`.
+    const endMs = asked.action === 'take' ? endMsOf(engine, asked) : undefined;
+    return { ...(await engine.watch(asked)), member, endMs };
+  });
+}
+
+function endMsOf(engine: Engine, { database, tags: { site, device } }: WatchRequest): number | undefined {
+  const readings = engine.database(database)?.defaultPolicy?.measurement(MEASUREMENTS.reading);
+  if (readings === undefined || device === undefined) return undefined;
+  const ends = seriesWithTag(readings.series(), 'device', device).flatMap((series) => {
+    const [run] = series.tags.get('site') === site ? readings.runs(series, NEWEST_FIRST) : [];
+    return run ? Number(toTimeNs(run.era, run.timesNs[run.to - 1] as number) / 1_000_000n) + 1 : [];
+  });
+  return ends.length > 0 ? ends.reduce((one, other) => Math.max(one, other)) : undefined;
+}
