@@ -118,6 +118,18 @@ it('reads only changed days, also after a kill, and finds a damaged or missing f
   expect(await pointsIn((await open(first.path)).engine)).toBe(240_001);
 });
 
+it('counts readings while retention waits for the first rollups', async () => {
+  const { urls, stop } = await startGroup(1);
+  const [url = ''] = urls;
+  const reader = createReader(storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD }), { clock });
+  onTestFinished(() => Promise.resolve(reader.close()).then(stop));
+  await sendLines(url, 'lattice', lineOf(0, 0));
+  for (const level of ['1m', '1h'])
+    await ask(url, { q: `CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1` });
+  await ask(url, { q: 'ALTER RETENTION POLICY autogen ON lattice DURATION 90d' });
+  expect(await reader.countReadings()).toEqual({ points: 1, numbered: 1 });
+});
+
 it('a group counts and repairs without reading the days on which its replicas agree', async () => {
   const { urls, servers, stop } = await startGroup(3);
   const [url = ''] = urls;

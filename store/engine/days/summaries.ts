@@ -14,6 +14,7 @@ import { summarize } from './summarize.ts';
 import { DAY_NS, dayOf, dayVersions, nameSums } from './versions.ts';
 
 const DAY_MS = 86_400_000;
+const EARLIEST_NS = -(2n ** 63n);
 const TURN_ROWS = 65_536;
 /** Looking up a series costs about as much as reading this many rows. */
 const SERIES_ROWS = 64;
@@ -55,7 +56,9 @@ export class DaySummaries {
       const database = this.#state.catalogue.databases.get(request.database);
       const policy = database && findPolicy(database, request.policy);
       const measurement = policy?.measurements.get(request.measurement);
-      const from = policy?.durationNs ? Number((this.#nowNs(policy) - policy.durationNs) / BigInt(DAY_NS)) + 1 : null;
+      // While retention is on hold, the cutoff precedes any time that a query can name.
+      const oldestNs = policy?.durationNs ? this.#nowNs(policy) - policy.durationNs : EARLIEST_NS;
+      const from = oldestNs > EARLIEST_NS ? Number(oldestNs / BigInt(DAY_NS)) + 1 : null;
       const to = Math.floor(request.nowMs / DAY_MS);
       const isWanted = measurement !== undefined && !request.isAbandoned?.();
       const summaries = isWanted
