@@ -1,4 +1,13 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fdatasyncSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isIntactTail } from './read-frames.ts';
 
@@ -25,6 +34,17 @@ export function tryRead(path: string): Buffer | undefined {
 
 export function renewIndexCopy(path: string, tail: Buffer): void {
   if (readIndexCopy(path)?.equals(tail) !== true) tryWrite(besideOf(path, 'index'), tail);
+}
+
+/** Call before a file changes. Otherwise a power cut could bring back an earlier copy, whose extra chunks would count as lost. */
+export function syncIndexCopy(path: string): void {
+  if (!existsSync(besideOf(path, 'index'))) return;
+  const copy = openSync(besideOf(path, 'index'), 'r+');
+  try {
+    fdatasyncSync(copy);
+  } finally {
+    closeSync(copy);
+  }
 }
 
 export function markDamaged(path: string): void {

@@ -6,6 +6,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { readCatalogue } from '../../../store/engine/catalogue/database-file.ts';
 import { ChunkFile } from '../../../store/engine/chunks/index.ts';
+import { besideOf } from '../../../store/engine/chunks/index-copy.ts';
 import { dueRewrites } from '../../../store/engine/compaction.ts';
 import { Compactor } from '../../../store/engine/compactor.ts';
 import { Scrub } from '../../../store/engine/damage/index.ts';
@@ -261,6 +262,61 @@ test('a store of 0.4.0 survives a kill at any step of its migration', async () =
     expect([history.differences(engine), engine.damage.losses()], `step ${step}`).toEqual([[], []]);
     expect(new Set(monthsPerFile())).toEqual(new Set([1]));
   }
+});
+
+test('a power cut during a split does not bring back the index copy of an earlier step', async () => {
+  const large = await extractOldStore();
+  const copy = besideOf(large, 'index');
+  setFreeBytes(0);
+  await open();
+  let [synced, { size }, cut] = [fs.readFileSync(copy), statSync(large), ''];
+  const wholeSize = size;
+  patches.assign(fs, {
+    fdatasyncSync(file) {
+      if (existsSync(copy) && fs.fstatSync(file).ino === statSync(copy).ino) synced = fs.readFileSync(copy);
+    },
+  });
+  onStep = () => {
+    if (cut) return;
+    size = Math.min(size, statSync(large).size);
+    if (size === wholeSize || size === statSync(large).size) return;
+    cut = killedCopy();
+    truncateSync(large.replace(dataDir, cut), size + 101);
+    fs.writeFileSync(copy.replace(dataDir, cut), synced);
+  };
+  setFreeBytes(2 * size);
+  await open();
+  expect(cut).not.toBe('');
+  await open(cut);
+  expect([history.differences(engine), engine.damage.losses()]).toEqual([[], []]);
+});
+
+test('a disk that fills during a split leaves no large file to repair', async () => {
+  const { ino, size } = statSync(await extractOldStore());
+  const { writeSync } = fs;
+  const write = (file: number, ...rest: [Buffer, number, number, number]): number => {
+    if (fs.fstatSync(file).ino !== ino) return writeSync(file, ...rest);
+    writeSync(file, rest[0], 0, 101, rest[3]);
+    patches.assign(fs, { writeSync });
+    throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+  };
+  patches.assign(fs, { writeSync: write as typeof writeSync });
+  setFreeBytes(2 * size);
+  await open();
+  expect(fs.writeSync).toBe(writeSync);
+  expect([history.differences(engine), await engine.damage.repair()]).toEqual([[], []]);
+});
+
+test('a split spares a copy that is a hard link', async () => {
+  const link = `${folder.path}/snapshot`;
+  fs.linkSync(await extractOldStore(), link);
+  const before = fs.readFileSync(link);
+  setFreeBytes(2 * before.length);
+  await open();
+  setFreeBytes(1e12);
+  await flush();
+  expect(fs.readFileSync(link).equals(before)).toBe(true);
+  expect([history.differences(engine), new Set(monthsPerFile())]).toEqual([[], new Set([1])]);
 });
 
 test('a damaged file of 0.4.0 stays as it is until its loss is accepted', async () => {
