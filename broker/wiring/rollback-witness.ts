@@ -56,12 +56,15 @@ export function createRollbackWitness(
     }).catch(() => {});
   const beginRun = (from: number): void => {
     runs.push({ id: randomBytes(6).toString('base64url'), from });
-    // The first run stays, so that a report about a wiped journal never condemns records of this one.
+    // The first run stays, so that every report about this journal shares a run with it.
     runs.splice(1, runs.length - RUNS_MAX);
   };
 
   const judge = (peer: string, report: Report): void => {
-    const fork = runs[runs.findLastIndex(({ id }) => report.runs.includes(id)) + 1];
+    const lastShared = runs.findLastIndex(({ id }) => report.runs.includes(id));
+    // The report may be about another journal that had this broker's name.
+    if (lastShared < 0) return;
+    const fork = runs[lastShared + 1];
     // A copy can hold an outdated mark of its own.
     if (fork) port.unlinkedFrom = Math.max(port.unlinkedFrom, fork.from);
     const end = fork?.from ?? store.log.nextPosition;

@@ -47,3 +47,9 @@ it('detects a snapshot with memory once, however late another peer reports it', 
   second.link(runs, 500);
   expect(second.copyEnds).toEqual([]);
 });
+
+it('ignores a report about another journal of the same name', async () => {
+  const upgraded = await run(await newFolder(), 40);
+  upgraded.link(['another'], 500);
+  expect(upgraded.copyEnds).toEqual([]);
+});
