@@ -16,8 +16,8 @@ export function daysReader(engine: Engine, { database, group }: StoreProcessConf
       .map((at) => names[at] as string)
       .sort(),
   );
-  const own = { member: group?.name ?? '', copies: placed?.copies ?? 1 };
-  const placement = JSON.stringify([names.toSorted(), own.copies, group?.placedBy]);
+  const own = { member: group?.name ?? '', members: names.length || 1 };
+  const placement = JSON.stringify([names.toSorted(), placed?.copies ?? 1, group?.placedBy]);
   return async ({ measurement = MEASUREMENTS.reading, ...rest }) => {
     const ownersOf: DaysRequest['ownersOf'] = ({ tags }) =>
       owners?.[partOf(measurement, tags.get(group?.placedBy ?? ''))] ?? [];

@@ -28,11 +28,14 @@ export interface Days {
 /** The response of GET /store/days. A null `fromMs` means that nothing expires. */
 export interface StoreDays {
   member: string;
-  copies: number;
+  /** The number of stores in its group, or 1. */
+  members: number;
   /** Differs between stores that disagree about the group's members. */
   placement: string;
   fromMs: number | null;
   toMs: number;
+  /** Where the minute rollups begin that are computed from the readings. The summaries omit those. */
+  unwrittenFromMs?: number | undefined;
   summaries: DaySummary[];
 }
 
@@ -73,7 +76,8 @@ export function equalSpans(sources: StoreDays[], targets: StoreDays[]): Span[] {
 /** Combines the responses of all of a site's stores into the days on which the replicas agree. */
 export function agreedDays(responses: (StoreDays | undefined)[]): Days {
   const stores = responses.filter((store) => store !== undefined);
-  if (responses.length - stores.length >= (stores[0]?.copies ?? 0)) return { spans: [], summaries: [] };
+  // A member that gave no summaries may have the only complete replica.
+  if (stores.length !== stores[0]?.members) return { spans: [], summaries: [] };
   const spans = equalSpans(stores, stores);
   const all = stores.flatMap(({ summaries }) => summaries);
   const distinct = stores.length === 1 ? all : [...new Map(all.map((one) => [keyOf(one), one])).values()];

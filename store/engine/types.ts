@@ -240,7 +240,9 @@ export interface StoreSpace {
 export interface Engine {
   readonly damage: StoreDamage;
   readonly space: StoreSpace;
-  readonly days: { read(request: DaysRequest): Promise<Pick<StoreDays, 'fromMs' | 'toMs' | 'summaries'>> };
+  readonly days: {
+    read(request: DaysRequest): Promise<Pick<StoreDays, 'fromMs' | 'toMs' | 'unwrittenFromMs' | 'summaries'>>;
+  };
   /** Sorted by name. */
   databases(): Database[];
   database(name: string): Database | undefined;

@@ -4,12 +4,13 @@ import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { seededRandom } from '../../core/random/index.ts';
 import { createReader, storeTargetSchema } from '../../core/store-client/index.ts';
 import { systemClock as clock, VirtualClock } from '../../core/time/index.ts';
-import { repair, repairPairs } from '../../gateway/outputs/index.ts';
+import { EmbeddedStoreClient, repair, repairPairs } from '../../gateway/outputs/index.ts';
+import { DaySummaries } from '../../store/engine/days/index.ts';
 import type { Engine } from '../../store/engine/index.ts';
 import { Points } from '../../store/engine/points.ts';
 import { contentsOf, LIMITS, openHere } from './engine/engine-support.ts';
 import { startGroup } from './group/stores.ts';
-import { ask, PASSWORD, sendLines, tempFolder, USERNAME } from './servers.ts';
+import { ask, PASSWORD, sendLines, startEmbedded, tempFolder, USERNAME } from './servers.ts';
 
 const DAY_S = 86_400;
 const FIRST_S = 19_000 * DAY_S;
@@ -165,4 +166,45 @@ it('a group counts and repairs without reading the days on which its replicas ag
   for (const each of urls) await lose(each, 300);
   await servers[2]?.stop();
   expect(await reader.countReadings()).toMatchObject({ points: 4_990 });
+});
+
+it('a count does not take the summaries of some members for those of the group', async () => {
+  const { urls, stop } = await startGroup(3);
+  const [url = ''] = urls;
+  const members = urls.map((each, at) => ({ name: `s${at + 1}`, url: each }));
+  onTestFinished(stop);
+  const count = async (group?: object): Promise<number> => {
+    const config = storeTargetSchema.parse({ url, group, username: USERNAME, password: PASSWORD });
+    const reader = createReader(config, { clock });
+    return (await reader.countReadings().finally(() => reader.close())).points;
+  };
+  await sendLines(url, 'lattice', Array.from({ length: 30 }, (_, at) => lineOf(at, 0)).join('\n'));
+  expect(await count()).toBe(30);
+  // One member is still reading its history, and the others have just joined.
+  vi.spyOn(DaySummaries.prototype, 'read')
+    .mockRejectedValueOnce(new Error('slow'))
+    .mockResolvedValue({ fromMs: null, toMs: 2e12, summaries: [] });
+  expect(await count({ members })).toBe(30);
+});
+
+it('repair copies the computed minutes of readings that the target does not keep', async () => {
+  const start = async (duration: string) => {
+    const { url, stop } = await startEmbedded();
+    const config = storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD });
+    const side = new EmbeddedStoreClient(config, { clock });
+    onTestFinished(() => side.close().then(stop));
+    await side.query(`ALTER RETENTION POLICY autogen ON lattice DURATION ${duration}`);
+    for (const level of ['1m', '1h'])
+      await side.query(`CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1`);
+    return { url, side };
+  };
+  const [from, to, { signal }] = [await start('INF'), await start('7d'), new AbortController()];
+  await sendLines(from.url, 'lattice', [0, 2, 4].map((day) => lineOf(0, day * DAY_S)).join('\n'));
+  await from.side.rollUp(
+    () => ({ database: 'lattice', nowMs: Date.now(), isTimeDoubtful: false, isExpiringOnly: false }),
+    signal,
+  );
+  await repair(from.side, to.side, { clock, signal, span: [0, 9e12] });
+  const [minutes] = await to.side.query('SELECT v_sum FROM "1m".reading');
+  expect(minutes?.values).toHaveLength(3);
 });

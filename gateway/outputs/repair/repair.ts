@@ -96,11 +96,14 @@ class Repair {
     const { clock, span } = this.#options;
     const policies = await settlePolicies(this.#from, 'readExact' in this.#to ? this.#to : undefined, this.#options);
     const due: [Place, Stretch][] = [];
+    const nowMs = clock.wallMs();
+    // Skips data that is about to expire. Starts on a whole hour, so that the target does not roll up a partial hour.
+    const oldestMsOf = (keepMs = 0): number => Math.max(span[0], bucketStart(nowMs - keepMs + DAY_MS, HOUR_MS));
+    const rawFromMs = oldestMsOf(policies.find(({ isDefault }) => isDefault)?.keepMs);
     for (const policy of policies) {
-      // Skips data that is about to expire. Starts on a whole hour, so that the target does not roll up a partial hour.
-      const oldestMs = Math.max(span[0], bucketStart(clock.wallMs() - policy.keepMs + DAY_MS, HOUR_MS));
+      const oldestMs = oldestMsOf(policy.keepMs);
       for (const place of await this.#places(policy)) {
-        for (const stretch of this.#inOrder(await this.#inDoubt(place, [oldestMs, span[1]]))) {
+        for (const stretch of this.#inOrder(await this.#inDoubt(place, [oldestMs, span[1]], rawFromMs))) {
           const bounds = await this.#boundsOf(place, stretch);
           if (bounds !== undefined) due.push([place, bounds]);
         }
@@ -112,12 +115,16 @@ class Repair {
   }
 
   /** The range without the days that have the same hashes in both stores. */
-  async #inDoubt({ policy, other, measurement }: Place, stretch: Stretch): Promise<Stretch[]> {
+  async #inDoubt({ policy, other, measurement }: Place, stretch: Stretch, rawFromMs: number): Promise<Stretch[]> {
     const [to, { signal }] = [this.#to, this.#options];
     if (stretch[1] - stretch[0] < DAY_MS || !('days' in to)) return [stretch];
     const target = await to.days?.(other, measurement, signal);
     const source = target && (await this.#from.days?.(policy, measurement, signal));
-    return minus([[...stretch]], source ? equalSpans([source], [target]) : []);
+    if (!source) return [stretch];
+    // Computed minutes have no hash, and the target cannot compute those whose readings are not copied.
+    const { unwrittenFromMs = rawFromMs } = source;
+    const equal = equalSpans([source], [target]);
+    return minus([[...stretch]], unwrittenFromMs < rawFromMs ? minus(equal, [[unwrittenFromMs, rawFromMs]]) : equal);
   }
 
   async #places({ name: policy, other, isDefault }: RepairPolicy): Promise<Place[]> {

@@ -7,6 +7,7 @@ import type { DaySummary, StoreDays } from '../../../core/store-client/index.ts'
 import { type Span, union } from '../../../core/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import { toTimeNs } from '../era.ts';
+import { readingsBehind } from '../horizon.ts';
 import { between } from '../read/index.ts';
 import { findPolicy, type StoreState } from '../state.ts';
 import type { DaysRequest } from '../types.ts';
@@ -51,7 +52,7 @@ export class DaySummaries {
   }
 
   /** Requests run one at a time, so that a day is read once. Rejects with LOG_CLOSED. */
-  read(request: DaysRequest): Promise<Pick<StoreDays, 'fromMs' | 'toMs' | 'summaries'>> {
+  read(request: DaysRequest): Promise<Pick<StoreDays, 'fromMs' | 'toMs' | 'unwrittenFromMs' | 'summaries'>> {
     const result = this.#queue.then(async () => {
       const database = this.#state.catalogue.databases.get(request.database);
       const policy = database && findPolicy(database, request.policy);
@@ -60,11 +61,12 @@ export class DaySummaries {
       const oldestNs = policy?.durationNs ? this.#nowNs(policy) - policy.durationNs : EARLIEST_NS;
       const from = oldestNs > EARLIEST_NS ? Number(oldestNs / BigInt(DAY_NS)) + 1 : null;
       const to = Math.floor(request.nowMs / DAY_MS);
+      const unwrittenFromMs = measurement && readingsBehind(measurement) && database?.backlog.unwritten[0]?.[0];
       const isWanted = measurement !== undefined && !request.isAbandoned?.();
       const summaries = isWanted
         ? await this.#refresh(measurement, [from ?? Number.NEGATIVE_INFINITY, to], request)
         : [];
-      return { fromMs: from && from * DAY_MS, toMs: to * DAY_MS, summaries };
+      return { fromMs: from && from * DAY_MS, toMs: to * DAY_MS, unwrittenFromMs, summaries };
     });
     this.#queue = result.then(() => this.#save()).catch(() => {});
     return result;
