@@ -1,0 +1,50 @@
+import { launchBrowser } from '../../dashboards/support/browser.ts';
+import { consoleUrlOf, loginLinkOf } from '../../dashboards/support/session.ts';
+import type { TestMesh } from '../../support/mesh.ts';
+import type { OwnFigure } from '../tell.ts';
+import { against, medians } from './compare.ts';
+import { publish } from './history.ts';
+import type { Sites } from './sites.ts';
+
+/** For each selector, a text that one of its matches has once the page is complete. */
+type Expected = Record<string, string>;
+const HOME = { main: '°C', article: '24 h' };
+const METER = {
+  '[data-metric=energy] .legend': 'total',
+  '[data-metric=power]:has(canvas) .legend': ' W',
+  '[data-metric=voltage]:has(canvas) .legend': ' V',
+};
+
+/** The time from navigation until a page is painted with its history, with an empty browser cache. */
+export async function pages(sites: Sites): Promise<OwnFigure[]> {
+  const [aged, empty] = await Promise.all([sites.open('aged'), sites.open('empty')]);
+  await Promise.all([aged, empty].map(({ endpoints }) => publish(endpoints, 120, 50)));
+  await using cleanup = new AsyncDisposableStack();
+  for (const node of [aged, empty]) cleanup.defer(() => node.destroy());
+  const { context } = cleanup.adopt(await launchBrowser(), (browser) => browser.close());
+  const page = await context.newPage();
+  const devtools = await context.newCDPSession(page);
+  const load = (node: TestMesh, path: string, expected: Expected) => async (): Promise<number> => {
+    await context.request.get(loginLinkOf(node));
+    await page.goto('about:blank');
+    await devtools.send('Network.clearBrowserCache');
+    await page.goto(consoleUrlOf(node) + path, { waitUntil: 'commit' });
+    return page.evaluate(async (all) => {
+      const isShown = ([selector, text]: [string, string]): boolean =>
+        [...document.querySelectorAll(selector)].some(({ textContent }) => textContent?.includes(text));
+      do {
+        if (performance.now() > 60_000) throw new Error(`The page stays incomplete: ${document.body.innerText}`);
+        await new Promise(requestAnimationFrame);
+      } while (!all.every(isShown));
+      return performance.now();
+    }, Object.entries(expected));
+  };
+  const [emptyMs = 0, ...times] = await medians(9, [
+    load(empty, '/', HOME),
+    load(aged, '/', HOME),
+    ...['30d', '365d'].map((range) => load(aged, `/devices/meter0?range=${range}`, METER)),
+  ]);
+  return ['Home', "a meter's month", "a meter's year"].map((name, at) =>
+    against(`console, ${name}`, 'ms', [times[at] as number, emptyMs], "an empty site's Home", 1.5),
+  );
+}
