@@ -1,4 +1,5 @@
 import { codeOf } from '../../core/errors/index.ts';
+import { bulkWork } from '../../core/process/index.ts';
 import { deviceKey } from '../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../core/time/index.ts';
 import { factsOf } from '../api/index.ts';
@@ -55,7 +56,8 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
       run({ signal, isAskedFor, progress }) {
         const hasBudget = !isAskedFor || isAfterChange;
         isAfterChange = false;
-        return job.run(signal, hasBudget, progress);
+        bulkWork.running++;
+        return job.run(signal, hasBudget, progress).finally(() => bulkWork.running--);
       },
     },
     onHistoryEdited(patterns) {

@@ -15,7 +15,8 @@ export function collectDroppedTables(bytes: number): void {
   // Deferred until the caller has dropped its references.
   setImmediate(() => {
     try {
-      void new ArrayBuffer(PRESSURE_BYTES);
+      // The bundler would remove an unused `new ArrayBuffer`.
+      Reflect.construct(ArrayBuffer, [PRESSURE_BYTES]);
     } catch {
       // A refused allocation has already triggered a full GC.
     }
