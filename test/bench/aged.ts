@@ -34,7 +34,14 @@ const cache = { ...TEXT, default: join(homedir(), '.cache/lattice-bench') };
 const options = readOptions(HELP, { quick: FLAG, case: TEXTS, days: TEXT, minutes: TEXT, cache });
 const days = wholeNumber('days', options.days, options.quick ? 35 : 365);
 const minutes = wholeNumber('minutes', options.minutes, options.quick ? 2 : 15);
-const CASES = { write: writing, queries: againstInfluxd, release: againstRelease, tenfold: withTenfoldHistory, pages, live };
+const CASES = {
+  write: writing,
+  queries: againstInfluxd,
+  release: againstRelease,
+  tenfold: withTenfoldHistory,
+  pages,
+  live,
+};
 checkCases(options.case, Object.keys(CASES));
 
 await runIn(tmpdir(), 'bench-aged', async (folder) => {

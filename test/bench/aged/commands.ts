@@ -73,8 +73,10 @@ export async function againstInfluxd(sites: Sites): Promise<OwnFigure[]> {
 
 export async function againstRelease(sites: Sites): Promise<OwnFigure[]> {
   const [release, aged] = [await sites.open('release'), await sites.open('aged')];
-  const released = (line: string) => run(process.execPath, [release.entry, ...line.split(' '), '--data', release.dataDir]);
-  const releasedMs = (line: string) => timeMs(() => released(line).then(({ code, stderr }) => assert(code === 0, stderr)));
+  const released = (line: string) =>
+    run(process.execPath, [release.entry, ...line.split(' '), '--data', release.dataDir]);
+  const releasedMs = (line: string) =>
+    timeMs(() => released(line).then(({ code, stderr }) => assert(code === 0, stderr)));
   const [startUpMs = 0] = await medians(3, [() => releasedMs('jobs')]);
   const figures: OwnFigure[] = [];
   for (const device of ['meter0', 'sensor0']) {
@@ -86,7 +88,8 @@ export async function againstRelease(sites: Sites): Promise<OwnFigure[]> {
   figures.push(against('consumption job', 'CPU-ms', cpu, '0.4.0', 0.02));
 
   const rename = 'device rename meter0 renamed';
-  const count = (device: string) => select(databaseOf(aged), `SELECT count(energy) FROM reading WHERE device = '${device}'`);
+  const count = (device: string) =>
+    select(databaseOf(aged), `SELECT count(energy) FROM reading WHERE device = '${device}'`);
   const [before, beforeMs] = [await count('meter0'), cpuMs(aged.pid)];
   const oursMs = await timed(aged, rename)();
   assert.deepEqual(await count('meter0'), []);
@@ -95,7 +98,9 @@ export async function againstRelease(sites: Sites): Promise<OwnFigure[]> {
   assert.deepEqual(await count('renamed'), before);
   const limitMs = RENAME_PATIENCE * oursMs;
   const theirsMs = await Promise.race([releasedMs(rename).then((ms) => ms - startUpMs), sleep(limitMs, limitMs)]);
-  figures.push(against('device rename', 'ms', [oursMs, theirsMs], theirsMs === limitMs ? '0.4.0, unfinished' : '0.4.0', 0.02));
+  figures.push(
+    against('device rename', 'ms', [oursMs, theirsMs], theirsMs === limitMs ? '0.4.0, unfinished' : '0.4.0', 0.02),
+  );
   await Promise.all([aged.destroy(), release.destroy()]);
   return figures;
 }
@@ -104,7 +109,10 @@ export async function withTenfoldHistory(sites: Sites): Promise<OwnFigure[]> {
   const nodes = await Promise.all([sites.open('tenfold'), sites.open('pair')]);
   const figures: OwnFigure[] = [];
   const compare = async (name: string, measure: (node: TestMesh) => Promise<number>): Promise<void> => {
-    const times = await medians(3 * ROUNDS, nodes.map((node) => () => measure(node)));
+    const times = await medians(
+      3 * ROUNDS,
+      nodes.map((node) => () => measure(node)),
+    );
     figures.push(against(`tenfold: ${name}`, 'ms', times, 'a tenth of its history', 1.25));
   };
   for (const query of QUERIES.slice(0, 3))

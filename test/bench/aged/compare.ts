@@ -4,7 +4,13 @@ import { figureOf, type OwnFigure } from '../tell.ts';
 export const short = (value: number): number => Number(value.toPrecision(3));
 
 /** Our figure, whose goal is at most `ratioMax` times the other's. */
-export function against(name: string, unit: string, [ours = 0, theirs = 0]: number[], other: string, ratioMax: number): OwnFigure {
+export function against(
+  name: string,
+  unit: string,
+  [ours = 0, theirs = 0]: number[],
+  other: string,
+  ratioMax: number,
+): OwnFigure {
   const goal = `${short(ours / theirs)} times ${other} (${short(theirs)}); at most ${ratioMax}`;
   return figureOf(name, short(ours), unit, goal, ours <= ratioMax * theirs);
 }

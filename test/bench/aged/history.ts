@@ -37,19 +37,24 @@ export async function writeHistory(databases: Database[], devices: Devices, from
     for (let at = 0; timeS % 60 === 0 && at < devices.sensors; at++)
       add(`sensor${at}`, `temperature=${near(at + 4 * wave, 1)},humidity=${near(60 - 9 * wave, 1)},battery=90`);
     if (lines.length < LINES_PER_WRITE && timeS + 10 < toS) continue;
-    const body = lines.splice(0).join('\n');
+    const body = Buffer.from(lines.splice(0).join('\n'));
     await writing;
     writing = Promise.all(databases.map((database) => post(database, body)));
   }
   await writing;
 }
 
-async function post({ url, db, authorization }: Database, body: string): Promise<void> {
+async function post({ url, db, authorization }: Database, body: Buffer<ArrayBuffer>): Promise<void> {
   for (let attempt = 0; ; attempt++) {
-    const response = await fetch(`${url}/write?db=${db}&precision=s`, { method: 'POST', body, headers: { authorization } });
+    const response = await fetch(`${url}/write?db=${db}&precision=s`, {
+      method: 'POST',
+      body,
+      headers: { authorization },
+    });
     const text = await response.text();
     if (response.ok) return;
-    if (attempt === 60 || ![429, 500, 503].includes(response.status)) throw new Error(`${url} refused a write: ${text}`);
+    if (attempt === 60 || ![429, 500, 503].includes(response.status))
+      throw new Error(`${url} refused a write: ${text}`);
     await sleep(1_000);
   }
 }
@@ -67,7 +72,8 @@ export async function publish({ brokers, username, password }: Endpoints, second
     const [energy, sensor] = [Number(energyAt(Date.now() / 1_000)), (second / 2) % BUSINESS.sensors];
     await Promise.all([
       send(`meter${second % BUSINESS.meters}`, { energy, power: 480 + (second % 41), voltage: 230 }),
-      second % 2 === 0 && send(`sensor${sensor}`, { temperature: sensor + (second % 7) / 10, humidity: 60, battery: 90 }),
+      second % 2 === 0 &&
+        send(`sensor${sensor}`, { temperature: sensor + (second % 7) / 10, humidity: 60, battery: 90 }),
       sleep(pauseMs),
     ]);
   }

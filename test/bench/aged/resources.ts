@@ -39,14 +39,21 @@ export async function live(sites: Sites, minutes: number): Promise<OwnFigure[]> 
   }
   const usages = await Promise.all(nodes.map((node) => usageOf(node, minutes)));
   await Promise.all(nodes.map((node) => node.destroy()));
-  for (const [key, unit] of [['CPU', 's'], ['RSS', 'MB'], ['writes', 'MB']] as const) {
+  for (const [key, unit] of [
+    ['CPU', 's'],
+    ['RSS', 'MB'],
+    ['writes', 'MB'],
+  ] as const) {
     const values = usages.map((usage) => usage[key]);
     figures.push(
       against(`live ${key}`, unit, values, 'an empty site', 1.25),
       against(`tenfold: live ${key}`, unit, values.slice(2), 'a tenth of its history', 1.25),
     );
   }
-  return [...figures, ...usages.map(({ worstMs }, at) => figureOf(`slowest PUBACK, ${names[at]}`, short(worstMs), 'ms'))];
+  return [
+    ...figures,
+    ...usages.map(({ worstMs }, at) => figureOf(`slowest PUBACK, ${names[at]}`, short(worstMs), 'ms')),
+  ];
 }
 
 async function usageOf({ pid, endpoints }: TestMesh, minutes: number) {
@@ -56,5 +63,10 @@ async function usageOf({ pid, endpoints }: TestMesh, minutes: number) {
   const sampler = setInterval(() => resident.push(residentBytes(pid)), 5_000);
   const worstMs = await publish(endpoints, 60 * minutes);
   clearInterval(sampler);
-  return { CPU: (cpuMs(pid) - beforeMs) / 1_000, RSS: median(resident) / 1e6, writes: (written() - beforeBytes) / 1e6, worstMs };
+  return {
+    CPU: (cpuMs(pid) - beforeMs) / 1_000,
+    RSS: median(resident) / 1e6,
+    writes: (written() - beforeBytes) / 1e6,
+    worstMs,
+  };
 }
