@@ -5,8 +5,8 @@ import type { TimeRange } from '../selection.ts';
 import { aligned, type ReadSummaries, timelineOf } from './timeline.ts';
 import { type PeriodMean, weightedMeans } from './weighted.ts';
 
-const STEPS_MS = [1, 5, 15, 60, 300, 900, 1_800, 3_600, 21_600].map((seconds) => seconds * 1_000);
-/** These limit the rows that one chart reads. A day has steps of 5 s, a week of a minute, and a year of half an hour. */
+const STEPS_MS = [1, 5, 15, 60, 300, 900, 3_600, 21_600].map((seconds) => seconds * 1_000);
+/** These limit the rows that one chart reads. A day has steps of 5 s, a week of a minute, and a year of an hour, which the rollups have. */
 const STEPS_MAX = 18_000;
 const MINUTES_MAX = 100_000;
 
