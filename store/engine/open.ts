@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync } from 'node:fs';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/wal/index.ts';
-import { changeCatalogue, isCatalogueLost, readOrResetCatalogue } from './catalogue/index.ts';
+import { changeCatalogue, isCatalogueLost, readOrResetCatalogue, upgradeCatalogue } from './catalogue/index.ts';
 import { removeChunkFile } from './chunks/index.ts';
 import { Compactor } from './compactor.ts';
 import { Damage, LogLoss, Scrub } from './damage/index.ts';
@@ -139,6 +139,7 @@ function load(state: StoreState, places: Places, log: SegmentedLog, { dataDir, o
     state.points.noteDamage();
     onRepaired?.(places.catalogue);
   }
+  upgradeCatalogue(places.catalogue, stored);
   state.catalogue.load(stored);
   for (const { scope, token } of stored.fences) state.fences.set(scope, token);
   const known = new Set(stored.files.map(({ id }) => id));

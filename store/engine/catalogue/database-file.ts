@@ -68,8 +68,8 @@ const SCHEMA = `
   CREATE TABLE state(name TEXT PRIMARY KEY, value INTEGER NOT NULL) STRICT, WITHOUT ROWID;
   ${ROLLUP_TABLE}
 `;
-/** Format 1 had no rollups; a file is upgraded on its first change. */
-const FORM = 2;
+/** Format 1 had no rollups. 3 has the tables of 2, and announces short minute rollups and more encodings of columns. */
+const FORM = 3;
 const USER_VERSION_OFFSET = 60;
 const SQLITE_IOERR_SHMSIZE = 4874;
 /** The key of the change counter in `state`. */
@@ -113,6 +113,7 @@ export interface StoredCatalogue {
   /** `verified` and `pending` are lists of time spans, as JSON. */
   rollups: { measurementId: number; verified: string; pending: string }[];
   state: { name: string; value: number }[];
+  format: { version: number }[];
 }
 
 const SELECTS: Readonly<Record<keyof StoredCatalogue, string>> = {
@@ -128,11 +129,12 @@ const SELECTS: Readonly<Record<keyof StoredCatalogue, string>> = {
   fences: 'SELECT scope, token FROM fence',
   rollups: 'SELECT measurement_id measurementId, verified, pending FROM rollup',
   state: 'SELECT name, value FROM state',
+  format: 'SELECT user_version version FROM pragma_user_version',
 };
 
 /** Describes the catalogue's format version if it is too new. Version 0 is fine: it means that the schema does not exist yet. */
 function unknownForm(form: number): string | undefined {
-  return form > FORM ? unknownVersion(form, [1, FORM]) : undefined;
+  return form > FORM ? unknownVersion(form, [1, 2, FORM]) : undefined;
 }
 
 /** Checks the file and its copy without SQLite, which may write on opening. Rejects with FORMAT_UNSUPPORTED. */
@@ -288,7 +290,7 @@ function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
   try {
     const [found] = db.prepare('PRAGMA quick_check(1)').all() as { quick_check: string }[];
     if (found?.quick_check !== 'ok') throw new Error(found?.quick_check);
-    const isOld = formOf(db) < FORM;
+    const isOld = formOf(db) === 1;
     const tables = Object.entries(SELECTS).map(([name, sql]) => [
       name,
       isOld && name === 'rollups' ? [] : db.prepare(sql).all(),
@@ -296,6 +298,15 @@ function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
     return Object.fromEntries(tables) as StoredCatalogue;
   } finally {
     db.close();
+  }
+}
+
+/** Call before writing to the log, whose records an older version would misread. */
+export function upgradeCatalogue(path: string, stored: StoredCatalogue): void {
+  try {
+    if (stored.format[0]?.version !== FORM) changeCatalogue(path, [['putState', VERSION, versionOf(stored)]]);
+  } catch {
+    // The store must open on a full disk. The next change upgrades the file.
   }
 }
 
@@ -311,7 +322,8 @@ export function changeCatalogue(path: string, changes: readonly CatalogueChange[
   try {
     const statements = new Map<string, ReturnType<DatabaseSync['prepare']>>();
     db.exec('BEGIN IMMEDIATE');
-    if (formOf(db) < FORM) db.exec(`${ROLLUP_TABLE} PRAGMA user_version = ${FORM}`);
+    if (formOf(db) === 1) db.exec(ROLLUP_TABLE);
+    if (formOf(db) < FORM) db.exec(`PRAGMA user_version = ${FORM}`);
     version = ((db.prepare('SELECT value FROM state WHERE name = ?').get(VERSION)?.['value'] as number) ?? 0) + 1;
     for (const change of [...changes, ['putState', VERSION, version] as const]) {
       const [name, ...values] = change;

@@ -12,6 +12,7 @@ export {
   encryptCatalogue,
   isCatalogueLost,
   readOrResetCatalogue,
+  upgradeCatalogue,
 } from './database-file.ts';
 export { byKey, cachedFold } from './series-list.ts';
 export { type Layout, SeriesRecord } from './series-record.ts';
