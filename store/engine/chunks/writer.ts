@@ -149,7 +149,8 @@ export class ChunkFileWriter {
       else if (time > lastNs) lastNs = time;
     }
     this.#section.reset();
-    const columns = this.#columns;
+    // A run has the columns of every series that shared its chunk, and would pass them on with each merge.
+    const columns = this.#columns.map((one) => (one?.values.subarray(0, rows).every(Number.isNaN) ? undefined : one));
     writeChunk(this.#section, { rows, series: this.#series, counts: this.#counts, timesNs: times, columns });
     const payload = this.#section.bytes;
     const header = encodeHeader(

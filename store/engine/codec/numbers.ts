@@ -3,19 +3,22 @@ import type { SectionReader, SectionWriter } from './words.ts';
 
 /*
  * Sensors send decimals, and integers pack well: 21.57 is 2157 hundredths. So values are scaled by the smallest lossless power of
- * ten, and then they or their deltas are bit-packed, whichever is smaller. Other values stay doubles, with the similar upper
- * halves packed and the lower halves raw.
+ * ten, and then they or their deltas are bit-packed, whichever is smaller. Sums of decimals, such as 0.1 + 0.2, add their
+ * rounding errors. Other values stay doubles, with the similar upper halves packed and the lower halves raw.
  *
  *   header u32 x 2: form, exponent of ten       Differences: the first value as a double, then the packed differences.
+ *   Constant: one double.                       Inexact: the scaled values as numbers, then the packed errors.
  */
-const Form = { plain: 0, differences: 1, doubles: 2 } as const;
+const Form = { plain: 0, differences: 1, doubles: 2, constant: 3, inexact: 4 } as const;
 
 const EXPONENT_MAX = 12;
 const POWERS_OF_TEN = Array.from({ length: EXPONENT_MAX + 1 }, (_, exponent) => 10 ** exponent);
 /** The largest scaled value, chosen so that differences between scaled values stay below 2^53. */
 const SCALED_MAX = 2 ** 51;
+/** Beyond these, a value does not count as a decimal with a rounding error. */
+const INEXACT = { exponentMax: 6, stepsMax: 2 ** 16 };
 
-const scratch = { scaled: new Float64Array(0), differences: new Float64Array(0) };
+const scratch = { scaled: new Float64Array(0), differences: new Float64Array(0), errors: new Float64Array(0) };
 
 function room(name: keyof typeof scratch, count: number): Float64Array {
   if (scratch[name].length < count) scratch[name] = new Float64Array(count * 2);
@@ -24,8 +27,16 @@ function room(name: keyof typeof scratch, count: number): Float64Array {
 
 /** Writes finite numbers losslessly, except that -0 becomes 0. */
 export function writeNumbers(into: SectionWriter, values: Float64Array, count: number): void {
+  let same = 1;
+  while (same < count && values[same] === values[0]) same++;
+  if (same === count) {
+    into.u32(2)[0] = Form.constant;
+    into.f64(1)[0] = (values[0] as number) + 0;
+    return;
+  }
   const exponent = decimalExponent(values, count);
   if (exponent === undefined) {
+    for (let digits = 0; digits <= INEXACT.exponentMax; digits++) if (tryInexact(into, values, count, digits)) return;
     into.u32(2)[0] = Form.doubles;
     writeDoubles(into, values, count);
     return;
@@ -51,7 +62,13 @@ export function readNumbers(from: SectionReader, into: Float64Array, count: numb
     readDoubles(from, into, count);
     return;
   }
-  if (form === Form.plain) {
+  if (form === Form.inexact) {
+    readInexact(from, into, count, exponent);
+    return;
+  }
+  if (form === Form.constant) {
+    into.fill(from.f64(1)[0] as number, 0, count);
+  } else if (form === Form.plain) {
     unpackIntegers(from, into, count);
   } else {
     let sum = from.f64(1)[0] as number;
@@ -87,6 +104,40 @@ function decimalExponent(values: Float64Array, count: number): number | undefine
   }
   // A later value's larger exponent may make an earlier value overflow.
   return greatest * power <= SCALED_MAX ? exponent : undefined;
+}
+
+/** The unit of a rounding error: at most the decimal's last bit or, where terms cancel out, that of the smallest term. */
+function stepOf(decimal: number, exponent: number): number {
+  return decimal === 0 ? Number.EPSILON / (1 << (4 * exponent)) : (decimal * Number.EPSILON) / 2;
+}
+
+/** Writes nothing unless every value reads back exactly. */
+function tryInexact(into: SectionWriter, values: Float64Array, count: number, exponent: number): boolean {
+  const [scaled, errors, power] = [room('scaled', count), room('errors', count), POWERS_OF_TEN[exponent] as number];
+  for (let at = 0; at < count; at++) {
+    const value = values[at] as number;
+    const whole = Math.round(value * power);
+    const step = stepOf(whole / power, exponent);
+    const steps = Math.round((value - whole / power) / step);
+    const fits = Math.abs(whole) <= SCALED_MAX && Math.abs(steps) <= INEXACT.stepsMax;
+    if (!fits || whole / power + steps * step !== value) return false;
+    scaled[at] = whole;
+    errors[at] = steps;
+  }
+  into.u32(2).set([Form.inexact, exponent]);
+  writeNumbers(into, scaled, count);
+  packIntegers(into, errors, count);
+  return true;
+}
+
+function readInexact(from: SectionReader, into: Float64Array, count: number, exponent: number): void {
+  const errors = room('errors', count);
+  readNumbers(from, into, count);
+  unpackIntegers(from, errors, count);
+  for (let at = 0; at < count; at++) {
+    const decimal = (into[at] as number) / (POWERS_OF_TEN[exponent] as number);
+    into[at] = decimal + (errors[at] as number) * stepOf(decimal, exponent);
+  }
 }
 
 function writeDoubles(into: SectionWriter, values: Float64Array, count: number): void {

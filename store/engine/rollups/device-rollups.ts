@@ -1,6 +1,13 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
+import {
+  MEASUREMENTS,
+  ROLLUP_BUCKET_MS,
+  ROLLUP_LEVELS,
+  ROLLUP_PARTS,
+  type RollupLevel,
+  rollupField,
+} from '../../../core/protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
 import { bucketStart, type Span } from '../../../core/time/index.ts';
 import type { Database, Measurement, Progress, Series } from '../types.ts';
@@ -23,8 +30,6 @@ import {
 const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
 /** Limits the hours times metrics that are rolled up in one write request. */
 const PIECE_SIZE = 480;
-/** A minute with this many values of a metric is written at once: it is far smaller and faster to read than they are. */
-const DENSE_COUNT = 12;
 /** The tags that rollups keep; series that differ only in other tags are merged. */
 const GROUPED_BY = ['device', 'site'];
 /** Matches a series key with only the device and site tags, as gateways write it. */
@@ -65,6 +70,7 @@ export class DeviceRollups {
   readonly #devices = new Map<string, string[]>();
   /** The metrics known to have their fields among the minutes, which the view needs. */
   readonly #declared = new WeakMap<Measurement['fields'], Set<string>>();
+  readonly #labels = new Map<string, string[]>();
   readonly #database: Database;
   readonly #rules: RollupRules;
   readonly #pieceMs: number;
@@ -195,7 +201,8 @@ export class DeviceRollups {
           continue;
         }
         known?.set(name, summary);
-        fields.push(fieldsOf(name, summary, level === '1m' && known === undefined && isKnown(name)));
+        const labels = getOrCreate(this.#labels, name, () => labelsOf(name));
+        fields.push(fieldsOf(labels, summary, level === '1m' && known === undefined && isKnown(name)));
         written.add(name);
       }
       if (isKept) update.kept++;
@@ -253,11 +260,15 @@ export function rollupKey(series: Series): string {
   return MEASUREMENTS.reading + kept.join('');
 }
 
-const isWorthWriting = ({ sum, count, minutes }: Summary): boolean =>
-  count >= DENSE_COUNT * minutes || !Number.isFinite(sum);
+/** A minute of several values can be larger than they are. If it waited, a shorter retention could take space. */
+const isWorthWriting = ({ sum, count, minutes }: Summary): boolean => count > minutes || !Number.isFinite(sum);
 
-function fieldsOf(metric: string, { sum, count, min, max, last }: Summary, mayBeShort: boolean): string {
-  const name = escapeName(metric);
-  if (mayBeShort && count === 1) return `${name}_sum=${sum},${name}_count=1i`;
-  return `${name}_sum=${finite(sum)},${name}_count=${finite(count)}i,${name}_min=${finite(min)},${name}_max=${finite(max)},${name}_last=${finite(last)}`;
+function fieldsOf(labels: readonly string[], { sum, count, min, max, last }: Summary, mayBeShort: boolean): string {
+  const short = `${labels[0]}${finite(sum)}${labels[1]}${finite(count)}i`;
+  if (mayBeShort && count === 1) return short;
+  return `${short}${labels[2]}${finite(min)}${labels[3]}${finite(max)}${labels[4]}${finite(last)}`;
 }
+
+/** The text before each of a metric's values in a line. */
+const labelsOf = (metric: string): string[] =>
+  ROLLUP_PARTS.map((part, at) => [at > 0 ? ',' : '', escapeName(rollupField(metric, part)), '='].join(''));

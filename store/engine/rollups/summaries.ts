@@ -17,9 +17,6 @@ export interface Summary extends Record<RollupPart, number> {
   lastAt: number;
   /** The number of minutes with a value. */
   minutes: number;
-  /** The last minute is added up apart from the earlier ones, so that an hour's sum is exactly that of its minutes. */
-  minuteSum: number;
-  earlierSum: number;
 }
 /** Keyed by bucket start (ms), then by metric. Empty entries are absent. */
 export type Buckets = Map<number, Map<string, Summary>>;
@@ -98,11 +95,9 @@ export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSourc
           if (Number.isNaN(sums[row])) continue;
           if (atNs >= minuteEndNs) {
             minuteEndNs = (Math.floor(atNs / MINUTE_NS) + 1) * MINUTE_NS;
-            summary.earlierSum += summary.minuteSum;
-            summary.minuteSum = 0;
             summary.minutes++;
           }
-          summary.minuteSum += sums[row] as number;
+          summary.sum += sums[row] as number;
           summary.count += counts === undefined ? 1 : (counts[row] as number);
           summary.min = Math.min(summary.min, mins[row] as number);
           summary.max = Math.max(summary.max, maxs[row] as number);
@@ -110,7 +105,6 @@ export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSourc
           summary.last = lasts[row] as number;
           summary.lastAt = atNs;
         }
-        summary.sum = summary.earlierSum + summary.minuteSum;
       }
     }
   }
@@ -140,6 +134,6 @@ function summaryIn(buckets: Buckets, startMs: number, metric: string): Summary {
   const metrics = getOrCreate(buckets, startMs, () => new Map<string, Summary>());
   return getOrCreate(metrics, metric, () => {
     const [min, max] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
-    return { sum: 0, count: 0, min, max, last: 0, lastAt: -1, minutes: 0, minuteSum: 0, earlierSum: 0 };
+    return { sum: 0, count: 0, min, max, last: 0, lastAt: -1, minutes: 0 };
   });
 }

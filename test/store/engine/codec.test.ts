@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { Chunk, writeChunk } from '../../../store/engine/codec/chunk.ts';
+import { readColumn, writeColumn } from '../../../store/engine/codec/column.ts';
 import { readNumbers, writeNumbers } from '../../../store/engine/codec/numbers.ts';
 import { packIntegers, unpackIntegers } from '../../../store/engine/codec/packed-integers.ts';
 import { SectionReader, SectionWriter } from '../../../store/engine/codec/words.ts';
@@ -49,6 +50,19 @@ test('a full chunk of incompressible data round-trips, however large it is', () 
   expect(writer.length).toBeGreaterThan(200_000);
 });
 
+test('a column with stretches of missing values round-trips', () => {
+  const stretch = fc.tuple(fc.integer({ min: 1, max: 400 }), fc.boolean());
+  fc.assert(
+    fc.property(fc.array(stretch, { minLength: 1 }), (stretches) => {
+      const present = stretches.flatMap(([length, isThere]) => Array.from({ length }, () => isThere));
+      const values = present.map((isThere, row) => (isThere ? row : Number.NaN));
+      const write: Write = (into, all, rows) => writeColumn(into, { values: all }, rows);
+      const read: Read = (from, into, rows) => into.set(readColumn(from, rows).values);
+      expect(thereAndBack(write, read, values).values).toEqual(values);
+    }),
+  );
+});
+
 describe('compressed numbers', () => {
   test('integers round-trip', () => {
     fc.assert(
@@ -69,6 +83,17 @@ describe('compressed numbers', () => {
         expect(thereAndBack(writeNumbers, readNumbers, values).values).toEqual(values);
       }),
     );
+  });
+
+  test('sums of decimals round-trip, and take under two bytes', () => {
+    const random = seededRandom('sums');
+    for (const middle of [0, -180, 2_300, 60_000_000]) {
+      const term = () => (middle + random.below(11) - 5) / 10;
+      const sums = Array.from({ length: 2_048 }, () => term() + term() + term());
+      const { values, bytes } = thereAndBack(writeNumbers, readNumbers, sums);
+      expect(values).toEqual(sums);
+      expect(bytes).toBeLessThan(2 * sums.length);
+    }
   });
 
   test('a sensor value takes a byte, and a counter a bit', () => {

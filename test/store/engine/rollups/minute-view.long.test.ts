@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { seededRandom } from '../../../../core/random/index.ts';
 import { linesOf, type ScanRow } from '../../../../store/engine/index.ts';
 import { Points } from '../../../../store/engine/points.ts';
 import { Reserve } from '../../../../store/engine/reserve.ts';
@@ -61,6 +62,36 @@ it('writes hardly any minutes until their readings expire, and reports that work
   expect(store.readings).toBe(old.filter(([, atMs]) => atMs > START_MS - 5 * DAY).length);
   expect(written()).toBeLessThan(0.8 * old.length);
   expect(store.rollups('1m')).toEqual(expectedRollups(old, MINUTE));
+});
+
+// Exact timestamps and no other fields make the readings as small as they get. A minute of one reading holds all of it.
+it.each([
+  [10, 0, 0.7],
+  [30, 0, 0.9],
+  [60, 0, 1],
+  [300, 0, 1],
+  [60, 50, 0.8],
+  [300, 50, 0.9],
+])('expires readings every %i s, up to %i ms late, keeping %f of the space', async (everyS, lateMs, share) => {
+  const random = seededRandom('space');
+  let tenths = 200;
+  const readings = course('pump', START_MS - 40_000 * everyS * 1_000, START_MS, everyS * 1_000).map(
+    ([device, atMs]): Reading => {
+      tenths += random.below(5) - 2;
+      return [device, atMs + random.below(lateMs + 1), tenths / 10];
+    },
+  );
+  await rolledUp(readings);
+  await store.expire();
+  const { chunkBytes } = store.engine.stats();
+  await store.keep('autogen', 1 / 8);
+  await store.rollUp();
+  await store.expire();
+  expect(store.readings).toBeLessThan(1_100);
+  // Equal numbers may be cut into more chunks, each with its headers.
+  const headerBytes = share === 1 ? 12 * 1024 : 0;
+  expect(store.engine.stats().chunkBytes).toBeLessThan(share * chunkBytes + headerBytes);
+  expect([...store.rollups('1m')].join('\n')).toBe([...expectedRollups(readings, MINUTE)].join('\n'));
 });
 
 it('serves the minutes of a dense series without its readings', async () => {
