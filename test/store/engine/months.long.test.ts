@@ -171,9 +171,9 @@ test('retention drops whole files', async () => {
 
 test('many tombstones, or a full compaction, rewrite only their own month', async () => {
   await sealSixMonths();
-  for (let hour = 0; hour < 63; hour++) await history.delete(0, hour, hour);
+  for (let hour = 0; hour < 63; hour++) await history.delete(0, 2 * hour, 2 * hour);
   expect(await engine.expire()).toBe(0);
-  await history.delete(0, 63, 63);
+  await history.delete(0, 126, 126);
   expect(await engine.expire()).toBe(64);
   await history.delete(0, 2_000, 2_000);
   await engine.compact();
