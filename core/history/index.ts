@@ -1,7 +1,16 @@
 export type { Summary } from './aggregate.ts';
 export { type Days, encodeSteps, joinDays } from './consumption/day-steps.ts';
 export { type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
-export { asTaken, catchUp, computeDays, isMoving, REACH_DAYS, RULES_VERSION, reachOf } from './consumption/stored.ts';
+export {
+  asTaken,
+  catchUp,
+  computeDays,
+  isMoving,
+  isSilentFrom,
+  REACH_DAYS,
+  RULES_VERSION,
+  reachOf,
+} from './consumption/stored.ts';
 export { type Price, type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } from './costs/index.ts';
 export {
   ANY_EDIT,

@@ -7,6 +7,7 @@ import {
   type Days,
   encodeSteps,
   historyStartMs,
+  isSilentFrom,
   joinDays,
   reachOf,
   type TimeRange,
@@ -33,7 +34,9 @@ export async function* followMeter(target: Target, meter: Meter, survey: Survey 
   const watch = await watcher.ask({ tags, action: 'take' });
   const { token, keptFromMs = ALL_TIME.fromMs } = watch;
   const { state, days } = await catchUp(source, query, watch);
-  const isLive = state.pending.length === 0 && watch.endMs !== undefined;
+  // Expired days stay pending, since the clock may be ahead.
+  const due = () => without(state.pending, [ALL_TIME.fromMs, Math.max(ALL_TIME.fromMs, keptFromMs)]);
+  const isLive = due().length === 0 && watch.endMs !== undefined;
   const firstMs = isLive ? nowMs : await historyStartMs(source, { ...query, ...ALL_TIME });
   if (firstMs === undefined) {
     survey.forget(tags);
@@ -54,20 +57,20 @@ export async function* followMeter(target: Target, meter: Meter, survey: Survey 
     // Days are saved as pending before they are overwritten, in case the cause is undone after a crash.
     await save();
   }
-  for (let span = state.pending.at(-1); span !== undefined; span = state.pending.at(-1)) {
+  for (let span = due().at(-1); span !== undefined; span = due().at(-1)) {
     const [startMs, toMs] = span;
     const isNewest = toMs >= ALL_TIME.toMs;
-    if (!isNewest)
-      yield state.pending.reduce((sum, [from, to]) => sum + Math.max(0, to - Math.max(from, firstMs)) / DAY_MS, 0);
+    if (!isNewest) yield due().reduce((sum, [from, to]) => sum + Math.max(0, to - Math.max(from, firstMs)) / DAY_MS, 0);
     const cutMs = isNewest ? nowMs - SLICE_MS.newest : toMs - SLICE_MS.older;
     const fromMs = cutMs <= startMs ? startMs : Math.max(startMs, await reachOf(source, query, cutMs, -1));
-    const range = widened({ fromMs: Math.max(fromMs, keptFromMs), toMs }, query.periods);
-    if (range.fromMs < toMs) {
-      const { days, open } = await computeDays(asTaken(source, watch), query, range, isNewest);
-      await write(days, range, true);
-      if (isNewest) state.open = open;
+    const range = widened({ fromMs, toMs }, query.periods);
+    const { days, open } = await computeDays(asTaken(source, watch), query, range, isNewest);
+    await write(days, range, true);
+    if (isNewest) {
+      state.open = open;
+      state.endMs = !open && (await isSilentFrom(source, query, watch.endMs)) ? watch.endMs : undefined;
     }
-    state.pending = without(state.pending, [fromMs <= keptFromMs ? ALL_TIME.fromMs : fromMs, toMs]);
+    state.pending = without(state.pending, [fromMs, toMs]);
     await save();
   }
   return quarters;

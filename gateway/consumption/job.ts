@@ -11,7 +11,7 @@ import {
 import { guessedKindOf } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { followMeter, type Turns } from './follow.ts';
-import { type Survey, surveyOf } from './survey.ts';
+import { type Survey, stopWatching, surveyOf } from './survey.ts';
 import { AMOUNTS, INPUTS, type Tags, type Target, tagsOf } from './targets.ts';
 import type { Meter } from './update.ts';
 
@@ -91,6 +91,7 @@ export class ConsumptionJob {
     const fields = (await target.source.fieldNames()).filter(
       (one) => stated.has(one) || guessedKindOf(one) !== 'measurement',
     );
+    if (erasOf) await stopWatching(target, site);
     const survey = erasOf ? undefined : await surveyOf(target, site, fields);
     const counters = await this.#countersIn(target, fields, survey);
     const stored = [...(await target.list(AMOUNTS)), ...(survey?.watched ?? (await target.list(INPUTS)))].map(

@@ -1,7 +1,7 @@
 import { codeOf } from '../../core/errors/index.ts';
 import { ALL_TIME, clipped } from '../../core/history/index.ts';
 import { union } from '../../core/time/index.ts';
-import type { Tags, Target } from './targets.ts';
+import { INPUTS, type Tags, type Target } from './targets.ts';
 
 /** Which devices have the fields that may be counters. It is saved in the store, so that only new readings are searched. */
 export interface Survey {
@@ -43,4 +43,12 @@ export async function surveyOf(
   const forget = ({ device, metric }: Tags) =>
     devices.set(metric, devices.get(metric)?.filter((one) => one !== device) ?? []);
   return { devices, watched: watch.meters ?? [], forget, save };
+}
+
+/** Removes a site's steps and states, which an update by checksums would leave outdated. */
+export async function stopWatching(target: Target, site: string): Promise<void> {
+  for (const tags of (await surveyOf(target, site, []))?.watched ?? []) {
+    await target.drop?.(INPUTS, tags);
+    await target.watcher?.ask({ tags, action: 'forget' });
+  }
 }

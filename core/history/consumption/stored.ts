@@ -30,6 +30,8 @@ export interface MeterState {
   pending: Span[];
   /** Where to continue. The last day's steps are kept here, so that they change together with the tail. */
   open?: { tail: NonNullable<MeterEnd['tail']>; dayMs: number; steps: string } | undefined;
+  /** Without `open`, a time from which the meter had no readings. */
+  endMs?: number | undefined;
 }
 
 export interface StoredMeter extends WatchResponse {
@@ -68,6 +70,10 @@ export function asTaken(source: SurveySource, { endMs = ALL_TIME.toMs }: WatchRe
   return { ...source, rows: (scan) => source.rows(scan.level ? scan : { ...scan, toMs: Math.min(scan.toMs, endMs) }) };
 }
 
+export async function isSilentFrom(source: SurveySource, query: MeterQuery, fromMs?: number): Promise<boolean> {
+  return fromMs !== undefined && (await historyStartMs(source, { ...query, ...ALL_TIME, fromMs })) === undefined;
+}
+
 function openOf({ tail }: MeterEnd, days: Days, { periods }: MeterQuery): MeterState['open'] {
   if (tail === undefined) return undefined;
   const dayMs = periods.at(tail.lastMs).fromMs;
@@ -89,7 +95,12 @@ export async function catchUp(source: SurveySource, query: MeterQuery, watch: Wa
   if (state !== saved) return { state, days };
   const { open } = state;
   const lastMs = open?.tail.lastMs ?? Number.POSITIVE_INFINITY;
-  const [late, fresh] = [watch.changed.filter(([ms]) => ms <= lastMs), watch.changed.filter(([ms]) => ms > lastMs)];
+  // Changes are recorded by device, whose other metrics may go on while this one is silent.
+  const [silentMs, fromMs] = [open ? lastMs + DAY_MS : state.endMs, watch.changed[0]?.[0]];
+  const isSilent = Number(fromMs) >= Number(silentMs) && (await isSilentFrom(source, query, fromMs));
+  const changed = isSilent ? [] : watch.changed;
+  if (changed.length > 0) state.endMs = undefined;
+  const [late, fresh] = [changed.filter(([ms]) => ms <= lastMs), changed.filter(([ms]) => ms > lastMs)];
   await invalidate(late);
   if (open === undefined) return { state, days };
   // A tail depends on two windows.
@@ -111,7 +122,7 @@ export async function computeDays(source: SurveySource, query: MeterQuery, range
     return { days: new Map() as Days };
   const readFromMs = await reachOf(source, query, range.fromMs, -1);
   const days = await packDays(stepsOf(source, { ...whole, readFromMs }, end), whole);
-  return { days, open: end && openOf(end, days, query) };
+  return { days, open: end?.tail && end.tail.lastMs >= range.fromMs ? openOf(end, days, query) : undefined };
 }
 
 /**
@@ -126,15 +137,15 @@ export async function storedSteps(
 ): Promise<Amount[] | undefined> {
   const daily = { ...query, periods: periodsOf('1d', query.timeZone), approximate: false };
   const range = widened(query, daily.periods);
-  const stored = query.periods.stepMs % QUARTER_MS === 0 ? await read(range) : undefined;
+  const cutsMs = [query.periods.stepMs, ...edgesMs.filter((ms) => ms > range.fromMs && ms < range.toMs)];
+  const stored = cutsMs.every((ms) => ms % QUARTER_MS === 0) ? await read(range) : undefined;
   const saved = JSON.parse(stored?.state ?? '{}') as MeterState;
   if (stored === undefined || saved.settings !== settingsOf(query)) return undefined;
   const { keptFromMs = ALL_TIME.fromMs } = stored;
   const tail = saved.open?.tail;
   const changed = union(stored.changed, tail && 'isUnproven' in tail ? [[tail.lastMs, tail.lastMs + 1]] : []);
   const { state, days } = await catchUp(source, daily, { ...stored, changed });
-  const cuts = edgesMs.filter((ms) => ms % QUARTER_MS !== 0).map((ms): Span => [ms, ms + 1]);
-  const missing = union(state.pending, [[ALL_TIME.fromMs, keptFromMs], ...cuts])
+  const missing = union(state.pending, [[ALL_TIME.fromMs, keptFromMs]])
     .map(([fromMs, toMs]) => clipped({ fromMs, toMs }, range))
     .flatMap((part) => (part.fromMs < part.toMs ? widened(part, daily.periods) : []));
   if (query.approximate && missing.some(({ fromMs, toMs }) => toMs - fromMs > EXACT_MS_MAX)) return undefined;

@@ -1,6 +1,7 @@
 import { cpSync, readdirSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { pino } from 'pino';
 import { describe, expect, it } from 'vitest';
+import { ALL_TIME, type Price } from '../../../core/history/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { startStore } from '../../../store/service.ts';
@@ -92,6 +93,62 @@ describe(`consumption in a store that records its changes (seed ${SEED})`, () =>
     expect(await rowsIn(site.run)).toBeLessThan(365 * 12);
     await site.store.query('DROP MEASUREMENT lattice_consumption_input');
     await site.checkReader('1mo', 'dropped');
+  });
+
+  it.each([9_000, 8_036])('reads nothing of a counter that stopped at %d while its device reports', async (last) => {
+    const site = await siteOn(await restartable(), LOGIN, 'UTC');
+    const [rowsIn, endMs] = [countRows(site), START_MS + DAYS * DAY_MS];
+    await site.write('meter', 'energy', [...steady(3), [endMs, last]]);
+    await site.run().then(() => site.run());
+    await site.write('meter', 'voltage', [[endMs + 25 * HOUR_MS, 230]]);
+    expect([await rowsIn(() => site.rowsOf({ every: '1d' }, true)), await rowsIn(site.run)]).toEqual([0, 0]);
+    await site.write('meter', 'energy', [[endMs + 26 * HOUR_MS, last + 13]]);
+    await site.run();
+    await site.check('resumed');
+    await site.store.query(`DELETE FROM reading WHERE time > ${site.startMs + DAYS * DAY_MS + 25.5 * HOUR_MS}ms`);
+    await site.run();
+    await site.check('deleted');
+  });
+
+  it('computes the days that only seemed expired while a clock was ahead', async () => {
+    const site = await siteOn(await restartable(), LOGIN, 'UTC');
+    await site.write('meter', 'energy', steady(3));
+    const keptFromMs = site.startMs + 400 * DAY_MS;
+    site.hooks.wrap = ({ watcher, ...target }) => ({
+      ...target,
+      watcher: watcher && { ...watcher, ask: async (request) => ({ ...(await watcher.ask(request)), keptFromMs }) },
+    });
+    await site.run();
+    site.hooks.wrap = (target) => target;
+    await site.checkReader('1d', 'pending');
+    await site.run();
+    await site.checkReader('1d', 'computed');
+    await site.check('computed');
+  });
+
+  it('keeps no steps while a site has eras, and starts again after that', async () => {
+    const site = await siteOn(await restartable(), LOGIN, 'UTC');
+    await site.write('meter', 'energy', steady(3));
+    await site.run();
+    const facts = { kind: 'amount', unit: 'kWh' } as const;
+    await site.run(site.newJob(() => [{ ...ALL_TIME, facts, timeZone: 'UTC', calibrations: [] }]));
+    expect(await site.store.query('SELECT steps FROM "1h".lattice_consumption_input')).toEqual([]);
+    await site.run();
+    await site.check('without eras');
+  });
+
+  it('prices the readings where a price ends within a quarter hour', async () => {
+    const site = await siteOn(await restartable(), LOGIN, 'UTC');
+    const readings = Array.from({ length: 16 }, (_, at): Reading => [START_MS + at * 60_000, 8_000 + Math.min(at, 5)]);
+    await site.write('meter', 'energy', readings);
+    await site.run();
+    const edgeMs = site.startMs + 5 * 60_000;
+    const price = { quantity: 'electricity', from: '2000-01-01', currency: 'EUR', per: 'kWh' } as const;
+    const prices: Price[] = [
+      { ...price, rates: [], amount: 3, during: [[0, edgeMs]] },
+      { ...price, rates: [], amount: 9, during: [[edgeMs, ALL_TIME.toMs]] },
+    ];
+    expect((await site.rowsOf({ every: '1d', cost: true }, true, prices))[0]).toContain(15);
   });
 
   it('reads stored steps in a group', async () => {

@@ -2,6 +2,7 @@ import { afterEach, expect } from 'vitest';
 import { ownLogin } from '../../../core/auth/index.ts';
 import {
   type ExportRequest,
+  type ExportSite,
   exportEvents,
   influxQlSource,
   metricsQlSource,
@@ -43,8 +44,9 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
   const flush = async () => victoria && (await fetch(`${server.url}/internal/force_flush`)).text();
   const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
   const hooks = { wrap: (target: Target): Target => target, skippedMs: 0 };
-  const newJob = () =>
+  const newJob = (erasOf?: ExportSite['erasOf']) =>
     new ConsumptionJob({
+      erasOf,
       site: 'test',
       timeZone,
       describe,
@@ -68,11 +70,11 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
   const run = (job = newJob(), hasBudget = false) => job.run(new AbortController().signal, hasBudget);
 
   /** The rows of `data consumption`, from readings alone or with the stored steps. */
-  async function rowsOf(request: ExportRequest, usesStored: boolean) {
+  async function rowsOf(request: ExportRequest, usesStored: boolean, prices?: ExportSite['prices']) {
     const plain = victoria ? metricsQlSource(victoria, 'test') : influxQlSource((q) => store.query(q), 'test', true);
     const { source } = hooks.wrap({ source: plain } as Target);
     const { stored, close } = openStored({ site: 'test', store: config, clock });
-    const site = { source, timeZone, describe, nowMs: Date.now(), stored: usesStored ? stored : undefined };
+    const site = { source, timeZone, describe, prices, nowMs: Date.now(), stored: usesStored ? stored : undefined };
     const events = await collect(exportEvents({ ...request, onlyCounters: true }, site)).finally(close);
     return events.flatMap((event) => (event.type === 'rows' ? event.rows : []));
   }
