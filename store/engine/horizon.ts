@@ -15,10 +15,10 @@ export function isRollupPolicy({ name, isDefault }: PolicyRecord): boolean {
 export const isMinutes = ({ name, policy }: MeasurementRecord): boolean =>
   name === MEASUREMENTS.reading && policy.name === '1m';
 
-/** The readings from which a measurement's unwritten minutes are computed, if it has any. */
+/** The readings from which a measurement's unwritten minutes are computed. It ignores `unwritten`, which a replayed log may not have yet. */
 export function readingsBehind(measurement: MeasurementRecord): MeasurementRecord | undefined {
-  const { backlog, policies } = measurement.policy.database;
-  if (!isMinutes(measurement) || backlog.unwritten.length === 0) return undefined;
+  const { policies } = measurement.policy.database;
+  if (!isMinutes(measurement) || !hasRollups(measurement.policy.database)) return undefined;
   for (const { isDefault, measurements } of policies.values()) if (isDefault) return measurements.get(measurement.name);
   return undefined;
 }

@@ -64,6 +64,17 @@ it('writes hardly any minutes until their readings expire, and reports that work
   expect(store.rollups('1m')).toEqual(expectedRollups(old, MINUTE));
 });
 
+it('keeps the minutes over a restart after a delete during the first run', async () => {
+  const pump = course('pump', START_MS - 5 * HOUR, START_MS, 7 * MINUTE);
+  await store.write(pump);
+  const running = store.rollUp();
+  while (readingIn('1m') === undefined) await new Promise(setImmediate);
+  await Promise.all([store.delete(keyOf('pump'), START_MS - 5 * HOUR, START_MS - 4 * HOUR - 1), running]);
+  await store.open();
+  const left = pump.filter(([, atMs]) => atMs >= START_MS - 4 * HOUR);
+  expect(store.rollups('1m')).toEqual(expectedRollups(left, MINUTE));
+});
+
 // Exact timestamps and no other fields make the readings as small as they get. A minute of one reading holds all of it.
 it.each([
   [10, 0, 0.7],
