@@ -5,7 +5,7 @@ import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 
 export const DAY_S = 86_400;
-export const BUSINESS = { meters: 10, sensors: 30 };
+export const BUSINESS = { meters: 10, sensors: 30, stepS: 10 };
 export const KWH_PER_DAY = 12;
 const LINES_PER_WRITE = 10_000;
 
@@ -29,14 +29,14 @@ export async function writeHistory(databases: Database[], devices: Devices, from
   const near = (value: number, spread: number): number => Math.round(10 * (value + spread * noise())) / 10;
   const lines: string[] = [];
   let writing: Promise<unknown> | undefined;
-  for (let timeS = fromS; timeS < toS; timeS += 10) {
+  for (let timeS = fromS; timeS < toS; timeS += devices.stepS) {
     const [wave, energy] = [Math.sin((2 * Math.PI * timeS) / DAY_S), energyAt(timeS)];
     const add = (device: string, fields: string) => lines.push(`reading,device=${device},site=home ${fields} ${timeS}`);
     for (let at = 0; at < devices.meters; at++)
       add(`meter${at}`, `energy=${energy},power=${Math.round(near(500, 80))},voltage=${near(230, 4)}`);
     for (let at = 0; timeS % 60 === 0 && at < devices.sensors; at++)
       add(`sensor${at}`, `temperature=${near(at + 4 * wave, 1)},humidity=${near(60 - 9 * wave, 1)},battery=90`);
-    if (lines.length < LINES_PER_WRITE && timeS + 10 < toS) continue;
+    if (lines.length < LINES_PER_WRITE && timeS + devices.stepS < toS) continue;
     const body = Buffer.from(lines.splice(0).join('\n'));
     await writing;
     writing = Promise.all(databases.map((database) => post(database, body)));

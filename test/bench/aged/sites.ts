@@ -14,7 +14,7 @@ import { BUSINESS, DAY_S, type Database, type Devices, thisMinuteS, writeHistory
 const RELEASE_COMMIT = 'fa452130';
 /** The store summarizes a file again if its modification time has changed. */
 const COPY = { recursive: true, preserveTimestamps: true };
-const PAIR = { meters: 1, sensors: 1 };
+const PAIR = { meters: 1, sensors: 1, stepS: 60 };
 /** A process is idle once it uses less than this share of a core for this long. */
 const IDLE = { share: 0.08, ms: 6_000 };
 
@@ -127,7 +127,7 @@ export class Sites {
     let fromS = name === 'tenfold' ? this.endS - 10 * this.days * DAY_S : this.startS;
     if (name === 'release') {
       fromS = Math.max(fromS, Date.parse(this.month) / 1_000);
-      await writeHistory([databaseOf(node)], { meters: 1, sensors: 0 }, this.startS, fromS);
+      await writeHistory([databaseOf(node)], { ...BUSINESS, meters: 1, sensors: 0 }, this.startS, fromS);
     }
     await writeHistory([databaseOf(node)], devices, fromS, this.endS);
     await settle(node);
