@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { KeyIndex } from '../../../store/engine/catalogue/key-index.ts';
+import { Watches } from '../../../store/engine/catalogue/watches.ts';
 import { toTimeNs } from '../../../store/engine/era.ts';
 import { HeadTable } from '../../../store/engine/head/index.ts';
 import { type QuickContext, QuickLines } from '../../../store/engine/ingest/quick-line.ts';
@@ -11,7 +12,8 @@ import { cases } from '../../support/tier.ts';
 function storedOf(known: string, line: Buffer): HeadTable | undefined {
   const keys = new KeyIndex<object>();
   const layout = { names: [Buffer.from('v=')], types: ['float'], places: [0] };
-  keys.add(Buffer.from(known), 0, known.length, { id: 0, version: 0, measurement: {}, layout });
+  const measurement = { policy: { database: { watches: new Watches() } } };
+  keys.add(Buffer.from(known), 0, known.length, { id: 0, version: 0, measurement, layout });
   let table: HeadTable | undefined;
   const tableOf = (_: unknown, era: number): HeadTable => (table = new HeadTable(era, 1, { bytes: 0 }));
   const context = { policy: { keys }, stampUnitNs: 1, oldestS: 0, latestS: 1e10, tableOf };
