@@ -76,10 +76,11 @@ export class Chunk {
     unpackIntegers(from, counts, seriesCount);
     const firsts = new Float64Array(seriesCount);
     unpackIntegers(from, firsts, seriesCount);
-    const steps = new Float64Array(rows - seriesCount);
+    this.timesNs = new Float64Array(rows);
+    // Each step is read before a timestamp overwrites it.
+    const steps = this.timesNs.subarray(seriesCount);
     if (steps.length > 0) unpackIntegers(from, steps, steps.length);
     this.#starts = new Uint32Array(seriesCount + 1);
-    this.timesNs = new Float64Array(rows);
     this.#fillTimes(counts, firsts, steps, 10 ** exponent);
     for (let index = 0; index < columnCount; index++) {
       const [place = 0, bytes = 0] = from.u32(2);

@@ -51,6 +51,9 @@ function writeMeasurement(
   files: readonly { file: ChunkFile; generation: number }[],
 ): void {
   const cache = new ChunkCache(CACHE_BYTES);
+  // Only a chunk that the next series shares is read again. Any other would outlive the young generation for nothing.
+  const read: ChunkCache['read'] = (file, at) =>
+    file.entries.firstSeries(at) === file.entries.lastSeries(at) ? file.read(at) : cache.read(file, at);
   const eras = new Set(files.flatMap(({ file }) => file.groups(id).map((group) => group.era)));
   const wanted = months && Map.groupBy(months, eraOfMonth);
   for (const era of [...eras].sort((a, b) => a - b)) {
@@ -62,9 +65,10 @@ function writeMeasurement(
     writer.begin(id, era, fields);
     for (const one of series) {
       const sources = files.flatMap((file) =>
-        fileSources(file, { measurement: id, series: one, era }, cache, deletions),
+        fileSources(file, { measurement: id, series: one, era }, { read }, deletions),
       );
       for (const run of readRuns(sources, range)) writer.add(one, run);
+      cache.dropIdle();
     }
   }
 }

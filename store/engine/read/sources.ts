@@ -6,7 +6,7 @@ import type { Source } from './runs.ts';
 export function fileSources(
   { file, generation }: { file: ChunkFile; generation: number },
   { measurement, series, era }: { measurement: number; series: number; era: number },
-  cache: ChunkCache,
+  cache: Pick<ChunkCache, 'read'>,
   deletions: readonly Deletion[],
 ): Source[] {
   const sources: Source[] = [];
