@@ -16,7 +16,9 @@ export function watchRoute(app: FastifyInstance, { engine, authenticator, shared
   app.post(WATCH_PATH, async (request, reply) => {
     const identity = await authenticate(authenticator, request, reply, parametersOf(request));
     if (identity === undefined) return reply;
-    if (identity.role !== 'gateway') return sendError(reply, 403, `"${identity.username}" is not a gateway`);
+    // Gateways normally log in with the role `store`.
+    if (identity.role !== 'gateway' && identity.role !== 'store')
+      return sendError(reply, 403, `"${identity.username}" is not a gateway`);
     const asked = tryParseJson(String(request.body), watchRequestSchema);
     if (asked === undefined) return sendError(reply, 400, 'invalid watch request');
     const member = asked.action === 'peek' ? await shared?.group.memberFor(asked.tags.device) : undefined;

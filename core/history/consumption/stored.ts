@@ -117,7 +117,7 @@ export async function catchUp(source: SurveySource, query: MeterQuery, watch: Wa
 
 /** Computes whole days from their readings. Only a range without an end can have a tail. */
 export async function computeDays(source: SurveySource, query: MeterQuery, range: TimeRange, wantsTail = false) {
-  const [whole, end] = [{ ...query, ...range }, wantsTail ? {} : undefined];
+  const [whole, end] = [{ ...query, ...range }, wantsTail ? ({} as MeterEnd) : undefined];
   if ((await historyStartMs(source, { ...whole, fromMs: ALL_TIME.fromMs })) === undefined)
     return { days: new Map() as Days };
   const readFromMs = await reachOf(source, query, range.fromMs, -1);
