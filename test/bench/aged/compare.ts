@@ -1,5 +1,6 @@
 import { median } from '../figures.ts';
 import { figureOf, type OwnFigure } from '../tell.ts';
+import { progress } from './sites.ts';
 
 export const short = (value: number): number => Number(value.toPrecision(3));
 
@@ -12,6 +13,7 @@ export function against(
   ratioMax: number,
 ): OwnFigure {
   const goal = `${short(ours / theirs)} times ${other} (${short(theirs)}); at most ${ratioMax}`;
+  progress(`  ${name}: ${short(ours)} ${unit}, ${goal}`);
   return figureOf(name, short(ours), unit, goal, ours <= ratioMax * theirs);
 }
 
