@@ -236,12 +236,15 @@ export class SeededSite {
   async #age(): Promise<void> {
     const job = (name: string) => this.until(() => this.run(`jobs run ${name}`));
     if (this.driver !== 'victoriametrics') {
+      const shorten = `ALTER RETENTION POLICY "autogen" ON "lattice" DURATION ${RETENTION_DAYS}d`;
+      // The embedded store keeps the readings until a run has written their minutes.
+      if (this.driver === 'embedded') await this.#store.query(shorten);
       await job('rollups');
       const hourMs = Math.floor(NOW_MS / HOUR) * HOUR;
       const rollups = await this.query(`SELECT * FROM "1h"."reading" WHERE time = ${hourMs - HOUR}ms`);
       this.rolledUpMs = rollups.length > 0 ? hourMs : hourMs - HOUR;
       expect(NOW_MS - this.rolledUpMs).toBeLessThan(HOUR + 3 * MINUTE);
-      await this.#store.query(`ALTER RETENTION POLICY "autogen" ON "lattice" DURATION ${RETENTION_DAYS}d`);
+      if (this.driver === 'influx') await this.#store.query(shorten);
       // InfluxDB looks for expired shards only twice an hour.
       const shards = this.driver === 'influx' ? await this.#store.query('SHOW SHARDS') : [];
       for (const [id, , policy, , , end] of shards.flatMap(({ values }) => values))
