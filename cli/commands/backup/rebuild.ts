@@ -4,7 +4,6 @@ import { pino } from 'pino';
 import { brokerConfigSchema } from '../../../broker/config/config.ts';
 import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/files/index.ts';
 import {
   coordinatorIn,
@@ -22,13 +21,9 @@ import { withoutAcks } from '../../../gateway/alerts/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { type HubChoices, withHubChoices } from '../../../gateway/hub/restore.ts';
-import { storeLimitsSchema } from '../../../store/config.ts';
-import { type Engine, openEngine } from '../../../store/engine/index.ts';
-import { Completeness } from '../../../store/group/completeness.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';
-
-type RecordOf<Type> = Extract<BackupRecord, { type: Type }>;
+import { restoreStore } from './restore-store.ts';
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
 /** Files that stay unencrypted even in an encrypted data folder. */
@@ -82,51 +77,6 @@ export async function rebuildFolder(
   }
   // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
-}
-
-async function* restoreStore(dataDir: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
-  const { clock } = DEPS;
-  const engine = await openEngine({
-    dataDir,
-    clock,
-    limits: storeLimitsSchema.parse({ fieldsPerMeasurementMax: 65_536 }),
-  });
-  const databases: RecordOf<'database'>[] = [];
-  try {
-    for await (const record of records) {
-      if (record.type === 'database') {
-        await createDatabase(engine, record);
-        databases.push(record);
-      } else if (record.type === 'points') await writePoints(engine, record);
-      else yield record;
-    }
-    // Retention is set last, so that any rejected point is an error.
-    for (const { name: database, policies } of databases) {
-      for (const { name, durationS } of policies)
-        await engine.alterPolicy(database, name, { durationNs: BigInt(durationS) * 1_000_000_000n });
-    }
-  } finally {
-    await engine.close();
-  }
-  await new Completeness(dataDir, clock).note();
-}
-
-async function createDatabase(engine: Engine, { name: database, policies }: RecordOf<'database'>): Promise<void> {
-  await engine.createDatabase(database);
-  for (const { name } of engine.database(database)?.policies ?? []) await engine.dropPolicy(database, name);
-  for (const { name, isDefault } of policies) await engine.createPolicy(database, name, { durationNs: 0n, isDefault });
-}
-
-async function writePoints(engine: Engine, { database, policy, text }: RecordOf<'points'>): Promise<void> {
-  const { malformed, dropped, dropReason } = await engine.write({
-    database,
-    policy,
-    body: Buffer.from(text),
-    stampUnitNs: 1n,
-    isOld: true,
-  });
-  if (malformed.length + dropped > 0)
-    throw new LatticeError('BACKUP_FAILED', `The store rejected points of ${database}: ${malformed[0] ?? dropReason}.`);
 }
 
 async function restoreRetained(dataDir: string, id: string, records: readonly Buffer[]): Promise<void> {
