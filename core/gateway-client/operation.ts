@@ -14,8 +14,8 @@ interface Details {
   /** How the operation treats a user who is limited to some devices. Default: it refuses. */
   scope?: ScopeRule;
   /**
-   * The console may forward this operation for a user. Never set it where site keys, backups, password hashes or membership are
-   * involved.
+   * The console may forward this operation for a user. Never set it where password hashes or membership are involved. Where
+   * site keys or backups are, the handler must use `confirmedRequest`.
    */
   console?: true;
   /** The event to record in the audit log. The CLI records it with the user's key; for the console, the gateway does. */

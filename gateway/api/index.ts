@@ -4,6 +4,7 @@ export { alertRoutes } from './alerts.ts';
 export { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 export { automationRoutes } from './automations.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
+export { confirmedRequest } from './confirm-operator.ts';
 export { deviceRoutes } from './devices.ts';
 export { editRoutes } from './edits.ts';
 export { exportRoutes, factsOf, isStoredNumber, openSource, type SiteView } from './export.ts';

@@ -1,0 +1,34 @@
+import type { FastifyRequest } from 'fastify';
+import { LatticeError } from '../../core/errors/index.ts';
+import type { AdminApi } from './admin.ts';
+import { adminAccess } from './admin-access.ts';
+import { auditedRequest } from './audit.ts';
+import { requireOperator } from './router.ts';
+
+/**
+ * Runs an action that leads to the site's keys, for which a console session is not enough. The caller must be an operator whom
+ * `admin.localOnly` admits, and from the console must give their password again. The login link and single sign-on have none, and
+ * need that of the user `operator`. Audits every attempt that is not throttled: give the operation `audit` and `isSelfAudited`.
+ */
+export async function confirmedRequest<T>(
+  api: AdminApi,
+  request: FastifyRequest,
+  password: string | undefined,
+  action: () => Promise<T>,
+): Promise<T> {
+  requireOperator(request);
+  adminAccess(api.config).assertAdmin(request);
+  const caller = request.delegation?.username;
+  // Any other caller has sent its password with this request.
+  if (caller === undefined) return auditedRequest(api, request, {}, action);
+  const { users, records } = api.authenticator.directory;
+  const username = users.has(caller) && records.get(caller)?.['sso'] === undefined ? caller : 'operator';
+  // Throttled by caller: the address is the console's, so guesses would lock out the commands on its machine.
+  const result = await api.authenticator.login({ address: `console ${caller}`, username, password: password ?? '' });
+  if (result.outcome === 'throttled')
+    throw new LatticeError('QUOTA_EXCEEDED', 'Too many attempts. Wait half a minute.');
+  return auditedRequest(api, request, { passwordOf: username }, async () => {
+    if (result.outcome === 'known' && result.identity.role === 'operator' && !result.identity.scope) return action();
+    throw new LatticeError('REFUSED_FOR_SAFETY', `The password is not that of the user ${username}.`);
+  });
+}
