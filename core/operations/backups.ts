@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
+import { remoteLoginSchema, remoteSchema } from './backup-remote.ts';
 
-const changeSchema = z.strictObject({
+const settingSchema = z.strictObject({
   schedule: z
     .string()
     .max(100)
@@ -15,10 +16,19 @@ const changeSchema = z.strictObject({
     .describe('An existing folder of this gateway, which then makes the backups.'),
   keep: z.int().min(1).max(1_000).optional(),
 });
+const changeSchema = settingSchema.extend({
+  kind: z.enum(['snapshots', 'files']).optional().describe('A new schedule makes snapshots.'),
+  remote: remoteLoginSchema.optional().describe('Instead of a folder. It is tested first.'),
+  resume: z.boolean().optional().describe('Continue, on this gateway, the backups that a restore has paused.'),
+  newKey: z.boolean().optional().describe('Start again with a new recovery key.'),
+});
 export type BackupsChange = z.output<typeof changeSchema>;
 
-/** The backup setting and the outcome of its runs, as stored in the KV store. */
-export const backupsSchema = changeSchema.required().extend({
+/**
+ * The backup setting and the outcome of its runs, as stored in the KV store. For a remote, `folder` is its address. Release 0.4.0's
+ * clients reject further top-level fields.
+ */
+export const backupsSchema = settingSchema.required().extend({
   /** Part of each file's name, so that sites can share a folder. */
   id: z.string().regex(/^[0-9a-z]+$/),
   gateway: z.string(),
@@ -31,13 +41,57 @@ export const backupsSchema = changeSchema.required().extend({
   failures: z.int(),
   /** Why the last run failed. */
   error: z.string().optional(),
-  /** The last successful run. */
-  last: z.object({ atMs: z.number(), durationMs: z.number(), file: z.string(), bytes: z.number() }).optional(),
+  /** The last successful run. For a snapshot, `file` is its folder or the remote's address. */
+  last: z
+    .object({
+      atMs: z.number(),
+      durationMs: z.number(),
+      file: z.string(),
+      bytes: z.number(),
+      isOffDisk: z.boolean().optional(),
+    })
+    .optional(),
 });
 export type Backups = z.output<typeof backupsSchema>;
 
-const viewSchema = z.object({ backups: backupsSchema.optional(), problem: z.string().optional() });
+const viewSchema = z.object({
+  backups: backupsSchema.optional(),
+  problem: z.string().optional(),
+  kind: changeSchema.shape.kind,
+  remote: remoteSchema.optional(),
+  /** Only from the gateway that is making a backup. `share` is from 0 to 1. */
+  progress: z.object({ share: z.number().optional(), leftMs: z.number().optional() }).optional(),
+  /** The site was restored, and makes no backups until `resume`. */
+  isPaused: z.boolean().optional(),
+  /** Nobody has fetched the recovery sheet since the remote or the key changed. */
+  needsSheet: z.boolean().optional(),
+  /** The site has a month of readings, and no recent copy off its disk. */
+  lacksCopy: z.boolean().optional(),
+  /** The schedule makes files, and they are large. */
+  suggestsSnapshots: z.boolean().optional(),
+});
 export type BackupsView = z.output<typeof viewSchema>;
+
+const driveSchema = z.object({
+  /** The mount point, which can be given as `folder`. */
+  path: z.string(),
+  fileSystem: z.string(),
+  totalBytes: z.number().optional(),
+  freeBytes: z.number().optional(),
+  /** Why backups cannot be written there. */
+  problem: z.string().optional(),
+});
+export type Drive = z.output<typeof driveSchema>;
+
+/** All that a restore needs: `lattice restore ADDRESS` reads the password and the key from standard input, one line each. */
+export const sheetSchema = z.object({
+  site: z.string(),
+  address: z.string(),
+  password: z.string(),
+  recoveryKey: z.string(),
+  steps: z.array(z.string()),
+});
+export type RecoverySheet = z.output<typeof sheetSchema>;
 
 /** These only schedule backups. No route returns their files, which hold the site key. */
 export const BACKUPS = {
@@ -47,7 +101,20 @@ export const BACKUPS = {
     console: true,
     audit: 'backups.set',
     isSelfAudited: true,
+    timeoutMs: 60_000,
     body: changeSchema,
     response: viewSchema,
+  }),
+  drives: operation('GET /backups/drives', 'The mounted drives of this node, other than the disk of its data.', {
+    access: 'admin',
+    console: true,
+    response: z.object({ drives: z.array(driveSchema) }),
+  }),
+  sheet: operation('POST /backups/sheet', 'The recovery sheet. It opens the remote backups, which hold the site key.', {
+    access: 'admin',
+    audit: 'backups.sheet',
+    isSelfAudited: true,
+    isIdempotent: true,
+    response: sheetSchema,
   }),
 };
