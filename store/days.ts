@@ -1,10 +1,11 @@
+import { getOrCreate } from '../core/collections/index.ts';
 import { MEASUREMENTS } from '../core/protocol/index.ts';
-import { Placement, partOf, type StoreDays } from '../core/store-client/index.ts';
+import { type DaySummary, Placement, partOf, type StoreDays } from '../core/store-client/index.ts';
 import type { Clock } from '../core/time/index.ts';
 import type { StoreProcessConfig } from './config.ts';
 import type { DaysRequest, Engine } from './engine/index.ts';
 
-export type ReadDays = (request: Partial<DaysRequest>) => Promise<StoreDays>;
+export type ReadDays = (request: Partial<DaysRequest> & { isSummed?: boolean }) => Promise<StoreDays>;
 
 /** Reads this store's day summaries, divided by the owners that its group gives each series. */
 export function daysReader(engine: Engine, { database, group }: StoreProcessConfig, clock: Clock): ReadDays {
@@ -18,10 +19,23 @@ export function daysReader(engine: Engine, { database, group }: StoreProcessConf
   );
   const own = { member: group?.name ?? '', members: names.length || 1 };
   const placement = JSON.stringify([names.toSorted(), placed?.copies ?? 1, group?.placedBy]);
-  return async ({ measurement = MEASUREMENTS.reading, ...rest }) => {
+  return async ({ measurement = MEASUREMENTS.reading, isSummed, ...rest }) => {
     const ownersOf: DaysRequest['ownersOf'] = ({ tags }) =>
       owners?.[partOf(measurement, tags.get(group?.placedBy ?? ''))] ?? [];
     const request = { database, measurement, isHashed: false, nowMs: clock.wallMs(), placement, ownersOf, ...rest };
-    return { ...own, placement, ...(await engine.days.read(request)) };
+    const days = { ...own, placement, ...(await engine.days.read(request)) };
+    // Replicas are compared day by day.
+    return isSummed && own.members === 1 ? { ...days, summaries: sumBySite(days.summaries) } : days;
   };
+}
+
+function sumBySite(summaries: DaySummary[]): DaySummary[] {
+  const sums = new Map<string, DaySummary>();
+  for (const one of summaries) {
+    const sum = getOrCreate(sums, one.site, () => ({ ...one, rows: 0, points: 0, numbered: 0, hash: 0 }));
+    sum.rows += one.rows;
+    sum.points += one.points;
+    sum.numbered += one.numbered;
+  }
+  return [...sums.values()];
 }

@@ -24,5 +24,7 @@ export async function largeStore(
 }
 
 export async function storeDays(endpoints: Endpoints): Promise<Days> {
-  return agreedDays(await eachStore(endpoints, TIMEOUT_MS, (http) => readDays(http, { db: endpoints.store.db })));
+  return agreedDays(
+    await eachStore(endpoints, TIMEOUT_MS, (http) => readDays(http, { db: endpoints.store.db, sum: 'true' })),
+  );
 }

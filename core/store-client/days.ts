@@ -39,8 +39,8 @@ export interface StoreDays {
   summaries: DaySummary[];
 }
 
-/** By default, the readings of the default policy, without hashes. */
-export type DaysQuery = { db: string; rp?: string; measurement?: string; hash?: 'true' };
+/** By default, the readings of the default policy, without hashes. With `sum`, a lone store adds up each site's days. */
+export type DaysQuery = { db: string; rp?: string; measurement?: string; hash?: 'true'; sum?: 'true' };
 
 /** Undefined if the store is offline, slow, or has no such route. */
 export async function readDays(

@@ -53,6 +53,7 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
       policy: parameters.get('rp') ?? undefined,
       measurement: parameters.get('measurement') ?? MEASUREMENTS.reading,
       isHashed: parameters.get('hash') === 'true',
+      isSummed: parameters.get('sum') === 'true',
       isAbandoned: () => request.socket.destroyed,
     });
   });

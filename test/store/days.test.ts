@@ -2,7 +2,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } 
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { seededRandom } from '../../core/random/index.ts';
-import { createReader, storeTargetSchema } from '../../core/store-client/index.ts';
+import { agreedDays, createReader, HttpClient, readDays, storeTargetSchema } from '../../core/store-client/index.ts';
 import { systemClock as clock, VirtualClock } from '../../core/time/index.ts';
 import { EmbeddedStoreClient, repair, repairPairs } from '../../gateway/outputs/index.ts';
 import { DaySummaries } from '../../store/engine/days/index.ts';
@@ -129,6 +129,18 @@ it('counts readings while retention waits for the first rollups', async () => {
     await ask(url, { q: `CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1` });
   await ask(url, { q: 'ALTER RETENTION POLICY autogen ON lattice DURATION 90d' });
   expect(await reader.countReadings()).toEqual({ points: 1, numbered: 1 });
+});
+
+it("a lone store adds up each site's days on request", async () => {
+  const { url, stop } = await startEmbedded();
+  const http = new HttpClient(storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD }), { clock });
+  onTestFinished(() => Promise.resolve(http.close()).then(stop));
+  await sendLines(url, 'lattice', Array.from({ length: 51 }, (_, at) => lineOf(at % 2, at * DAY_S)).join('\n'));
+  const { summaries } = agreedDays([await readDays(http, { db: 'lattice', sum: 'true' })]);
+  expect(summaries).toMatchObject([
+    { site: 's0', rows: 26, points: 26, numbered: 26 },
+    { site: 's1', rows: 25, points: 25, numbered: 25 },
+  ]);
 });
 
 it('a group counts and repairs without reading the days on which its replicas agree', async () => {
