@@ -9,6 +9,8 @@ const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
  * the young generation by tens of MB. Node.js exits on a flag that its V8 lacks, so other versions do not get it.
  */
 const BOUNDED_YOUNG = process.versions.v8.startsWith('13.') ? ['--no-separate-gc-phases'] : [];
+/** V8 otherwise takes a page of rows that survives one young collection as a sign to allocate all later ones in the old generation. */
+const NO_PRETENURING = process.versions.v8.startsWith('13.') ? ['--no-allocation-site-pretenuring'] : [];
 /** At V8's thresholds, a quiet node spends a tenth of its CPU on optimizing code that runs only a few times a second. */
 const LATE_JIT = process.versions.v8.startsWith('13.')
   ? [
@@ -40,6 +42,7 @@ export function execWithSmallMemory() {
     MARKER,
     ...young,
     ...BOUNDED_YOUNG,
+    ...NO_PRETENURING,
     ...LATE_JIT,
     ...FEW_THREADS,
     '--disable-warning=ExperimentalWarning',

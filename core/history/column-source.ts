@@ -3,7 +3,7 @@ import { type ReadScan, SCAN_VALUES_MAX } from '../store-client/index.ts';
 import { ALL_TIME } from './selection.ts';
 import { type FieldRow, PAGE_STEPS, PAGE_VALUES, type Scan, type SurveySource } from './source.ts';
 
-const PAGES_PER_TURN = 4;
+const TURN_VALUES = 4 * PAGE_VALUES;
 const DAY_MS = 86_400_000;
 
 export type PlainSource = SurveySource & Required<Pick<SurveySource, 'steps'>>;
@@ -12,7 +12,7 @@ export type PlainSource = SurveySource & Required<Pick<SurveySource, 'steps'>>;
 export function columnSource(plain: PlainSource, read: ReadScan, site: string): SurveySource {
   /** Requests grow, since many callers stop early. */
   async function* pages(scan: Scan, rest: SurveySource['rows'], valuesMax: number, stepMs?: number) {
-    const { device, fields, level, toMs } = scan;
+    const { device, fields, level, toMs, pageValues = PAGE_VALUES } = scan;
     const readFrom = (fromMs: number) => read({ site, device, fields, level, fromMs, toMs, stepMs, valuesMax });
     let ahead: ReturnType<ReadScan> | undefined;
     for (let { fromMs } = scan; fromMs < toMs && fields.length > 0; ) {
@@ -24,9 +24,9 @@ export function columnSource(plain: PlainSource, read: ReadScan, site: string): 
           ? readFrom(page.nextMs)
           : undefined;
       ahead?.catch(() => {});
-      const [length, pageRows] = [page.columns[0]?.length ?? 0, Math.ceil(PAGE_VALUES / fields.length)];
+      const [length, pageRows] = [page.columns[0]?.length ?? 0, Math.ceil(pageValues / fields.length)];
       for (let from = 0; from < length; from += pageRows) {
-        if (from > 0 && from % (PAGES_PER_TURN * pageRows) === 0) await nextTurn();
+        if (from > 0 && from % (Math.ceil(TURN_VALUES / pageValues) * pageRows) === 0) await nextTurn();
         yield rowsOf(page.columns, from, Math.min(length, from + pageRows));
       }
       [fromMs, valuesMax] = [page.nextMs ?? toMs, Math.min(SCAN_VALUES_MAX, 32 * valuesMax)];

@@ -9,6 +9,8 @@ export interface Scan extends TimeRange {
   device: string;
   fields: readonly string[];
   level?: RollupLevel | undefined;
+  /** Asks for pages of this many values, where that takes no further requests. */
+  pageValues?: number;
 }
 
 /** A page has about this many values, which limits an export's memory and how long it blocks the event loop. */

@@ -50,6 +50,8 @@ const OVERNIGHT_MS = 6 * 3_600_000;
 const CHECK_MS = 6 * 3_600_000;
 const REACH_PER_READING = 32;
 const SLICE = 1_000;
+/** Judged readings are released this soon, while they are still cheap to collect. */
+const JUDGED_MAX = 64;
 
 export class Counter {
   readonly #emit: (usage: Usage) => void;
@@ -61,6 +63,8 @@ export class Counter {
   /** Accepted readings. Those up to `#settled` are counted, and stay only as surroundings. */
   readonly #kept: Point[] = [];
   #settled = 0;
+  /** Points that have left `#kept`. Reusing them saves most of a long history's garbage collection. */
+  #spare: Point[] = [];
   /** The last of a row of equal readings, which is queued when the row ends. */
   #repeat: Sample | undefined;
   #descent = 0;
@@ -133,9 +137,11 @@ export class Counter {
       else this.#judgeFall(last, sample);
       while (this.#settled + 1 < kept.length && !isInWindow(kept, kept.length - 1, this.#settled + 1)) this.#count();
     }
-    if (this.#next > WINDOW.readingsMax / 4) this.#next -= ahead.splice(0, this.#next - 1).length;
-    if (this.#settled > 1.25 * WINDOW.readingsMax)
-      this.#settled -= kept.splice(0, this.#settled - WINDOW.readingsMax - 1).length;
+    if (this.#next > JUDGED_MAX + ahead.length / 5) this.#next -= ahead.splice(0, this.#next - 1).length;
+    if (this.#settled > 1.25 * WINDOW.readingsMax) {
+      this.#spare = kept.splice(0, this.#settled - WINDOW.readingsMax - 1);
+      this.#settled -= this.#spare.length;
+    }
   }
 
   /** Accepts the next reading, or the one after a glitch. A rising total keeps its level, so that no rise is counted twice. */
@@ -146,14 +152,14 @@ export class Counter {
     this.#next = (glitch?.to ?? this.#next) + 1;
     const { timeMs, value, factor, note } = this.#ahead[this.#next - 1] as Sample;
     if (value > (this.#ahead[this.#next - 2]?.value ?? value)) this.#descent = 0;
-    const point: Point = {
-      timeMs,
-      value: this.#isNet ? value : Math.max(value, last?.value ?? value),
-      factor,
-      note: glitch === undefined ? note : isLow ? 'outage' : 'glitch',
-      run: last?.run ?? 0,
-      doubt: doubt && (wrong ?? []).reduce(mergeDoubts, doubt),
-    };
+    const point = this.#spare.pop() ?? { timeMs, value, factor, note, run: 0, doubt };
+    point.timeMs = timeMs;
+    point.value = this.#isNet ? value : Math.max(value, last?.value ?? value);
+    point.factor = factor;
+    point.note = glitch === undefined ? note : isLow ? 'outage' : 'glitch';
+    point.run = last?.run ?? 0;
+    point.doubt = doubt && (wrong ?? []).reduce(mergeDoubts, doubt);
+    point.isRestart &&= undefined;
     this.#hasDoubts ||= doubt !== undefined;
     this.#kept.push(point);
     this.#unexplained.age++;

@@ -14,6 +14,9 @@ import { WINDOW } from './window.ts';
 export type { Calibration, Consumption, OnShare } from './totals.ts';
 export { WINDOW } from './window.ts';
 
+/** Each reading becomes several objects. Those of a larger page would outlive V8's young generation, which triples the CPU time. */
+const PAGE_READINGS = 400;
+
 export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibrations' | 'isGuess' | 'onShare'> {
   kind: Exclude<NumberKind, 'measurement'>;
   periods: Periods;
@@ -51,7 +54,11 @@ export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: Me
   // A tail ends with a single reading. While that has not expired, the later ones have not either.
   let [isJoined, endsSingly] = [lastMs === undefined, true];
   async function* read(): TotalPages {
-    const finest = lastMs === undefined ? source : { ...source, hasRollups: false };
+    const finest: Source = {
+      ...source,
+      hasRollups: source.hasRollups && lastMs === undefined,
+      rows: (scan) => source.rows({ ...scan, pageValues: PAGE_READINGS }),
+    };
     for await (const page of summariesOf(finest, around, query.approximate ? periods.stepMs : undefined)) {
       if (page.length === 0) continue;
       isJoined ||= page[0]?.timeMs === lastMs;
